@@ -8,11 +8,13 @@
  */
 import { connect, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import { keyedSum, sha256_sum } from '../drivers/mirror/gate/block-sums.ts';
 import { ChecksumServer } from '../drivers/mirror/gate/checksums.ts';
 import { ClientHandshake } from '../drivers/mirror/gate/client-handshake.ts';
 import { request_header_bytes, writeReply } from '../drivers/mirror/gate/nbd-wire.ts';
 import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
 import { FastPath, fast_path_request } from './fast-path.ts';
+import { HoleFilter } from './hole-filter.ts';
 import { gate_limits } from './limits.ts';
 import { ReplicaFile } from './replica-file.ts';
 import { forward, resumeOnDrain } from './sockets.ts';
@@ -65,12 +67,13 @@ export class ExportSession {
   readonly #guard = new TransmissionGuard({ max_in_flight: gate_limits.max_in_flight, errors: 'pass' });
   readonly #onCut: (reason: string, in_flight: number) => void;
   readonly #ended = Promise.withResolvers<boolean>();
-  readonly #sums = new ChecksumServer();
+  readonly #sums: ChecksumServer;
   readonly #size_bytes: number;
   /** Data of an incomplete write. The export cannot begin it yet, and TLS delivers only 16 KiB at a time. */
   readonly #collected: Buffer[] = [];
   #collected_bytes = 0;
   #file: ReplicaFile | null = null;
+  #holes: HoleFilter | null = null;
   #path: string | null = null;
   #fast_path: FastPath | null = null;
   #write_failed = false;
@@ -89,6 +92,10 @@ export class ExportSession {
     this.#link = link;
     this.#socket = opened.socket;
     this.#onCut = onCut;
+    this.#sums = new ChecksumServer(
+      [keyedSum(link), sha256_sum],
+      (zeros) => this.#holes?.take(zeros) ?? false,
+    );
     const socket = this.#socket;
     this.#size_bytes = opened.size_bytes;
     link.on('data', (chunk: Buffer) => {
@@ -142,6 +149,27 @@ export class ExportSession {
     if (this.alive) this.#file ??= ReplicaFile.forWriting(path);
   }
 
+  /** Zeros that fall into a hole are answered at once. Like a comparison, this needs a replica that was synced. */
+  skipHoles(path: string): void {
+    this.#holes = new HoleFilter(path, (in_holes, others) => {
+      const { requests, replies } = this.#sums;
+      requests.insert(...others);
+      for (const request of in_holes) {
+        if (this.failed) requests.insert(request);
+        else replies.insert(writeReply(this.#withhold(request), null));
+      }
+      forward(requests.push([]), this.#link, this.#socket);
+      forward(replies.push([]), this.#socket, this.#link);
+    });
+  }
+
+  /** Records that the export will not get this request, and returns its handle. */
+  #withhold(request: Buffer): bigint {
+    const handle = request.readBigUInt64BE(8);
+    this.#guard.answered({ handle });
+    return handle;
+  }
+
   /**
    * Accepts no more requests from the primary. It resolves with true when the export has answered all that it has
    * received. It resolves with false if the export closed the connection before that, in which case it may still
@@ -152,6 +180,8 @@ export class ExportSession {
       this.#cut_reason = reason;
       this.#onCut(reason, this.#guard.in_flight);
       this.#fast_path?.interrupt();
+      for (const zeros of [...(this.#holes?.cancel() ?? []), ...this.#sums.requests.withdraw()])
+        this.#withhold(zeros);
       this.#link.destroy();
       // Backpressure from the destroyed link may have paused this socket, but the remaining replies must be read.
       this.#socket.resume();

@@ -29,6 +29,7 @@ interface Native {
   /** Shuts down all sockets but that for flushes. @param waits whether it blocks until the thread has ended */
   stop(thread: object, waits: boolean): void;
   status(thread: object): FastPathStatus;
+  holeEnd(path: string, offset: number): Promise<number>;
 }
 
 interface StreamHandle {
@@ -45,9 +46,9 @@ function load(): Native | string {
   const module = { exports: {} };
   try {
     process.dlopen(module, fileURLToPath(new URL(file, import.meta.url)));
-    return 'start' in module.exports
+    return 'holeEnd' in module.exports
       ? (module.exports as Native)
-      : 'it was compiled for another version of Node';
+      : 'it was compiled for another version of Node or Skein';
   } catch (error) {
     return (error as Error).message;
   }
@@ -57,6 +58,10 @@ const loaded = load();
 const native = loaded as Native;
 /** Why this gate has no fast path, or null if it has one. */
 export const fast_path_problem: string | null = typeof loaded === 'string' ? loaded : null;
+
+/** Where the hole at `offset` ends, or `offset` if none is known there. It uses a thread of the pool, and never rejects. */
+export const holeEnd = async (path: string, offset: number): Promise<number> =>
+  fast_path_problem === null && Number.isSafeInteger(offset) ? await native.holeEnd(path, offset) : offset;
 
 /** A paused socket keeps reading into its buffer, so only its handle can leave the data to a thread. */
 const handleOf = (socket: Socket): StreamHandle | null =>

@@ -36,6 +36,7 @@ test('writes and reads pass, and both gates say so', async (t) => {
     fast_path: false,
     unsynced: 0,
     compares: false,
+    bytes_matched: 0,
     file: null,
     answered_with_error: 0,
     reason: '',

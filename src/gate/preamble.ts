@@ -19,12 +19,13 @@ type Answer =
       readonly ok: true;
       readonly size_bytes: number;
       readonly sums?: true;
+      readonly keyed_sums?: true;
       readonly fast_path?: true;
     }
   | ({ readonly v: typeof preamble_version; readonly ok: false } & Refusal);
 
 /**
- * An older gate ignores the last two fields.
+ * An older gate ignores the fields that it does not know.
  * @param sums the primary may request block checksums
  * @param fast_path the primary may hand the connection over to the fast path
  */
@@ -32,7 +33,7 @@ export const acceptance = (size_bytes: number, sums = false, fast_path = false):
   v: preamble_version,
   ok: true,
   size_bytes,
-  ...(sums && { sums }),
+  ...(sums && { sums, keyed_sums: true }),
   ...(fast_path && { fast_path }),
 });
 export const refusalAnswer = (refusal: Refusal): Answer => ({ v: preamble_version, ok: false, ...refusal });

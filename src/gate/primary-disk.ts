@@ -75,6 +75,7 @@ export class PrimaryDisk {
   #read_failed = false;
   #fast_path_from_ms = 0;
   #bytes_sent = 0;
+  #bytes_matched = 0;
   #answered_with_error = 0;
   #last_refusal = '';
   /** Resolves when the sockets listen. */
@@ -148,11 +149,13 @@ export class PrimaryDisk {
       // Without the fast path, a new guest would gain nothing from sending its flushes.
       flush_socket: fast_path_problem === null ? flushSocketOf(this.socket) : null,
       fast_path: fast_path !== undefined,
+      ...(this.#relay?.is_fast && { fast_path_ready: true }),
       unsynced: fast_path?.unsynced ?? this.#unsynced.ranges.length,
       ...(this.#read_failed && { read_failed: true }),
       compares: this.#compares,
       file: this.#path,
       bytes_sent: this.#bytes_sent + (this.#relay?.bytes_sent ?? 0),
+      bytes_matched: this.#bytes_matched + (this.#relay?.matched_bytes ?? 0),
       answered_with_error: this.#answered_with_error,
       reason: this.#reason,
     };
@@ -273,6 +276,7 @@ export class PrimaryDisk {
     this.#relay = null;
     relay?.stop();
     this.#bytes_sent += relay?.bytes_sent ?? 0;
+    this.#bytes_matched += relay?.matched_bytes ?? 0;
     if (relay !== null) this.#emit('dropped', reason, relay.in_flight);
     this.#advance();
   }

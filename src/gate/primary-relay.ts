@@ -55,7 +55,7 @@ export class PrimaryRelay {
     this.#client = client;
     this.#link = link;
     this.#parts = parts;
-    this.#sums = new ChecksumClient(() => link.sums && parts.compares());
+    this.#sums = new ChecksumClient(() => link.sums && parts.compares(), link.sum);
     client.relay((chunk) => {
       this.#send(this.#guard.requests(chunk));
       if (this.#guard.in_flight > 0) parts.onAsked();
@@ -80,6 +80,15 @@ export class PrimaryRelay {
 
   get bytes_sent(): number {
     return this.#bytes_sent + (this.fast_path?.bytes ?? 0);
+  }
+
+  get matched_bytes(): number {
+    return this.#sums.matched_bytes;
+  }
+
+  /** Whether the fast path has the connection, or will get it after the next request. */
+  get is_fast(): boolean {
+    return this.#fast_path !== null || this.#mayCache();
   }
 
   closeFile(): void {

@@ -78,7 +78,7 @@ export class QemuClient {
     this.relay((chunk) => {
       const replies = answers.push(chunk);
       forward(replies, this.socket, this.socket);
-      onAnswers(replies.length);
+      onAnswers(replies.filter((reply) => reply.readUInt32BE(4) !== 0).length);
       return answers.fault;
     });
   }

@@ -204,6 +204,7 @@ export class ReplicaDisk {
     });
     this.#session = session;
     if (this.#path !== null) this.useFile(this.#path);
+    if (this.#path !== null && this.#offersChecksums) session.skipHoles(this.#path);
     this.#emit('connected', '', 0);
   }
 

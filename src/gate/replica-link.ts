@@ -3,6 +3,7 @@
  * key. The connection is returned only after the secondary has accepted exactly this disk, epoch and size.
  */
 import { connect, type TLSSocket } from 'node:tls';
+import { type BlockSum, keyedSum, sha256_sum } from '../drivers/mirror/gate/block-sums.ts';
 import type { Backoff } from '../runtime/backoff.ts';
 import { deadlineSignal } from '../runtime/deadline.ts';
 import type { Env } from '../runtime/env.ts';
@@ -40,6 +41,8 @@ export interface Link {
   readonly socket: TLSSocket;
   /** Whether the secondary's gate offers block checksums. */
   readonly sums: boolean;
+  /** The fastest kind that both gates know. */
+  readonly sum: BlockSum;
   /** Whether the secondary's gate offers the fast path. */
   readonly fast_path: boolean;
 }
@@ -86,7 +89,8 @@ async function openLink(spec: PrimarySpec, identity: TlsIdentity, signal: AbortS
     const refusal = readAnswer(answer, spec.size_bytes);
     if (refusal !== null) throw new LinkRefused(refusal);
     signal.throwIfAborted();
-    return { socket, sums: answer['sums'] === true, fast_path: answer['fast_path'] === true };
+    const sum = answer['keyed_sums'] === true ? keyedSum(socket) : sha256_sum;
+    return { socket, sum, sums: answer['sums'] === true, fast_path: answer['fast_path'] === true };
   } catch (error) {
     socket.destroy();
     throw error;

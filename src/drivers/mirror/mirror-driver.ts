@@ -217,6 +217,10 @@ function statusOf(one: Fields): MirrorStatus {
     ...common,
     ...compares,
     ...unsynced,
+    ...('bytes_matched' in one && {
+      traffic: { sent_bytes: Number(one['bytes_sent']), matched_bytes: Number(one['bytes_matched']) },
+    }),
+    ...((one['fast_path'] === true || one['fast_path_ready'] === true) && { fast_path: true }),
     ...(one['read_failed'] === true && { read_failed: true }),
     mode,
     waiting_ms: Number(one['waiting_ms']),

@@ -48,6 +48,13 @@ export type MirrorStatus =
       readonly waiting_ms: number;
       /** The setting of {@link MirrorDriver.compare}. It is undefined if the gate is too old to compare. */
       readonly compares?: boolean;
+      /**
+       * The bytes that the gate has sent, and those that it has left out because their checksums matched. A gate of
+       * release 0.2.0 does not report them, and cannot replicate discards either.
+       */
+      readonly traffic?: { readonly sent_bytes: number; readonly matched_bytes: number };
+      /** The guest's writes take the fast path. */
+      readonly fast_path?: boolean;
       /** The secondary has acknowledged writes that are not known to be on its stable storage. */
       readonly unsynced?: boolean;
       /** The primary replica returned an I/O error when the gate read such writes to send them again. */
@@ -167,6 +174,8 @@ export interface MirrorJob {
   readonly own_failed?: true;
   /** The guest was started with a socket for its flushes. */
   readonly forwards_flushes?: true;
+  /** What frees space on both replicas: the zeros that the guest writes, or its discards as well. */
+  readonly frees?: 'zeros' | 'discards';
   /** An error of the primary replica pauses the guest. */
   readonly pauses_on_error?: true;
 }

@@ -1,5 +1,6 @@
-/* Lets the gate start, watch and stop the threads of the fast path. fast-path.ts describes the three functions. */
+/* Lets the gate start, watch and stop the threads of the fast path. fast-path.ts describes the functions. */
 #include "fast-path.h"
+#include "holes.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <node_api.h>
@@ -149,7 +150,8 @@ NAPI_MODULE_INIT() {
       {.utf8name = "start", .method = start},
       {.utf8name = "stop", .method = stop},
       {.utf8name = "status", .method = status},
+      {.utf8name = "holeEnd", .method = hole_end},
   };
-  napi_define_properties(env, exports, 3, functions);
+  napi_define_properties(env, exports, sizeof functions / sizeof *functions, functions);
   return exports;
 }

@@ -12,7 +12,8 @@ enum { KEY_BYTES = 32, BUFFER_BYTES = 256 << 10, MAX_REQUEST_BYTES = 32 << 20 };
 
 /* The messages are NBD's requests and simple replies, whose integers are big-endian. A ping is our own command. */
 enum { REQUEST_MAGIC = 0x25609513, REPLY_MAGIC = 0x67446698 };
-enum { COMMAND_WRITE = 1, COMMAND_DISCONNECT = 2, COMMAND_FLUSH = 3, COMMAND_ZERO = 6, COMMAND_PING = 0x8000 };
+enum { COMMAND_WRITE = 1, COMMAND_DISCONNECT = 2, COMMAND_FLUSH = 3, COMMAND_TRIM = 4, COMMAND_ZERO = 6 };
+enum { COMMAND_PING = 0x8000 };
 enum { FLAG_NO_HOLE = 2 };
 
 struct __attribute__((packed)) request {

@@ -132,6 +132,8 @@ static bool read_request(struct primary *p) {
   struct end *end = p->end;
   struct request request;
   if (!take_input(p, &request, sizeof request)) return false;
+  /* The discarded range of the primary replica is a hole now, so that of the secondary must read as zeros too. */
+  if (be16toh(request.type) == COMMAND_TRIM) request.type = htobe16(COMMAND_ZERO);
   if (be32toh(request.magic) != REQUEST_MAGIC || !is_cacheable_write(end, &request))
     return add_flush(p, end->qemu_fd, &request);
 

@@ -7,7 +7,7 @@
  * QEMU gets its reply only when the whole write is in the secondary replica. Until then, QEMU sends no other write for
  * the same range. This file does no I/O.
  */
-import { hash } from 'node:crypto';
+import { type BlockSum, sha256_sum } from './block-sums.ts';
 import { type Message, MessageTap } from './message-tap.ts';
 import {
   command,
@@ -19,8 +19,6 @@ import {
 
 /** This is the granularity of the bitmap in which QEMU records the blocks that differ. */
 export const block_bytes = 64 << 10;
-const sum_bytes = 32;
-const sums_flag = 0x8000;
 /** QEMU copies in pieces of this size at most. */
 const max_compared_bytes = 1 << 20;
 /**
@@ -30,6 +28,14 @@ const max_compared_bytes = 1 << 20;
 const max_runs = 4;
 
 const no_data: Message = { data_bytes: 0 };
+/** The export ignores a discard, but the range must read as zeros, like the hole that it has left in the primary replica. */
+const discard_as_zeros: Message = {
+  data_bytes: 0,
+  replace(request) {
+    request.writeUInt16BE(command.write_zeroes, 6);
+    return [request];
+  },
+};
 
 /**
  * Both gates intercept the requests and the replies of a connection. A `TransmissionGuard` has already validated the
@@ -42,8 +48,8 @@ abstract class Taps {
     const type = bytes.readUInt16BE(at + 6);
     const data_bytes = bytes.readUInt32BE(at + 24);
     if (type === command.read) this.expected.set(bytes.readBigUInt64BE(at + 8), { data_bytes });
-    // Zeros have a length, but no data that would have to be buffered.
-    const is_too_large = type !== command.write_zeroes && data_bytes > max_compared_bytes;
+    const has_data = type === command.read || type === command.write;
+    const is_too_large = has_data && data_bytes > max_compared_bytes;
     const own = is_too_large ? null : this.take(type, bytes.readUInt16BE(at + 4), data_bytes);
     return own ?? (type === command.write ? { data_bytes } : no_data);
   });
@@ -65,27 +71,43 @@ abstract class Taps {
  */
 export class ChecksumClient extends Taps {
   readonly #compares: () => boolean;
+  readonly #sum: BlockSum;
+  #matched_bytes = 0;
 
   /** @param compares is called for each large write, and says whether checksums are compared for it */
-  constructor(compares: () => boolean) {
+  constructor(compares: () => boolean, sum: BlockSum = sha256_sum) {
     super();
     this.#compares = compares;
+    this.#sum = sum;
+  }
+
+  /** How much data was not sent, because the secondary had it. */
+  get matched_bytes(): number {
+    return this.#matched_bytes;
   }
 
   protected take(type: number, _flags: number, length: number): Message | null {
+    if (type === command.trim) return discard_as_zeros;
     if (type !== command.write || length < block_bytes || !this.#compares()) return null;
-    return { data_bytes: length, replace: (write) => [this.#ask(write)] };
+    return {
+      data_bytes: length,
+      replacePieces: (pieces) => [this.#ask(split(pieces, request_header_bytes))],
+    };
   }
 
-  #ask(write: Buffer): Buffer {
-    const data = write.subarray(request_header_bytes);
-    const own = sumsOf(data);
-    this.expected.set(write.readBigUInt64BE(8), {
-      data_bytes: own.length * sum_bytes,
-      replace: (reply) => this.#goOn(write, differing(own, reply.subarray(reply_header_bytes)), reply),
+  #ask(write: Blocks): Buffer {
+    this.expected.set(write.header.readBigUInt64BE(8), {
+      data_bytes: write.blocks.length * this.#sum.bytes,
+      replace: (reply) => {
+        // Summing only now lets the request leave at once, so that both hosts work at the same time.
+        const runs = differing(write.blocks.map(this.#sum.of), reply.subarray(reply_header_bytes));
+        const sent = runs.flatMap((run) => dataOf(write, run));
+        this.#matched_bytes += write.header.readUInt32BE(24) - lengthOf(sent);
+        return this.#goOn(write, runs, reply);
+      },
     });
-    const ask = Buffer.from(write.subarray(0, request_header_bytes));
-    ask.writeUInt16BE(sums_flag, 4);
+    const ask = Buffer.from(write.header);
+    ask.writeUInt16BE(this.#sum.flag, 4);
     ask.writeUInt16BE(command.read, 6);
     return ask;
   }
@@ -93,15 +115,15 @@ export class ChecksumClient extends Taps {
   /**
    * Sends the next range of blocks that differ. If none is left, the last reply goes to QEMU as the reply to its write.
    */
-  #goOn(write: Buffer, [run, ...rest]: readonly Run[], reply: Buffer): readonly Buffer[] {
+  #goOn(write: Blocks, [run, ...rest]: readonly Run[], reply: Buffer): readonly Buffer[] {
     if (run === undefined) return [reply.subarray(0, reply_header_bytes)];
-    const data = write.subarray(request_header_bytes).subarray(run.from, run.to);
-    const header = Buffer.from(write.subarray(0, request_header_bytes));
-    header.writeBigUInt64BE(write.readBigUInt64BE(16) + BigInt(run.from), 16);
-    header.writeUInt32BE(data.length, 24);
-    this.requests.insert(header, data);
+    const data = dataOf(write, run);
+    const header = Buffer.from(write.header);
+    header.writeBigUInt64BE(header.readBigUInt64BE(16) + BigInt(run.from * block_bytes), 16);
+    header.writeUInt32BE(lengthOf(data), 24);
+    this.requests.insert(header, ...data);
     const replace = (next: Buffer) => this.#goOn(write, rest, next);
-    this.expected.set(write.readBigUInt64BE(8), { data_bytes: 0, replace });
+    this.expected.set(header.readBigUInt64BE(8), { data_bytes: 0, replace });
     return [];
   }
 }
@@ -112,21 +134,35 @@ export class ChecksumClient extends Taps {
  * fill a sparse replica.
  */
 export class ChecksumServer extends Taps {
+  readonly #sums: readonly BlockSum[];
+  readonly #takesZeros: (request: Buffer) => boolean;
+
+  /** @param takesZeros may keep a request for zeros, which it must then answer or insert again */
+  constructor(
+    sums: readonly BlockSum[] = [sha256_sum],
+    takesZeros: (request: Buffer) => boolean = () => false,
+  ) {
+    super();
+    this.#sums = sums;
+    this.#takesZeros = takesZeros;
+  }
+
   protected take(type: number, flags: number, length: number): Message | null {
-    if (type === command.write_zeroes && (flags & no_hole_flag) !== 0) {
+    if (type === command.write_zeroes) {
       const sparse = (zeros: Buffer) => {
         zeros.writeUInt16BE(flags & ~no_hole_flag, 4);
-        return [zeros];
+        return this.#takesZeros(zeros) ? [] : [zeros];
       };
       return { data_bytes: 0, replace: sparse };
     }
-    if (type !== command.read || flags !== sums_flag) return null;
-    const summed = (reply: Buffer) => [
-      reply.subarray(0, reply_header_bytes),
-      ...sumsOf(reply.subarray(reply_header_bytes)),
-    ];
+    const sum = type === command.read && this.#sums.find(({ flag }) => flag === flags);
+    if (!sum) return null;
+    const summed = (reply: readonly Buffer[]) => {
+      const { header, blocks } = split(reply, reply_header_bytes);
+      return [header, ...blocks.map(sum.of)];
+    };
     const plain = (read: Buffer) => {
-      this.expected.set(read.readBigUInt64BE(8), { data_bytes: length, replace: summed });
+      this.expected.set(read.readBigUInt64BE(8), { data_bytes: length, replacePieces: summed });
       read.writeUInt16BE(0, 4);
       return [read];
     };
@@ -134,26 +170,46 @@ export class ChecksumServer extends Taps {
   }
 }
 
-/** A range within the data of a write. `to` may be beyond the end of that data. */
+/** A message, with the pieces of each block of its data. */
+interface Blocks {
+  readonly header: Buffer;
+  readonly blocks: readonly (readonly Buffer[])[];
+}
+
+/** A range of blocks, by their indexes. It excludes `to`. */
 interface Run {
   readonly from: number;
   to: number;
 }
 
-function sumsOf(data: Buffer): readonly Buffer[] {
-  return Array.from({ length: Math.ceil(data.length / block_bytes) }, (_, at) =>
-    hash('sha256', data.subarray(at * block_bytes, (at + 1) * block_bytes), 'buffer'),
-  );
+const dataOf = ({ blocks }: Blocks, { from, to }: Run): readonly Buffer[] => blocks.slice(from, to).flat();
+const lengthOf = (pieces: readonly Buffer[]): number => pieces.reduce((sum, { length }) => sum + length, 0);
+
+function split(pieces: readonly Buffer[], header_bytes: number): Blocks {
+  const parts: Buffer[][] = [[]];
+  let missing_bytes = header_bytes;
+  for (const piece of pieces) {
+    for (let at = 0; at < piece.length; ) {
+      if (missing_bytes === 0) {
+        parts.push([]);
+        missing_bytes = block_bytes;
+      }
+      const taken = piece.subarray(at, at + missing_bytes);
+      parts.at(-1)!.push(taken);
+      at += taken.length;
+      missing_bytes -= taken.length;
+    }
+  }
+  return { header: Buffer.concat(parts[0]!), blocks: parts.slice(1) };
 }
 
 function differing(own: readonly Buffer[], theirs: Buffer): readonly Run[] {
   const runs: Run[] = [];
   for (const [at, sum] of own.entries()) {
-    if (sum.equals(theirs.subarray(at * sum_bytes, (at + 1) * sum_bytes))) continue;
-    const [from, to] = [at * block_bytes, (at + 1) * block_bytes];
+    if (sum.equals(theirs.subarray(at * sum.length, (at + 1) * sum.length))) continue;
     const last = runs.at(-1);
-    if (last !== undefined && (last.to === from || runs.length === max_runs)) last.to = to;
-    else runs.push({ from, to });
+    if (last !== undefined && (last.to === at || runs.length === max_runs)) last.to = at + 1;
+    else runs.push({ from: at, to: at + 1 });
   }
   return runs;
 }

@@ -11,9 +11,9 @@ const requests = Buffer.concat([
   request({ type: 'write', handle: 4n, data }),
   request({ type: 'disconnect', handle: 5n }),
 ]);
-const answers = Buffer.concat([1n, 2n, 3n, 4n].map((handle) => reply(handle, 5)));
+const answers = Buffer.concat([1n, 2n, 3n, 4n].map((handle) => reply(handle, handle === 2n ? 0 : 5)));
 
-test('every request but a disconnect is answered with EIO, once, wherever it is cut', () => {
+test('every request but a disconnect is answered once, and only a flush after an error succeeds', () => {
   for (const list of [...everySplit(requests), chunks(requests, 1)]) {
     const stub = new ErrorAnswers();
     assert.deepEqual(Buffer.concat(list.flatMap((chunk) => stub.push(chunk))), answers);

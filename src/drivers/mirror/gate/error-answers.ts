@@ -1,16 +1,26 @@
 /**
- * Answers every NBD request with EIO, and never with anything else. The errors make QEMU stop mirroring, so that the
- * guest continues without its secondary replica. A request is answered when all of it has arrived, and its data is
- * discarded.
+ * Answers NBD requests with EIO. The errors make QEMU stop mirroring, so that the guest continues without its secondary
+ * replica. A request is answered when all of it has arrived, and its data is discarded.
+ *
+ * Only a flush succeeds, and only after an error has stopped the job. It promises nothing, because no write on this
+ * connection has succeeded. QEMU needs it to change the options of the job's target.
  */
 import { HeaderScanner } from './header-scanner.ts';
-import { command, errorReply, NbdFault, request_header_bytes, requestPayload } from './nbd-wire.ts';
+import {
+  command,
+  errorReply,
+  NbdFault,
+  request_header_bytes,
+  requestPayload,
+  writeReply,
+} from './nbd-wire.ts';
 
 export class ErrorAnswers {
   readonly #scanner: HeaderScanner;
   #next: Buffer | null = null;
   #answers: Buffer[] = [];
   #disconnecting = false;
+  #has_failed = false;
 
   constructor() {
     this.#scanner = new HeaderScanner({
@@ -38,8 +48,12 @@ export class ErrorAnswers {
     if (this.#disconnecting) return new NbdFault('a request after the disconnect');
     const payload = requestPayload(bytes, at);
     if (typeof payload !== 'number') return payload;
-    if (bytes.readUInt16BE(at + 6) === command.disconnect) this.#disconnecting = true;
+    const type = bytes.readUInt16BE(at + 6);
+    if (type === command.disconnect) this.#disconnecting = true;
+    else if (type === command.flush && this.#has_failed)
+      this.#next = writeReply(bytes.readBigUInt64BE(at + 8), null);
     else this.#next = errorReply(bytes, at);
+    this.#has_failed = true;
     return payload;
   }
 }

@@ -11,6 +11,8 @@ export interface Message {
    * unchanged.
    */
   readonly replace?: (whole: Buffer) => readonly Buffer[];
+  /** Like `replace`, for a large message. It receives the pieces in which the message arrived, which saves a copy. */
+  readonly replacePieces?: (pieces: readonly Buffer[]) => readonly Buffer[];
 }
 
 export class MessageTap {
@@ -19,7 +21,7 @@ export class MessageTap {
   /** The beginning of a header whose rest has not arrived yet. */
   #part: Buffer | null = null;
   #left_bytes = 0;
-  #replace: Message['replace'];
+  #replace: Message['replacePieces'];
   readonly #taken: Buffer[] = [];
   readonly #inserted: Buffer[] = [];
 
@@ -32,6 +34,11 @@ export class MessageTap {
   /** Queues a whole message. A later {@link push} returns it between two other messages. */
   insert(...pieces: readonly Buffer[]): void {
     this.#inserted.push(...pieces);
+  }
+
+  /** Removes the inserted pieces that {@link push} has not returned yet, and returns them. */
+  withdraw(): readonly Buffer[] {
+    return this.#inserted.splice(0);
   }
 
   /** Returns the bytes that can be forwarded now. */
@@ -49,16 +56,16 @@ export class MessageTap {
           this.#part = bytes.subarray(at);
           return;
         }
-        const { data_bytes, replace } = this.#look(bytes, at);
+        const { data_bytes, replace, replacePieces } = this.#look(bytes, at);
         this.#left_bytes = this.#header_bytes + data_bytes;
-        this.#replace = replace;
+        this.#replace = replace ? (pieces) => replace(Buffer.concat(pieces)) : replacePieces;
       }
       const step = Math.min(this.#left_bytes, bytes.length - at);
       (this.#replace ? this.#taken : out).push(step === bytes.length ? bytes : bytes.subarray(at, at + step));
       at += step;
       this.#left_bytes -= step;
       if (this.#left_bytes > 0) return;
-      if (this.#replace) out.push(...this.#replace(Buffer.concat(this.#taken.splice(0))));
+      if (this.#replace) out.push(...this.#replace(this.#taken.splice(0)));
       if (this.#inserted.length > 0) out.push(...this.#inserted.splice(0));
     }
   }

@@ -97,7 +97,7 @@ export class TransmissionGuard {
   }
 
   /** Records that the caller has answered a write in place of the server. */
-  answered({ handle }: Write): void {
+  answered({ handle }: Pick<Write, 'handle'>): void {
     this.#in_flight.delete(handle);
   }
 
