@@ -48,12 +48,22 @@ export const generation_commands = {
   /** The node's replica does not show its recorded generation, which is `if_number`. No data is given up yet. */
   'mirror-outdated': command({
     level: 6,
-    fields: { disk: is.id, node: is.id, if_number: is.ordinal, fault: replicaFault },
-    apply(draft, { disk: uuid, node, if_number, fault, time }): void {
+    fields: {
+      disk: is.id,
+      node: is.id,
+      if_number: is.ordinal,
+      fault: replicaFault,
+      /** A process still writes the former file, so even a copy of the present generation is outdated. */
+      is_open: z.boolean(),
+    },
+    apply(draft, { disk: uuid, node, if_number, fault, is_open, time }): void {
       const [disk, record] = [draft.get('disks', uuid), draft.get('replica_generations', uuid)];
       if (!disk?.mirror || !record || recordedGeneration(draft, uuid, node)?.number !== if_number)
         refuse('stale', `the replica of disk ${uuid} is no longer in generation ${if_number}`);
-      draft.put('replica_generations', uuid, { ...record, last_fault: { node, fault, time } });
+      const replicas = record.replicas.map((replica) =>
+        is_open && replica.node === node ? { ...replica, number: if_number + 1 } : replica,
+      );
+      draft.put('replica_generations', uuid, { ...record, replicas, last_fault: { node, fault, time } });
       putMirror(draft, disk, withFault(disk.mirror, node, fault), time);
       const { owner, disks } = draft.instance(disk.instance);
       if (node !== owner.node) return;

@@ -54,10 +54,16 @@ export function outdatedReplicas(state: Reader, { disks }: Instance, only_on?: s
     );
 }
 
-/** The nodes that an administrator may choose from. It is empty unless a primary replica is outdated. */
+/** Whether the owner's replica is outdated, or has failed while the one that was to take its place is outdated. */
+export function lacksCurrentPrimary(mirror: DiskMirror | undefined, owner: string): boolean {
+  const relied_on = mirror?.own_failed ? [owner, ...mirror.in_sync] : [owner];
+  return relied_on.some((node) => faultOn(mirror, node));
+}
+
+/** The nodes that an administrator may choose from. It is empty unless a disk {@link lacksCurrentPrimary}. */
 export function choosableNodes(state: Reader, { disks, owner }: Instance): readonly string[] {
   const mirrors = disks.flatMap((uuid) => state.get('disks', uuid)?.mirror ?? []);
-  const { nodes = [] } = mirrors.find((mirror) => faultOn(mirror, owner.node)) ?? {};
+  const { nodes = [] } = mirrors.find((mirror) => lacksCurrentPrimary(mirror, owner.node)) ?? {};
   return nodes.filter((node) => !mirrors.some((mirror) => isAbsent(faultOn(mirror, node))));
 }
 

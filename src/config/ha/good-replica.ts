@@ -1,6 +1,12 @@
 /** Mirrored disks whose owner's copy has failed: where the better one is (docs/internals/mirror.md, "Disk errors"). Pure. */
 
-import { choosableNodes, currentNodes, faultOn, outdatedReplicas } from '../disks/generations.ts';
+import {
+  choosableNodes,
+  currentNodes,
+  faultOn,
+  lacksCurrentPrimary,
+  outdatedReplicas,
+} from '../disks/generations.ts';
 import { halfWritten } from '../disks/overwrite.ts';
 import { isSwitched } from '../disks/switched.ts';
 import type { Disk, Instance, Node } from '../model.ts';
@@ -35,10 +41,11 @@ export function soundNode(
 /** Says what is wrong and what to do if a primary replica of the instance is outdated, and is null otherwise. */
 export function outdatedPrimary(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
   const { name, owner } = instance;
-  if (outdatedReplicas(state, instance, owner.node).length === 0) return null;
+  if (!instance.disks.some((uuid) => lacksCurrentPrimary(state.get('disks', uuid)?.mirror, owner.node)))
+    return null;
   const found = outdatedReplicas(state, instance).join(', and ');
   const sound = soundNodeIn(state, instance);
-  if (sound !== null)
+  if (sound !== null && outdatedReplicas(state, instance, sound.uuid).length === 0)
     return `${found}; node ${sound.name} has the current data of ${name}: skein instance failover ${name}`;
   const choices = choosableNodes(state, instance).map(
     (node) => `skein instance failover --from-kept-replica -n ${state.get('nodes', node)?.name} ${name}`,

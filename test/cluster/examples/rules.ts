@@ -25,7 +25,7 @@ const exclusions: readonly (readonly [reason: string, pattern: RegExp])[] = [
   ],
   [
     'it takes long or needs a rare failure, and has a test of its own',
-    /\/(kept-replica|change-address|shutdown)\.md:|burnin| maintenance (run|status|pause|resume)| --follow$| upgrade --to /,
+    /\/(kept-replica|outdated-replica|change-address|shutdown)\.md:|burnin| maintenance (run|status|pause|resume)| --follow$| upgrade --to /,
   ],
   ['it waits for a person', /: skein (watch|top|logs .*-f|instance console \w+|user totp \w+)$/],
   ['it has a placeholder', / [A-Z]{2,}\b|\$/],

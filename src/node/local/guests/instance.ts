@@ -143,6 +143,7 @@ export async function bootInstance(
     // If it has ended since, another would run without its second copies, which the log believes in.
     return driver.start(guest, { paused: args.paused, here: mirrors === null, ...(opened && { opened }) });
   });
+  if (mirrors?.size) await world.generations.advance(instance.uuid, true);
   return null;
 }
 

@@ -4,6 +4,7 @@
  * needs the same back-off as any other failure.
  */
 import { byUuid } from '../../../../config/by-uuid.ts';
+import { faultOn } from '../../../../config/disks/generations.ts';
 import type { Disk, Instance, Job } from '../../../../config/model.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
 import { evidenceFor, isHealthy } from '../evidence.ts';
@@ -75,7 +76,10 @@ function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): 
     }
     case 'failed':
       // This repair must move the guest off a failed disk replica, so a guest that still runs there is no success.
-      if (instance.disks.some((uuid) => byUuid(view.disks ?? [], uuid)?.mirror?.own_failed)) return attempt;
+      for (const uuid of instance.disks) {
+        const mirror = byUuid(view.disks ?? [], uuid)?.mirror;
+        if (mirror?.own_failed || faultOn(mirror, instance.owner.node)) return attempt;
+      }
       // If the guest runs although the repair failed, something else has started it, such as an administrator.
       return !view.busy.has(instance.uuid) && isSeenRunning(instance, view) ? become('started') : attempt;
   }

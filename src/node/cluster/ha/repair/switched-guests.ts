@@ -4,6 +4,7 @@
  * node has no room keeps running, and migrates when there is room.
  */
 import { byUuid } from '../../../../config/by-uuid.ts';
+import { faultOn } from '../../../../config/disks/generations.ts';
 import { isSwitched } from '../../../../config/disks/switched.ts';
 import type { Instance } from '../../../../config/model.ts';
 import type { HaWorld } from '../world.ts';
@@ -12,7 +13,13 @@ import { isReportedDown } from './attempts.ts';
 /** The next attempt for a switched guest, or null if the instance is not switched or its guest has ended. */
 export function switchedRepair(world: HaWorld, instance: Instance): 'migrate' | 'restart' | null {
   const { uuid, owner, disks } = instance;
-  if (!isSwitched(byUuid(world.disks, disks[0] ?? '')?.mirror, owner.node)) return null;
+  const mirrors = disks.map((disk) => byUuid(world.disks, disk)?.mirror);
+  // A guest whose primary image was deleted still has it open and intact, so it can leave in the same way.
+  const faults = mirrors.flatMap((mirror) =>
+    mirror?.own_failed ? 'failed' : (faultOn(mirror, owner.node) ?? []),
+  );
+  const is_deleted = faults.length > 0 && faults.every((fault) => fault === 'missing');
+  if (!is_deleted && !isSwitched(mirrors[0], owner.node)) return null;
   if (byUuid(world.nodes, owner.node)?.boot !== owner.boot) return null;
   const live = world.live.get(owner.node);
   if (live !== undefined && isReportedDown(instance, live, world.now_ms, world.job_ended_at_ms)) return null;

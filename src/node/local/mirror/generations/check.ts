@@ -45,6 +45,12 @@ async function observe(
   }
 }
 
+async function isOpen(deps: CheckDeps, { instance, disk, mirror }: MirroredDisk): Promise<boolean> {
+  if (instance.owner.node === deps.node_uuid) return hasGuest(deps, instance.uuid);
+  const statuses = mirror.even ? [] : await deps.drivers.mirror.status();
+  return statuses.some((one) => one.role === 'replica' && one.disk === disk.uuid && one.connected);
+}
+
 /**
  * Resolves to what is wrong with this host's replica, or to null if it is current or has no generation yet.
  * @param told the recorded generation according to another node
@@ -73,10 +79,11 @@ export async function checkReplica(
     return null;
   }
   env.log('error', 'a replica is outdated', { instance: one.instance.name, disk, fault });
+  const is_open = !faultOn(mirror, node) && (await isOpen(deps, one));
   // The export may still write the file that was replaced. A guest with a failed primary replica may depend on that.
   if (one.instance.owner.node !== node && !mirror.own_failed)
     await deps.drivers.mirror.close(disk, mirror.epoch - 1);
-  await deps.propose({ type: 'mirror-outdated', time, disk, node, if_number: number, fault });
+  await deps.propose({ type: 'mirror-outdated', time, disk, node, if_number: number, fault, is_open });
   return problem;
 }
 

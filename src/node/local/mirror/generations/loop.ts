@@ -18,8 +18,8 @@ import { act_timeout_ms, type MirrorLoopDeps } from '../loop-deps.ts';
 import { isUsedByJob } from '../used-by-job.ts';
 import { checkReplica, faultOf, generationsOf, replicaProblem } from './check.ts';
 
-/** A host whose replicas are written all the time advances them at every tenth pass. */
-const passes_per_advance = 10;
+/** A host whose replicas are written all the time advances them once in this many passes. */
+const passes_per_advance = 20;
 /** After a quiet time, this many advances may follow each other at once. */
 const burst = 3;
 /** Each advance of a volume rewrites the metadata of its whole volume group. */
@@ -45,7 +45,7 @@ interface Listing {
   readonly until_ms: number;
 }
 
-/** It changes when writes to a replica may have ended, as at a stop, a migration or the loss of the other replica. */
+/** It changes when writes to a replica may have begun or ended, as at a start, a migration or the loss of the other replica. */
 const phaseOf = ({ mirror }: MirroredDisk): string =>
   `${mirror.epoch} ${mirror.in_sync.length} ${mirror.even}`;
 
@@ -88,8 +88,8 @@ export class GenerationLoop {
   }
 
   /**
-   * Advances those of the instance's replicas on this host that have been written. It neither rejects nor waits long.
-   * @param will_write they are about to be overwritten, so all are advanced
+   * Advances the instance's replicas on this host. It neither rejects nor waits long.
+   * @param will_write they are being written from now on, so their ctime need not be kept
    */
   async advance(uuid: string, will_write = false): Promise<void> {
     const { env, state } = this.#deps;
@@ -98,11 +98,7 @@ export class GenerationLoop {
     if (disks.length === 0) return;
     const all = disks.map(async (one): Promise<Advance | null> => {
       const activity = await this.#activity(one);
-      return this.#updates.take(one.disk.uuid, async () =>
-        will_write || activity !== this.#seen.get(one.disk.uuid)?.activity
-          ? this.#update(one, activity, will_write)
-          : null,
-      );
+      return this.#updates.take(one.disk.uuid, () => this.#update(one, activity, will_write));
     });
     const recorded = Promise.all(all).then((advances) => this.#record(advances));
     await within(env.after, recorded, patience_ms, 'advancing a generation').catch((error: Error) =>
@@ -143,7 +139,7 @@ export class GenerationLoop {
 
   /** Large clusters and full hosts go slower, which bounds the entries in the Raft log and the work of a host. */
   #passMs(): number {
-    return Math.max(1_000, 50 * this.#deps.state.count('nodes'), 100 * this.#seen.size);
+    return Math.max(500, 25 * this.#deps.state.count('nodes'), 50 * this.#seen.size);
   }
 
   #instances(): readonly Instance[] {
@@ -212,17 +208,15 @@ export class GenerationLoop {
     // The job may be creating or removing the replica.
     if (activity === '' && isUsedByJob(state, instance)) return null;
     const seen = recordedGeneration(state, uuid, node_uuid) && this.#seen.get(uuid);
-    if (activity === seen?.activity) {
-      this.#seen.set(uuid, { ...seen, phase: phaseOf(one) });
+    const is_new_phase = seen?.phase !== phaseOf(one);
+    if (seen && activity === seen.activity && !is_new_phase) return null;
+    // Skein does not write it now. An advance could overwrite the generation of a copy that is just being restored.
+    if (seen && mirror.even && (!is_new_phase || activity === seen.activity)) {
+      await checkReplica(this.#deps, one);
+      this.#seen.set(uuid, { ...seen, activity, phase: phaseOf(one) });
       return null;
     }
-    if (seen?.phase === phaseOf(one) && activity !== '') {
-      // Skein is not the writer. An advance could overwrite the generation of a copy that is just being restored.
-      if (mirror.even) {
-        await checkReplica(this.#deps, one);
-        this.#seen.set(uuid, { ...seen, activity });
-        return null;
-      }
+    if (seen && !is_new_phase && activity !== '') {
       const is_volume = volumeTemplate(disk.dev_type, disk.logical_id) !== disk.dev_type;
       if (!has_credit || (is_volume && env.now_ms() < seen.at_ms + volume_interval_ms)) return null;
       this.#spent = true;
