@@ -30,6 +30,7 @@ export type Act =
         | 'kill-agent'
         | 'kill-keeper'
         | 'end-guest'
+        | 'power-off-guest'
         | 'shut-guest';
       readonly host: string;
     }
@@ -331,6 +332,8 @@ export class Acts {
         return true;
       case 'end-guest':
         return host.endGuest(null);
+      case 'power-off-guest':
+        return host.powerOffGuest();
       case 'shut-guest':
         return host.endGuest(0);
       case 'freeze-agent':

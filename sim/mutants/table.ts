@@ -1,5 +1,6 @@
 /** All mutants of the source. Those of the lease model's rules are its parameters (sim/lease), and counted apart. */
 
+import { skipped_comparison_mutants } from './skipped-comparisons.ts';
 import { agent_mutants } from './agents.ts';
 import { balloon_mutants } from './balloons.ts';
 import { ceph_mutants } from './ceph.ts';
@@ -39,6 +40,7 @@ export const mutants: readonly Mutant[] = [
   ...latecomer_mutants,
   ...mirror_mutants,
   ...generation_mutants,
+  ...skipped_comparison_mutants,
   ...ceph_mutants,
   ...drbd_mutants,
   ...deletion_mutants,

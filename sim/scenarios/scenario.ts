@@ -28,6 +28,7 @@ const act = z.discriminatedUnion('do', [
       'kill-keeper',
       'end-guest',
       'shut-guest',
+      'power-off-guest',
     ]),
     host,
   }),

@@ -285,6 +285,7 @@ function createMigration(control: Control, start: Start): Pick<HypervisorDriver,
 }
 
 const stateOf = (guest: SimGuest | undefined, frozen: boolean): GuestInfo['state'] => {
+  if (!frozen && guest?.powered_off && !guest.asked) return 'shutdown';
   if (frozen || guest?.monitor === 'stopped' || guest?.awaits === true) return 'paused';
   return guest?.monitor === 'prelaunch' ? 'starting' : 'running';
 };

@@ -362,6 +362,16 @@ export class SimHost {
     return true;
   }
 
+  /** A guest powers itself off, and its process stays, as that of a mirrored guest does. */
+  powerOffGuest(): boolean {
+    const guest = [...(this.#kernel?.guests.values() ?? [])].find(({ running }) => running);
+    if (guest === undefined) return false;
+    guest.powered_off = true;
+    guest.monitor = 'stopped';
+    this.#kernel?.settle(guest);
+    return true;
+  }
+
   /** Agent, keeper and guests stand still, as under a hypervisor that pauses the host itself. */
   freezeHost(duration_ms: number): void {
     const kernel = this.#kernel;

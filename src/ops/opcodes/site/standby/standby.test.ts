@@ -360,7 +360,7 @@ for (const [disk_template, method, detached] of [
     addProd(w);
     // The usual fake UUIDs are too short to tell two disks with the same serial number apart.
     const ports = w.ports({});
-    t.after(lead({ ...w, ports: () => ({ ...ports, draw: { ...ports.draw, uuid: randomUUID } }) }, 1).stop);
+    t.after(lead({ ...w, ports: () => ({ ...ports, uuid: randomUUID }) }, 1).stop);
     enableDrbd(w);
     w.apply({ type: 'site-set', time: 1, name: 'prod', changes: { disk_template } });
     deliver(w, 1, { disks: [sentDisk(1, 16), sentDisk(2, 16)] });
