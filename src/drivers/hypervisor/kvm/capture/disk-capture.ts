@@ -260,6 +260,8 @@ export class KvmCapture implements DiskCapture {
   /** QEMU fails every read that could return wrong data, so this only finds the reason for a failure. */
   async check(name: string): Promise<void> {
     this.#need(name);
+    if ((await this.#guests.record(name))?.switched_to !== undefined)
+      throw new DriverError('failed', `a disk of instance ${name} failed while it was being read`);
     const is_same = (await this.#guests.exists(name)) && (await this.#guests.record(name))?.capture;
     if (!is_same) throw new DriverError('failed', `instance ${name} stopped while its disks were being read`);
   }
