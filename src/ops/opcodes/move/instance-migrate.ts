@@ -467,7 +467,8 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
   await ctx.log(
     `Migrated ${mib} MiB ${sent.postcopy ? 'before post-copy ' : ''}in ${seconds(sent.total_ms)}; downtime ${seconds(sent.stood_ms)}${then}. Instance ${facts.name} now runs on node ${target.name} (epoch ${epoch})`,
   );
-  if (plan.mirrored) await awaitSecond(ctx, facts);
+  // A replica that has failed is not back soon, and the wait would block repairs.
+  if (plan.mirrored) await awaitSecond(ctx, facts, sent.differs ? 0 : second_timeout_ms);
 }
 
 /** Its own disks, and those that its guest uses until its next start. */
@@ -494,7 +495,11 @@ async function refuseUnsentData(ctx: RunContext, facts: InstanceFacts, guest: Gu
 }
 
 /** The next one who moves it, or takes a host down, needs both copies. */
-async function awaitSecond(ctx: RunContext, { uuid, name, node_name }: InstanceFacts): Promise<void> {
+async function awaitSecond(
+  ctx: RunContext,
+  { uuid, name, node_name }: InstanceFacts,
+  timeout_ms: number,
+): Promise<void> {
   const alone_ms = await ctx.learn('second', async () => {
     const begun_s = ctx.wall();
     const hasBoth = () =>
@@ -503,7 +508,7 @@ async function awaitSecond(ctx: RunContext, { uuid, name, node_name }: InstanceF
       );
     // 0: they did all the time, or do again by now.
     if (hasBoth()) return 0;
-    return (await ctx.until(hasBoth, second_timeout_ms, `the replica on node ${node_name} to be in sync`))
+    return (await ctx.until(hasBoth, timeout_ms, `the replica on node ${node_name} to be in sync`))
       ? Math.round((ctx.wall() - begun_s) * 1000)
       : null;
   });
