@@ -50,6 +50,8 @@ const act = z.discriminatedUnion('do', [
     host,
     on: z.boolean(),
     keeps: z.exactOptional(z.boolean()),
+    pauses: z.exactOptional(z.boolean()),
+    sync_ms: z.exactOptional(z.number()),
   }),
   z.strictObject({ do: z.literal('replicas'), host, change: z.enum(replica_changes) }),
   z.strictObject({ do: z.literal('disk-room'), host, bytes: z.number().min(0).nullable() }),
