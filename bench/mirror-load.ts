@@ -123,7 +123,7 @@ async function addDisk(
       even: true,
       ...(flush_socket && { flush_socket }),
     };
-    await beginReplicas(client, [{ uuid, path, mode: 'rw', mirror }]);
+    await beginReplicas(client, [{ uuid, path, mode: 'rw', mirror }], { flushes: true, discards: false });
   }
   const nodes = (await client.execute('query-named-block-nodes', { flat: true }, timeout_ms)) as Record<
     string,

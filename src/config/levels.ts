@@ -171,3 +171,5 @@ export function levelHas(level: number, feature: Feature): boolean {
 
 /** From this level on, guests send their flushes to the disk gate. An older release's gate would never answer them. */
 export const mirror_flushes_level = 5;
+/** From this level on, the discards of a mirrored disk are replicated where QEMU passes them on. */
+export const mirror_discards_level = 6;

@@ -203,7 +203,7 @@ export const kvm_parameters: ParameterTable = {
     'guest',
     oneOf('default', 'ignore', 'unmap'),
     'ignore',
-    'Whether discard (TRIM) requests free space in the disk image; they never do with the template mirror',
+    'Whether discard (TRIM) requests free space in the disk image; with the template mirror, that depends on QEMU, and written zeros free space too',
   ),
   disk_type: parameter(
     { concerns: 'guest', members: member_disk_types },

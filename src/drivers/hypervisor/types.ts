@@ -22,6 +22,8 @@ export interface GuestDisk {
    * copies have it, or when the export returns an error.
    */
   readonly mirror?: GuestMirror;
+  /** The disk is opened before it gets its `mirror`, as on the target of a migration. */
+  readonly awaits_mirror?: true;
   /** An I/O error pauses the guest, which never sees it. This is fixed for the life of the process. */
   readonly pauses_on_error?: true;
   /** Other hosts can reach the disk, so no write may wait in this host's page cache and land after a successor's. */
@@ -39,6 +41,8 @@ export interface GuestMirror {
   readonly socket: string;
   /** Where the guest's flushes are sent. Without it, the secondary syncs every write. */
   readonly flush_socket?: string;
+  /** The gates replicate discards. */
+  readonly may_discard?: true;
   readonly size_bytes: number;
   /** The disk's epoch when the guest was started. */
   readonly epoch: number;
@@ -404,6 +408,10 @@ export interface GuestMirroring {
    * @param bytes_per_s 0 means no limit
    */
   resume(name: string, disk: string, bytes_per_s: number): Promise<void>;
+  /** Changes only the rate, and leaves a stopped job stopped. */
+  limit?(name: string, disk: string, bytes_per_s: number): Promise<void>;
+  /** Finds out ahead of a start what the hypervisor with these parameters supports. */
+  probe?(hvparams: GuestSpec['hvparams']): Promise<void>;
   /**
    * Prepares a full resync, because the replica was replaced or the disk has grown. The guest learns the new size.
    * The disk gate must return errors meanwhile.

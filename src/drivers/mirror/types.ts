@@ -174,6 +174,8 @@ export interface MirrorJob {
   readonly own_failed?: true;
   /** The guest was started with a socket for its flushes. */
   readonly forwards_flushes?: true;
+  /** The space that the primary replica takes, if it is a file. */
+  readonly allocated_bytes?: number;
   /** What frees space on both replicas: the zeros that the guest writes, or its discards as well. */
   readonly frees?: 'zeros' | 'discards';
   /** An error of the primary replica pauses the guest. */

@@ -309,6 +309,6 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     resize,
     balloon: createBalloon(guests),
     diskMoves: createDiskMoves(guests, status),
-    mirror: createMirroring(guests, status, timeout_ms),
+    mirror: createMirroring(guests, status, timeout_ms, run_dir),
   };
 }

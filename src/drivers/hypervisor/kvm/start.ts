@@ -14,6 +14,7 @@ import type { ChangeCarrier } from './capture/change-carrier.ts';
 import { confine } from './confinement.ts';
 import { lacksQuorum, moveToVolumes } from './disks/emulated-fua.ts';
 import { pausingDisks } from './disks/error-pause.ts';
+import { mirrorSupport, probeBeside } from './disks/mirror-support.ts';
 import { needsDrain } from './disks/needs-drain.ts';
 import { beginReplicas } from './disks/replica-disks.ts';
 import { limitNewDisks } from './disks/throttle.ts';
@@ -134,6 +135,7 @@ export class GuestStarter {
     for (const nic of guest.nics) networkOf(networks, nic.mode);
     const qemu = await choice.qemu(guest.hvparams);
     const { accel } = await choice.accelerator(qemu, guest.hvparams);
+    probeBeside(guest, files);
 
     // The record of an earlier start may name taps that were never taken down.
     const former = await readGuestRecord(files);
@@ -230,7 +232,8 @@ export class GuestStarter {
     const disks = (await readGuestRecord(files))?.guest.disks ?? guest.disks;
     if ((await state()) === 'prelaunch') {
       await this.#deps.changes.booting(guest.name, client);
-      await beginReplicas(client, disks);
+      if (disks.some(({ mirror }) => mirror))
+        await beginReplicas(client, disks, await mirrorSupport(client, files));
     }
     await exportTpmDisk(client, files);
     if ((await state()) === 'prelaunch') await sendTarget(client, guest, command_timeout_ms);

@@ -93,8 +93,9 @@ export const receiveInstance: Actions['instance.receive'] = async (
   if (!node) throw new Error('this node is not in the configuration');
   const address = node.secondary_ip || node.primary_ip;
   // Where its host writes replicas to is of no use here; where this one does is known once the instance is its own.
-  const disks = guest.disks.map(({ mirror: _there, ...disk }) => ({
+  const disks = guest.disks.map(({ mirror, ...disk }) => ({
     ...disk,
+    ...(mirror && { awaits_mirror: true as const }),
     path: paths.get(disk.uuid) ?? disk.path,
     ...(pausesOnError(world.state, instance, world.node_uuid) && { pauses_on_error: true as const }),
   }));

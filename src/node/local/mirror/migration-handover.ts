@@ -9,6 +9,7 @@ import { storageOf } from '../../base/host/drivers.ts';
 import type { FollowAsk } from '../../base/peer-calls.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { mirror_patience_ms } from './decide.ts';
+import { discardOption } from './discard-option.ts';
 import { flushOption, type MirroredDisk, mirroredDisks, mirrorSpec, otherNode } from './disks.ts';
 import { follow_method } from './follow.ts';
 import type { MirrorSockets } from './prepare.ts';
@@ -35,8 +36,16 @@ export async function mirrorAfterMigration(world: ActionWorld, uuid: string): Pr
     const spec = mirrorSpec(world.state, one, path);
     const flushes = flushOption(world.state, await mirror.lead(spec, at));
     await mirror.relay(disk.uuid, epoch);
+    const discards = await discardOption(world, one);
     const socket = mirror.socketOf(disk.uuid);
-    sockets.set(disk.uuid, { socket, size_bytes: spec.size_bytes, epoch, even: true, ...flushes });
+    sockets.set(disk.uuid, {
+      socket,
+      size_bytes: spec.size_bytes,
+      epoch,
+      even: true,
+      ...flushes,
+      ...discards,
+    });
   };
   const all = async (): Promise<void> => {
     const { fingerprint } = await mirror.identity();

@@ -12,6 +12,7 @@ import type { GuestMirror } from '../../../drivers/hypervisor/types.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
+import { discardOption } from './discard-option.ts';
 import { flushOption, type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
 
 const attempts = 10;
@@ -62,6 +63,7 @@ export async function prepareMirrors(
       epoch,
       even,
       ...flushes,
+      ...(await discardOption(world, mirrored)),
     });
   };
   await Promise.all(disks.map(begin));

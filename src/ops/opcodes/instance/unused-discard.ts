@@ -1,4 +1,4 @@
-/** Warns that TRIM frees no space on a mirrored disk, because QEMU's mirror job drops discard requests. */
+/** Warns that TRIM may free no space on a mirrored disk, because the mirror job of most versions of QEMU drops it. */
 import type { StateView } from '../../../config/api.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
@@ -14,7 +14,7 @@ export function unusedDiscard(state: StateView, instance: Settings, before?: Set
     fillHvParams(clusterOf(state), settings)['disk_discard'] === 'unmap';
   return isUnused(instance) && !(before && isUnused(before))
     ? [
-        `disk_discard=unmap has no effect with the disk template ${instance.disk_template}: the guest's TRIM requests free no space`,
+        `disk_discard=unmap is limited with the disk template ${instance.disk_template}: most versions of QEMU drop TRIM requests, and only zeros that the guest writes free space in image files; skein instance info shows what applies`,
       ]
     : [];
 }

@@ -8,6 +8,8 @@ import { command_timeout_ms, queryStatus } from '../guest-monitor.ts';
 import { diskName } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 import { growDisk } from './grow-disk.ts';
+import type { MirrorSupport } from './mirror-probe.ts';
+import { mirrorSupport } from './mirror-support.ts';
 import { beginReplicas, dropReplica, replicasOf, withRenewed } from './replica-disks.ts';
 
 interface NodeStats {
@@ -20,11 +22,16 @@ const withDisks = (record: GuestRecord, disks: readonly GuestDisk[]): GuestRecor
   guest: { ...record.guest, disks },
 });
 
-function beginEven(client: QmpClient, disks: readonly GuestDisk[], uuid: string): Promise<void> {
+function beginEven(
+  client: QmpClient,
+  disks: readonly GuestDisk[],
+  uuid: string,
+  support: MirrorSupport,
+): Promise<void> {
   const only_this = disks.map(({ mirror, ...disk }) =>
     mirror && disk.uuid === uuid ? { ...disk, mirror: { ...mirror, even: true } } : disk,
   );
-  return beginReplicas(client, only_this);
+  return beginReplicas(client, only_this, support);
 }
 
 /**
@@ -44,9 +51,10 @@ export async function growEven(
   const job = (await replicasOf(client, disks)).find(({ disk }) => disk === uuid);
   if (job?.state !== 'in-sync' || job.own_failed) return;
   await writeGuestRecord(files, withDisks(record, disks));
+  const support = await mirrorSupport(client, files);
   await dropReplica(client, disks, uuid);
   await growDisk(client, disks, uuid, size_bytes);
-  await beginEven(client, disks, uuid);
+  await beginEven(client, disks, uuid, support);
 }
 
 /**
@@ -62,7 +70,7 @@ export async function mirrorPlugged(
 ): Promise<void> {
   const disks = withRenewed(record.guest.disks);
   await writeGuestRecord(files, withDisks(record, withRenewed(disks, uuid, 0)));
-  await beginEven(client, disks, uuid);
+  await beginEven(client, disks, uuid, await mirrorSupport(client, files));
   // QEMU completes the requests in flight before it starts a job, so they are counted by now.
   const all = await client.execute('query-blockstats', { 'query-nodes': true }, command_timeout_ms);
   const name = diskName(

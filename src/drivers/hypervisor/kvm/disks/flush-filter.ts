@@ -6,8 +6,8 @@
  *     device ── mirror job ── blklogwrites ── disk
  *                                  └── blkdebug ── gate
  */
-import { DriverError } from '../../../types.ts';
-import { command_timeout_ms, majorVersion } from '../guest-monitor.ts';
+import type { BlockOptions } from '../../../storage/without-fua.ts';
+import { command_timeout_ms } from '../guest-monitor.ts';
 import { deviceId } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 
@@ -18,7 +18,7 @@ interface BlockDevice {
 
 /**
  * `blkdebug` ends a request with the negated `errno` of its rule, and QEMU takes a positive result for success. That is
- * not documented, so the filter is used only with the versions of QEMU that are known to behave so. The rule for
+ * not documented, so the filter is used only with a QEMU that has passed mirror-probe.ts. The rule for
  * flushes only saves a duplicate, because QEMU then flushes the node's child in any case.
  */
 const drop_writes = ['write', 'write-zeroes', 'flush'].map((iotype) => ({
@@ -27,36 +27,31 @@ const drop_writes = ['write', 'write-zeroes', 'flush'].map((iotype) => ({
   errno: -1,
   immediately: true,
 }));
-const known_versions = { first: 7, last: 10 };
 
 export const flushFilterName = (disk_node: string): string => `flush-${disk_node}`;
 
 /**
- * Creates the filter, which nothing uses yet. It returns false if this QEMU cannot have one.
+ * The options of the filter.
  * @param gate the options of the NBD node that receives the flushes
+ * @param discards whether the job may pass discards. It drops them for both replicas unless its source takes them.
  */
-export async function addFlushFilter(client: QmpClient, disk_node: string, gate: object): Promise<boolean> {
-  const major = await majorVersion(client);
-  if (major < known_versions.first || major > known_versions.last) return false;
-  const filter = {
-    driver: 'blklogwrites',
-    'node-name': flushFilterName(disk_node),
-    file: disk_node,
-    // The disk's node decides whether the guest may discard.
-    discard: 'unmap',
-    // Each update would flush the log.
-    'log-super-update-interval': Number.MAX_SAFE_INTEGER,
-    log: { driver: 'blkdebug', 'inject-error': drop_writes, image: gate },
-  };
-  try {
-    await client.execute('blockdev-add', filter, command_timeout_ms);
-    return true;
-  } catch (error) {
-    // Some distributions build QEMU without these drivers.
-    if (error instanceof DriverError && /whitelisted|Unknown driver/.test(error.message)) return false;
-    throw error;
-  }
-}
+export const flushFilter = (disk_node: string, gate: BlockOptions, discards: boolean): BlockOptions => ({
+  driver: 'blklogwrites',
+  'node-name': flushFilterName(disk_node),
+  file: disk_node,
+  discard: discards ? 'unmap' : 'ignore',
+  // Each update would flush the log.
+  'log-super-update-interval': Number.MAX_SAFE_INTEGER,
+  log: { driver: 'blkdebug', 'inject-error': drop_writes, image: gate },
+});
+
+/** A node that takes the filter's place and name if flushes are not forwarded, only to make the job drop discards. */
+export const discardBarrier = (disk_node: string): BlockOptions => ({
+  driver: 'raw',
+  'node-name': flushFilterName(disk_node),
+  file: disk_node,
+  discard: 'ignore',
+});
 
 /**
  * Attaches a disk's device to the node `to`, unless the guest has released it. No mirror job may be running. The device

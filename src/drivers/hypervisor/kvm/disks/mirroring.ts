@@ -8,6 +8,8 @@ import type { QmpClient } from '../qmp.ts';
 import type { GuestStatus } from '../status.ts';
 import { growEven } from './even-jobs.ts';
 import { growDisk } from './grow-disk.ts';
+import { jobName } from './mirror-graph.ts';
+import { mirrorSupport, probeQemu } from './mirror-support.ts';
 import { beginReplicas, dropReplica, replicasOf, resumeReplica, withRenewed } from './replica-disks.ts';
 import { switchReplicas } from './switch-replicas.ts';
 
@@ -18,15 +20,16 @@ export async function mirrorFromHere(
   mirrors: ReadonlyMap<string, GuestMirror>,
 ): Promise<void> {
   const record = await needGuestRecord(files);
+  const support = await mirrorSupport(client, files);
   // An agent that died had begun. The guest may have run since, so a missing job copies everything.
   const begun = record.guest.disks.some(({ mirror }) => mirror !== undefined);
-  if (begun) return await beginReplicas(client, record.guest.disks);
+  if (begun) return await beginReplicas(client, record.guest.disks, support);
   const disks = record.guest.disks.map((disk) => {
     const mirror = mirrors.get(disk.uuid);
     return mirror === undefined ? disk : { ...disk, mirror };
   });
   await writeGuestRecord(files, { ...record, guest: { ...record.guest, disks: withRenewed(disks) } });
-  await beginReplicas(client, disks);
+  await beginReplicas(client, disks, support);
 }
 
 /** @param renew_timeout_ms for the monitor to answer before a full resync */
@@ -34,6 +37,7 @@ export function createMirroring(
   guests: GuestProcesses,
   status: GuestStatus,
   renew_timeout_ms: number,
+  run_dir: string,
 ): GuestMirroring {
   return {
     async jobs(name, drain) {
@@ -56,17 +60,29 @@ export function createMirroring(
       const disks = (await guests.record(name))?.guest.disks ?? [];
       await guests.monitor(name, (client) => resumeReplica(client, disks, disk, bytes_per_s));
     },
+    limit: (name, disk, speed) =>
+      guests.monitor(name, async (client, files) => {
+        const { disks } = (await needGuestRecord(files)).guest;
+        const index = disks.findIndex(({ uuid }) => uuid === disk);
+        await client.execute(
+          'block-job-set-speed',
+          { device: jobName(disks, index), speed },
+          command_timeout_ms,
+        );
+      }),
+    probe: async (hvparams) => void (await probeQemu(run_dir, hvparams)),
     renew(name, disk, epoch, size_bytes) {
       const renew = async (client: QmpClient, files: GuestFiles): Promise<void> => {
         const record = await needGuestRecord(files);
         const { guest } = record;
+        const support = await mirrorSupport(client, files);
         // QEMU resizes no disk under a mirror job.
         await dropReplica(client, guest.disks, disk);
         await growDisk(client, guest.disks, disk, size_bytes);
         // The record comes first: without it the new job would be taken for the old one, and copy only a part.
         const disks = withRenewed(guest.disks, disk, epoch);
         await writeGuestRecord(files, { ...record, guest: { ...guest, disks } });
-        await beginReplicas(client, disks);
+        await beginReplicas(client, disks, support);
       };
       return guests.monitor(name, renew, renew_timeout_ms);
     },

@@ -19,7 +19,7 @@ async function begun(disks: readonly GuestDisk[]): Promise<readonly unknown[]> {
       return [];
     },
   } as unknown as QmpClient;
-  await beginReplicas(client, disks);
+  await beginReplicas(client, disks, { flushes: true, discards: false });
   return syncs;
 }
 

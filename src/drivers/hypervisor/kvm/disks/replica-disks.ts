@@ -7,26 +7,24 @@
  * Must never: say `in-sync` of a job that was answered an error, is behind, or has requests in flight.
  */
 
-import { flushes_suffix } from '../../../mirror/gate/nbd-wire.ts';
 import type { MirrorJob } from '../../../mirror/types.ts';
 import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
-import { sizeLimit } from '../firmware/ovmf.ts';
 import { command_timeout_ms, pause, queryStatus } from '../guest-monitor.ts';
 import { diskName, diskNode } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 import { pausingDisks } from './error-pause.ts';
-import { addFlushFilter, flushFilterName, moveDevice, removeFlushFilter } from './flush-filter.ts';
+import { flushFilterName, removeFlushFilter } from './flush-filter.ts';
 import { io_error } from './full-disks.ts';
+import { type BlockNode, jobName, MirrorGraph } from './mirror-graph.ts';
+import type { MirrorSupport } from './mirror-probe.ts';
 
 const end_timeout_ms = 5_000;
 const stop_timeout_ms = 2_000;
 const still_timeout_ms = 500;
 const progress_timeout_ms = 1_000;
 const poll_ms = 20;
-/** The longest that QEMU knows: the gate decides, not a clock. */
-const reconnect_delay_s = 4_294_967_295;
 
 interface BlockJob {
   readonly device: string;
@@ -35,16 +33,6 @@ interface BlockJob {
   readonly 'io-status': string;
   readonly offset: number;
   readonly len: number;
-}
-
-interface BlockNode {
-  readonly 'node-name': string;
-  readonly drv: string;
-  readonly file: string;
-  readonly image?: { readonly 'virtual-size': number };
-  /** Since QEMU 10.0. False on a migration's target that has not yet taken over the disk. */
-  readonly active?: boolean;
-  readonly 'dirty-bitmaps'?: readonly { readonly name?: string; readonly count: number }[];
 }
 
 interface DeviceStats {
@@ -58,22 +46,13 @@ interface DeviceStats {
   };
 }
 
-export const jobName = (disks: readonly GuestDisk[], index: number): string =>
-  diskName(disks, index).replace('disk', 'replica');
 const isMirrored = (disk: GuestDisk): boolean => disk.mirror !== undefined && disk.mode === 'rw';
-
-const gateNode = (path: string, name: string): object => ({
-  driver: 'nbd',
-  server: { type: 'unix', path },
-  export: name,
-  'reconnect-delay': reconnect_delay_s,
-});
 
 export async function jobsOf(client: QmpClient): Promise<readonly BlockJob[]> {
   return (await client.execute('query-block-jobs', undefined, command_timeout_ms)) as BlockJob[];
 }
 
-async function nodesOf(client: QmpClient): Promise<readonly BlockNode[]> {
+export async function nodesOf(client: QmpClient): Promise<readonly BlockNode[]> {
   const all = await client.execute('query-named-block-nodes', { flat: true }, command_timeout_ms);
   return all as BlockNode[];
 }
@@ -102,50 +81,25 @@ export async function failedDisks(
   );
 }
 
-/** Begins the mirrors of a guest whose CPUs do not run yet. Begun already: fine. The gate must answer. */
-export async function beginReplicas(client: QmpClient, disks: readonly GuestDisk[]): Promise<void> {
+/** Begins the mirrors that a guest does not have yet. The gate must answer. */
+export async function beginReplicas(
+  client: QmpClient,
+  disks: readonly GuestDisk[],
+  support: MirrorSupport,
+): Promise<void> {
   if (!disks.some(isMirrored)) return;
   const begun = new Set((await jobsOf(client)).map(({ device }) => device));
-  const nodes = new Map((await nodesOf(client)).map((node) => [node['node-name'], node]));
+  const nodes = await nodesOf(client);
   for (const [index, disk] of disks.entries()) {
-    const { mirror } = disk;
-    const name = jobName(disks, index);
-    if (mirror === undefined || !isMirrored(disk) || begun.has(name)) continue;
-    // After a migration only `cont` would activate the disk, and QEMU 10 puts no mirror on an inactive one.
-    if (nodes.get(diskName(disks, index))?.active === false) {
-      const active = { 'node-name': diskName(disks, index), active: true };
-      await client.execute('blockdev-set-active', active, command_timeout_ms);
+    if (!isMirrored(disk)) continue;
+    const graph = new MirrorGraph(disks, index, nodes);
+    if (begun.has(graph.job)) {
+      await graph.finishStart(client);
+      continue;
     }
-    const disk_node = diskName(disks, index);
-    // State disks are rarely written, and have no device that could be moved to a filter.
-    const flush_socket = disk.role === undefined ? mirror.flush_socket : undefined;
-    const forwards_flushes =
-      nodes.has(flushFilterName(disk_node)) ||
-      (flush_socket !== undefined &&
-        (await addFlushFilter(client, disk_node, gateNode(flush_socket, disk.uuid))));
-    // The job sees only writes that pass the filter, so it declares forwarded flushes only for those.
-    const source = forwards_flushes ? flushFilterName(disk_node) : disk_node;
-    if (forwards_flushes) await moveDevice(client, disk_node, source);
-    if (!nodes.has(name)) {
-      const nbd = gateNode(mirror.socket, disk.uuid + (forwards_flushes ? flushes_suffix : ''));
-      // Both sides of a mirror must have the same size.
-      const { size } = sizeLimit(disk);
-      const node = size === undefined ? nbd : { driver: 'raw', size, file: nbd };
-      await client.execute('blockdev-add', { ...node, 'node-name': name }, command_timeout_ms);
-    }
-    await client.execute(
-      'blockdev-mirror',
-      {
-        'job-id': name,
-        device: source,
-        target: name,
-        ...(disk.role === 'tpm' && { 'filter-node-name': 'filter-tpm' }),
-        sync: mirror.even === true ? 'none' : 'full',
-        'copy-mode': 'write-blocking',
-        'on-target-error': 'stop',
-      },
-      command_timeout_ms,
-    );
+    // The target of an earlier job may have `discard=unmap`, with which no job may start.
+    if (graph.has_leftovers) await dropReplica(client, disks, disk.uuid);
+    await graph.start(client, support);
   }
 }
 
@@ -190,9 +144,12 @@ export async function replicasOf(
     if (!isMirrored(disk)) return [];
     const job = jobs.find(({ device }) => device === jobName(disks, index));
     const image = nodes.find((node) => node['node-name'] === diskName(disks, index))?.image;
+    const { frees } = new MirrorGraph(disks, index, nodes);
     const base = {
       disk: disk.uuid,
       ...(image && !disk.role && { size_bytes: image['virtual-size'] }),
+      ...(image?.['actual-size'] && { allocated_bytes: image['actual-size'] }),
+      ...(frees && { frees }),
       ...(disk.mirror?.flush_socket && { forwards_flushes: true as const }),
       ...(disk.pauses_on_error && { pauses_on_error: true as const }),
     };

@@ -12,7 +12,8 @@ import { command_timeout_ms, pause } from '../guest-monitor.ts';
 import { diskNames, fileName } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 import { flushFilterName } from './flush-filter.ts';
-import { jobName, jobsOf } from './replica-disks.ts';
+import { jobName } from './mirror-graph.ts';
+import { jobsOf } from './replica-disks.ts';
 
 const complete_timeout_ms = 5_000;
 const poll_ms = 10;

@@ -66,6 +66,12 @@ function cacheOptions(
   };
 }
 
+/** Most versions of QEMU drop the discards of a mirrored disk, so its guest can free space by writing zeros instead. */
+const freesZeros = (hvparams: GuestSpec['hvparams'], disk: GuestDisk): boolean =>
+  hvparams['disk_discard'] === 'unmap' &&
+  (disk.mirror !== undefined || disk.awaits_mirror === true) &&
+  keepsHoles(disk);
+
 /** State disks are named by their role, because their index changes when another disk is added. */
 const nodeSuffix = (disk: Pick<GuestDisk, 'slot' | 'role'>, index: number): string | number =>
   disk.role === undefined ? numberOf(disk, index) : `-${disk.role}`;
@@ -128,6 +134,7 @@ export function diskParts(
   const file = {
     ...(isDiskUri(disk.path) ? { ...uriBlockOptions(disk.path), 'node-name': local['node-name'] } : local),
     ...cacheOptions(hvparams, disk),
+    ...(freesZeros(hvparams, disk) && { 'detect-zeroes': 'unmap' }),
     'read-only': disk.mode === 'ro',
     'auto-read-only': false,
   };

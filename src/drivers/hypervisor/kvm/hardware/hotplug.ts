@@ -155,7 +155,8 @@ function placed(record: GuestRecord, kind: Kind, device: GuestDisk | NicSpec): G
   const free = kind === 'disks' && disksOnScsi(guest.hvparams) ? [freeScsiId(guest)] : freeSlots(guest);
   const wanted = 'wanted_slot' in device ? device.wanted_slot : undefined;
   const slot = free.find((each) => each === wanted) ?? free.at(kind === 'disks' ? 0 : -1)!;
-  const { mirror: _later, ...plain } = { mirror: undefined, ...device };
+  const { mirror, ...rest } = { mirror: undefined, ...device };
+  const plain = mirror === undefined ? rest : { ...rest, awaits_mirror: true };
   return { ...record, guest: { ...guest, [kind]: [...guest[kind], { ...plain, slot }] } };
 }
 

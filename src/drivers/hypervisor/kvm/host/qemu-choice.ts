@@ -23,6 +23,20 @@ const emulator = 'qemu-system-x86_64';
 /** How long a caller waits for a new try of KVM after one that failed. A KVM that works answers sooner. */
 const retry_patience_ms = 2_000;
 
+export async function findQemu(hvparams: GuestSpec['hvparams']): Promise<string> {
+  const configured = hvparams.kvm_path;
+  const wanted = typeof configured === 'string' && configured !== '' ? configured : default_kvm_path;
+  const found = await findProgram(wanted === default_kvm_path ? emulator : wanted);
+  if (found !== null) return found;
+  if (wanted === default_kvm_path) throw missingProgram(emulator);
+  const hint = 'correct kvm_path, or install the Debian package qemu-system-x86';
+  throw new DriverError(
+    'missing-program',
+    `hypervisor parameter kvm_path="${wanted}": no such program`,
+    hint,
+  );
+}
+
 /** Creates the choice; `accel` other than `auto` is taken without trying. */
 export function createQemuChoice(
   run_dir: string,
@@ -59,19 +73,7 @@ export function createQemuChoice(
         ? [...answers].find(([qemu]) => basename(qemu) === emulator)?.[1]
         : { accel, reason: 'configured' },
 
-    async qemu(hvparams) {
-      const configured = hvparams.kvm_path;
-      const wanted = typeof configured === 'string' && configured !== '' ? configured : default_kvm_path;
-      const found = await findProgram(wanted === default_kvm_path ? emulator : wanted);
-      if (found !== null) return found;
-      if (wanted === default_kvm_path) throw missingProgram(emulator);
-      const hint = 'correct kvm_path, or install the Debian package qemu-system-x86';
-      throw new DriverError(
-        'missing-program',
-        `hypervisor parameter kvm_path="${wanted}": no such program`,
-        hint,
-      );
-    },
+    qemu: findQemu,
 
     async accelerator(qemu, hvparams) {
       const wanted = hvparams.kvm_flag === 'disabled' ? 'tcg' : accel;

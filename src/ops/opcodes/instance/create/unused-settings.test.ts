@@ -121,7 +121,7 @@ test('TRIM on a mirrored disk gets one warning, however the two come together', 
   const { create, run, enable } = setUp();
   await enable('file', 'mirror');
   await run('CLUSTER_SET_PARAMS', { enabled_hypervisors: ['fake', 'kvm'] });
-  const warning = /disk_discard=unmap has no effect/;
+  const warning = /disk_discard=unmap is limited/;
   const [hvparams, disk_template, hypervisor] = [{ disk_discard: 'unmap' }, 'mirror', 'kvm'];
   const modify = (instance_name, more) =>
     run('INSTANCE_SET_PARAMS', { instance_name, ignore_ipolicy: true, ...more });

@@ -1,0 +1,138 @@
+/**
+ * Finds out what a QEMU's mirror job passes to the disk gate, by mirroring a disk without content to a stand-in for the
+ * gate. The version does not tell: the flush filter relies on undocumented behaviour, and distributions backport fixes.
+ */
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { HeaderScanner } from '../../../mirror/gate/header-scanner.ts';
+import { command, request_header_bytes, requestPayload, writeReply } from '../../../mirror/gate/nbd-wire.ts';
+import { ServerHandshake } from '../../../mirror/gate/server-handshake.ts';
+import { DriverError } from '../../../types.ts';
+import { command_timeout_ms } from '../guest-monitor.ts';
+import type { QmpClient } from '../qmp.ts';
+import { flushFilter, flushFilterName } from './flush-filter.ts';
+import { allowHoles, gateNode, withBoundedDiscards } from './mirror-target.ts';
+
+export interface MirrorSupport {
+  /** With the flush filter, every flush and FUA write waits for the gate. */
+  readonly flushes: boolean;
+  /** The job passes discards to its target. It is null if that is not known. */
+  readonly discards: boolean | null;
+}
+
+const size_bytes = 1 << 20;
+/** A QEMU that did not wait for a flush would complete its request within this time. */
+const hold_ms = 10;
+
+/** An NBD server that lists the requests in the order in which it answers them. */
+class RecordingGate {
+  readonly answered: string[] = [];
+  readonly #run_dir: string;
+  readonly #ended = new AbortController();
+  readonly #sockets: Socket[] = [];
+
+  constructor(run_dir: string) {
+    this.#run_dir = run_dir;
+  }
+
+  /** Returns the options of a node for a new export with this name. */
+  async export(name: string): Promise<ReturnType<typeof gateNode>> {
+    const path = join(this.#run_dir, `.${randomUUID().slice(0, 8)}`);
+    const server = createServer((socket) => this.#serve(socket, name)).on('error', () => undefined);
+    await once(server.listen({ path, signal: this.#ended.signal }), 'listening');
+    // This QEMU must not wait for a server that is gone.
+    return { ...gateNode(path, name), 'reconnect-delay': 0 };
+  }
+
+  close(): void {
+    this.#ended.abort();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #serve(socket: Socket, name: string): void {
+    let handshake: ServerHandshake | null = new ServerHandshake({ name, size_bytes });
+    let [type, handle] = [0, 0n];
+    const answer = (entry: string, reply: Buffer): void => {
+      this.answered.push(entry);
+      socket.write(reply);
+    };
+    const requests = new HeaderScanner({
+      header_bytes: request_header_bytes,
+      onHeader(bytes, at) {
+        [type, handle] = [bytes.readUInt16BE(at + 6), bytes.readBigUInt64BE(at + 8)];
+        return requestPayload(bytes, at);
+      },
+      onEnd: () =>
+        setTimeout(answer, name === 'log' ? hold_ms : 0, `${name} ${type}`, writeReply(handle, null)),
+    });
+    this.#sockets.push(socket);
+    socket.on('error', () => undefined).write(ServerHandshake.greeting());
+    socket.on('data', (chunk: Buffer) => {
+      if (handshake === null) return void requests.push(chunk);
+      try {
+        const { send, end } = handshake.push(chunk);
+        socket.write(send);
+        if (end !== null) handshake = null;
+      } catch {
+        socket.destroy();
+      }
+    });
+  }
+}
+
+/** Some distributions build QEMU without a driver, and another version may reject an option. */
+const isAccepted = (request: Promise<unknown>): Promise<boolean> =>
+  request.then(
+    () => true,
+    (error: unknown) =>
+      error instanceof DriverError && error.code === 'failed' ? false : Promise.reject(error),
+  );
+
+/** @param client of a QEMU that has no guest, and is ended afterwards */
+export async function probeMirror(client: QmpClient, run_dir: string): Promise<MirrorSupport> {
+  const gate = new RecordingGate(run_dir);
+  const execute = (name: string, args: object): Promise<unknown> =>
+    client.execute(name, { ...args }, command_timeout_ms);
+  /** Returns what the gate had answered when this request completed. */
+  async function request(line: string): Promise<readonly string[]> {
+    const before = gate.answered.length;
+    await execute('human-monitor-command', { 'command-line': `qemu-io top "${line}"` });
+    return gate.answered.slice(before);
+  }
+  try {
+    await execute('blockdev-add', {
+      driver: 'null-co',
+      'node-name': 'disk',
+      size: size_bytes,
+      discard: 'unmap',
+    });
+    const target = { ...withBoundedDiscards(await gate.export('data')), 'node-name': 'target' };
+    if (!(await isAccepted(execute('blockdev-add', target)))) return { flushes: false, discards: null };
+    const has_filter = await isAccepted(
+      execute('blockdev-add', flushFilter('disk', await gate.export('log'), true)),
+    );
+    const device = has_filter ? flushFilterName('disk') : 'disk';
+    const job = { 'job-id': 'target', target: 'target', sync: 'none', 'copy-mode': 'write-blocking' };
+    await execute('blockdev-mirror', { ...job, device, 'filter-node-name': 'top' });
+    const has_holes = await isAccepted(allowHoles(client, target, true));
+
+    const [write, flush] = [`data ${command.write}`, `log ${command.flush}`];
+    const durable = await request('write -f 0 4k');
+    // QEMU takes its own replica for clean now, which it may also do while a write is on its way to the secondary.
+    const repeated = await request('flush');
+    const zeros = await request('write -z 0 4k');
+    const discarded = await request('discard 0 64k');
+    const flushes =
+      durable[0] === write &&
+      durable.includes(flush) &&
+      repeated.includes(flush) &&
+      zeros.includes(`data ${command.write_zeroes}`) &&
+      gate.answered.every((entry) => entry === flush || entry.startsWith('data'));
+    const is_conclusive = has_holes && durable.includes(write);
+    return { flushes, discards: is_conclusive ? discarded.includes(`data ${command.trim}`) : null };
+  } finally {
+    gate.close();
+  }
+}

@@ -1,0 +1,52 @@
+/** What the mirror job of a guest's QEMU supports. Each binary is probed once (mirror-probe.ts), until it is replaced. */
+import { dirname } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import type { GuestSpec } from '../../types.ts';
+import { type GuestFiles, needGuestRecord } from '../guest-directory.ts';
+import { command_timeout_ms } from '../guest-monitor.ts';
+import { findQemu } from '../host/qemu-choice.ts';
+import { acceleratorOption, createTrials } from '../host/trial.ts';
+import type { QmpClient } from '../qmp.ts';
+import { type MirrorSupport, probeMirror } from './mirror-probe.ts';
+import { nodesOf } from './replica-disks.ts';
+
+type Probed = MirrorSupport & { readonly version: string };
+
+/** A guest waits this long for a probe that is still running, and then does without the fast path. */
+const patience_ms = 5_000;
+/** By the run directory of a driver. */
+const trials = new Map<string, ReturnType<typeof createTrials<Probed>>>();
+
+const versionOf = async (client: QmpClient): Promise<string> =>
+  JSON.stringify(await client.execute('query-version', undefined, command_timeout_ms));
+
+/** Probes the QEMU that these parameters select, unless its answer is known. @throws if the probe cannot be completed */
+export async function probeQemu(run_dir: string, hvparams: GuestSpec['hvparams']): Promise<Probed> {
+  const ask = async (client: QmpClient): Promise<Probed> => ({
+    version: await versionOf(client),
+    ...(await probeMirror(client, run_dir)),
+  });
+  const trial = trials.get(run_dir) ?? createTrials(run_dir, ask);
+  trials.set(run_dir, trial);
+  const found = await trial([await findQemu(hvparams), '-machine', 'none', ...acceleratorOption('tcg')]);
+  if (typeof found === 'string') throw new Error(found);
+  return found;
+}
+
+/** Lets a probe that is still needed run while the guest's QEMU starts. */
+export function probeBeside({ disks, hvparams }: GuestSpec, files: GuestFiles): void {
+  if (disks.some(({ mirror, awaits_mirror }) => mirror || awaits_mirror))
+    probeQemu(dirname(files.directory), hvparams).catch(() => undefined);
+}
+
+/** Call it before a job of this guest is dropped. */
+export async function mirrorSupport(client: QmpClient, files: GuestFiles): Promise<MirrorSupport> {
+  const { hvparams } = (await needGuestRecord(files)).guest;
+  const probed = await Promise.race([
+    probeQemu(dirname(files.directory), hvparams).catch(() => null),
+    setTimeout(patience_ms, null, { ref: false }),
+  ]);
+  if (probed?.version === (await versionOf(client))) return probed;
+  // QEMU may have been upgraded since this process started. If it has a flush filter, it was found fit for one.
+  return { flushes: (await nodesOf(client)).some(({ drv }) => drv === 'blklogwrites'), discards: null };
+}
