@@ -27,6 +27,7 @@ import { list } from './list.ts';
 import { lvmCreate } from './lvm-create.ts';
 import { migrated } from './migrate.ts';
 import { mirror } from './mirror.ts';
+import { mirrorComparison } from './mirror-comparison.ts';
 import { mirrorLoad } from './mirror-load.ts';
 import { nicRate } from './nic-rate.ts';
 import { noElection } from './no-election.ts';
@@ -58,6 +59,7 @@ const figures: readonly Figure[] = [
   drbd,
   migrated,
   resync,
+  mirrorComparison,
   ...repairs,
   drained,
   scale,

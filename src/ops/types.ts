@@ -188,6 +188,8 @@ export interface LiveNode extends DiskSpace {
   readonly mirrors?: readonly {
     readonly disk: string;
     readonly left_bytes: number;
+    /** An estimate, once the resync has advanced. */
+    readonly left_s?: number;
     readonly problem?: string;
     /** It has failed for as long as a lost host is waited for: `since` of the pair that is meant. */
     readonly keeps_failing?: number;
@@ -196,6 +198,8 @@ export interface LiveNode extends DiskSpace {
     /** Why they fail. */
     readonly stall_cause?: string;
   }[];
+  /** By the UUID of each primary disk that is connected to its secondary. */
+  readonly write_paths?: Readonly<Record<string, WritePath>>;
   readonly os: readonly string[];
   /** Feature levels that its agent knows. Absent: the first. */
   readonly levels?: KnownLevels;
@@ -394,4 +398,11 @@ export interface SharedPoolSpace {
   readonly free_mib: number;
   /** Why the pool cannot be read; its sizes are 0 then. */
   readonly problem?: string;
+}
+
+/** How the writes to a mirrored disk reach its secondary replica. */
+export interface WritePath {
+  readonly fast: boolean;
+  /** What frees space on both replicas: the zeros that the guest writes, or its discards as well. */
+  readonly frees?: 'zeros' | 'discards';
 }

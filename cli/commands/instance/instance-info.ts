@@ -90,6 +90,12 @@ function stateDisk({ role, name, path, in_use }: Row): readonly Fact[] {
   ];
 }
 
+const space_texts: Readonly<Record<string, string>> = {
+  discards: 'when the guest trims or writes zeros',
+  zeros: 'when the guest writes zeros, but not when it trims',
+  nothing: 'no',
+};
+
 function disks(row: Row): readonly Fact[] {
   const each = list(row['disk.sizes']).flatMap((mib, at): readonly Fact[] => {
     const of = (field: string): unknown => list(row[`disk.${field}`])[at];
@@ -104,6 +110,8 @@ function disks(row: Row): readonly Fact[] {
       ],
       ['  Path', of('paths')],
       ['  UUID', of('uuids')],
+      ['  Write path', of('write_paths')],
+      ['  Frees space', space_texts[String(of('space_freed_by'))]],
       ['  Parameters', assignments(own)],
       ['  Inherited', assignments(inherited)],
     ];

@@ -31,6 +31,7 @@ import { HostMemory } from '../local/memory/host-memory.ts';
 import { ComparisonLoop } from '../local/mirror/comparison/loop.ts';
 import { GenerationLoop } from '../local/mirror/generations/loop.ts';
 import { createMirrorLoop, type MirrorLoop, relayedDisks } from '../local/mirror/loop.ts';
+import { startPacer } from '../local/mirror/pace/host-pacer.ts';
 import { PowerOffs } from '../local/mirror/power-offs.ts';
 import { createStoppedLoop } from '../local/mirror/stopped-loop.ts';
 import { type NetworkLoop, startNetworkLoop } from '../local/networks/network-loop.ts';
@@ -127,6 +128,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const ended_guests = createEndedGuests();
   const power_offs = new PowerOffs(ended_guests.poweredOff);
   const memory = new HostMemory({ ...node, propose });
+  const pacer = startPacer(node);
   const report = startNodeReport({
     ...node,
     options,
@@ -139,6 +141,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     isShuttingDown: () => activity.running > 0,
     probes: () => probes?.report(),
     storageChanged: () => probes?.hostChanged(),
+    dataLeft: (disk) => pacer?.dataLeft(disk),
     mirrorProgress: () => [...mirrors, drbd].flatMap((loop) => loop.progress()),
   });
   const { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard } = startNodeLease({
@@ -280,6 +283,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     },
     stopProposing() {
       comparisons?.stop();
+      pacer?.stop();
       generations.stop();
       for (const part of [watchdog, secrets, releases, disarm, ...mirrors, drbd, stale_snapshots])
         part.stop();

@@ -13,7 +13,9 @@ import type { LeaseRenewal } from '../../cluster/ha/ha-types.ts';
 import type { EventLog } from '../../services/api/events.ts';
 import type { HostMemory } from '../memory/host-memory.ts';
 import type { MirrorLoop } from '../mirror/loop.ts';
+import { createTimeLeft } from '../mirror/pace/time-left.ts';
 import { createStallWatch } from '../mirror/stalls.ts';
+import { watchWritePaths } from '../mirror/write-paths.ts';
 import type { EndedGuests } from './ended-guests.ts';
 import { createFacts } from './facts.ts';
 import { createFullDisks } from './full-disks.ts';
@@ -42,6 +44,8 @@ export interface NodeReportDeps {
   probes(): ProbeReport | undefined;
   storageChanged(): void;
   mirrorProgress(): ReturnType<MirrorLoop['progress']>;
+  /** What is left of a disk's resync without its holes, if that is known. */
+  dataLeft(disk: string): number | undefined;
 }
 
 export interface NodeReporter {
@@ -73,6 +77,8 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     },
   });
   const markStalled = createStallWatch(env.now_ms);
+  const addTimeLeft = createTimeLeft(env.now_ms, deps.dataLeft);
+  const writePaths = watchWritePaths(deps);
   let pool_problem: string | undefined;
   async function diskSpace(): Promise<Space> {
     const directory = state.get('cluster', 'cluster')?.file_storage_dir;
@@ -109,7 +115,8 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
 
   return {
     async collect(thorough = true) {
-      const progress = markStalled(deps.mirrorProgress());
+      const progress = addTimeLeft(markStalled(deps.mirrorProgress()));
+      const write_paths = writePaths();
       const storage_problems = storageProblems();
       const network_problems = drivers.guest_networks?.problems.list() ?? [];
       if (thorough) can_reboot = await measures.isProgram(reboot_program);
@@ -138,6 +145,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         ...deps.memory.report(found.guests),
         ...(deps.isShuttingDown() && { shutting_down: true }),
         ...(progress.length > 0 && { mirrors: progress }),
+        ...(Object.keys(write_paths).length > 0 && { write_paths }),
       };
     },
     storageProblems,

@@ -4,6 +4,7 @@ import { switchedTo } from '../../../config/disks/switched.ts';
 import type { Disk, Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { stallText } from '../../../ops/opcodes/disk/disk-problems.ts';
+import { leftText } from '../../../text/resync-progress.ts';
 import {
   clusterSubject,
   type Facts,
@@ -84,7 +85,7 @@ function replicaState(
   if (copy?.problem !== undefined) return [sentence(`The resync to ${name} fails`, copy.problem), 0, next];
   if (copy?.stalled) return [sentence(`The resync to ${name} is stalled`, stallText(copy)), 0, next];
   if (copy === undefined) return [`The resync to ${name} has not started.`, resync_s];
-  return [`The resync to ${name} has ${Math.ceil(copy.left_bytes / 2 ** 20)} MiB left.`, resync_s];
+  return [`The resync to ${name} has ${leftText([copy])}.`, resync_s];
 }
 
 /** A stopped instance needs no failover, so its replica raises no alert. */

@@ -10,8 +10,8 @@ import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Disk, Instance, Node, Params } from '../../../config/model.ts';
 import { fillBeParams, fillNicParams } from '../../../config/params.ts';
 import { consoleData } from '../../../ops/opcodes/instance/console-data.ts';
-import type { LiveNode } from '../../../ops/types.ts';
-import { bytes_per_mib } from '../../../text/quantities.ts';
+import type { LiveNode, WritePath } from '../../../ops/types.ts';
+import { leftText } from '../../../text/resync-progress.ts';
 import { type LiveGuest, type QueryContext, secondNodes } from './context.ts';
 import { offline } from './field.ts';
 
@@ -105,13 +105,22 @@ export class InstanceRow {
     );
     const names = [...behind].map((uuid) => context.state.get('nodes', uuid)?.name ?? uuid);
     if (names.length === 0) return 'in sync';
-    const reported = context.live.get(this.instance.primary_node)?.mirrors ?? [];
-    const copied = reported.filter(({ disk }) => disks.some(({ uuid }) => uuid === disk));
+    const copied = this.resyncs;
     const [problem] = copied.flatMap((one) => one.problem ?? []);
     if (problem !== undefined) return `behind on ${names.join(' and ')}: ${problem}`;
-    const left_mib = copied.reduce((sum, { left_bytes }) => sum + left_bytes, 0) / bytes_per_mib;
-    const progress = copied.length === 0 ? '' : `, ${Math.ceil(left_mib)} MiB left`;
+    const progress = copied.length === 0 ? '' : `, ${leftText(copied)}`;
     return `behind on ${names.join(' and ')}${progress}`;
+  }
+
+  get resyncs(): NonNullable<LiveNode['mirrors']> {
+    const reported = this.context.live.get(this.instance.primary_node)?.mirrors ?? [];
+    return reported.filter(({ disk }) => this.disks.some(({ uuid }) => uuid === disk));
+  }
+
+  /** One for each disk that the guest sees. It is undefined unless the disk is being mirrored. */
+  get write_paths(): readonly (WritePath | undefined)[] {
+    const reported = this.context.live.get(this.instance.primary_node)?.write_paths;
+    return this.disks.filter(({ role }) => role === undefined).map(({ uuid }) => reported?.[uuid]);
   }
 
   get kept_replicas(): readonly string[] {

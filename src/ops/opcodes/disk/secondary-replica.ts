@@ -1,8 +1,10 @@
 /** Second copies of mirrored disks that are being made: when they count. */
+
 import { isReplicated, usesDiskGate, usesDrbd } from '../../../config/disk-templates.ts';
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import { nodesInSync } from '../../../config/ha/protected.ts';
 import type { Disk, Instance } from '../../../config/model.ts';
+import { leftText } from '../../../text/resync-progress.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { untilOrStuck } from '../../engine/progress-timeout.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
@@ -78,9 +80,9 @@ function reported({ state, ports }: RunContext, uuid: string): NonNullable<LiveN
 }
 
 function waitingText(ctx: RunContext, uuid: string): string {
-  const left_mib = Math.ceil(reported(ctx, uuid).reduce((sum, one) => sum + one.left_bytes, 0) / 2 ** 20);
+  const left = reported(ctx, uuid).filter(({ left_bytes }) => left_bytes > 0);
   const { name } = ctx.state.get('instances', uuid)!;
-  return `resyncing the secondary replica of instance ${name}${left_mib > 0 ? `: ${left_mib} MiB left` : ''}`;
+  return `resyncing the secondary replica of instance ${name}${left.length > 0 ? `: ${leftText(left)}` : ''}`;
 }
 
 /** What a node reports for mirrored disks whose guests never open them. Other nodes match this text, so it must not change. */

@@ -116,8 +116,16 @@ function diskStatus(
 ): readonly unknown[] | null {
   if (holder === undefined) return null;
   const degraded = mirror !== undefined && mirror.in_sync.length < mirror.nodes.length;
-  const left_bytes = owner?.mirrors?.find(({ disk }) => disk === uuid)?.left_bytes;
+  const { left_bytes, left_s = null } = owner?.mirrors?.find(({ disk }) => disk === uuid) ?? {};
   const behind = degraded && mirror?.in_sync.includes(node) === false && left_bytes !== undefined;
   const percent = behind ? Math.max(0, 100 * (1 - left_bytes / (size * bytes_per_mib))) : null;
-  return [volumePath(dev_type, logical_id, node), null, null, percent, null, degraded, disk_is_well];
+  return [
+    volumePath(dev_type, logical_id, node),
+    null,
+    null,
+    percent,
+    behind ? left_s : null,
+    degraded,
+    disk_is_well,
+  ];
 }

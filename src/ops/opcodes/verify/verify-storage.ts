@@ -5,6 +5,7 @@ import { sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-di
 import { template_names, usesDiskGate } from '../../../config/disk-templates.ts';
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import type { Instance } from '../../../config/model.ts';
+import { leftText } from '../../../text/resync-progress.ts';
 import type { LiveNode } from '../../types.ts';
 import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 import { stallText } from '../disk/disk-problems.ts';
@@ -84,7 +85,7 @@ export function verifyMirrors(
     ];
     const next = `, so the instance cannot fail over: see skein instance why ${instance.name}`;
     if (copy !== undefined) {
-      const left = `${Math.ceil(copy.left_bytes / (1 << 20))} MiB left`;
+      const left = leftText([copy]);
       return copy.stalled
         ? say(
             'ERROR',

@@ -12,6 +12,7 @@ import { normalizeName } from '../../../../config/validate.ts';
 import { findNamedInstance } from '../../../../ops/engine/full-names.ts';
 import { isControlTag } from '../../../../ops/members/setting-rules.ts';
 import { canMigrate } from '../../../../ops/planning/can-migrate.ts';
+import { secondsLeft } from '../../../../text/resync-progress.ts';
 import { replicationStateOf } from '../../../local/sites/status/replication-state.ts';
 import { silentSince } from '../condition.ts';
 import { alias, type Field, field, itemFields } from '../field.ts';
@@ -349,6 +350,30 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'text',
     'Secondary replica: "in sync", "behind on NODE" (out of sync) or "no second copy"',
     (row) => row.mirror,
+    live,
+  ),
+  field(
+    'resync_seconds_left',
+    'ResyncSecondsLeft',
+    'number',
+    'Estimated seconds until the secondary replica is in sync',
+    (row) => secondsLeft(row.resyncs),
+    live,
+  ),
+  field(
+    'disk.write_paths',
+    'Disk_write_paths',
+    'other',
+    'For each disk that is being mirrored: "fast" or "ordinary"',
+    (row) => row.write_paths.map((path) => (path ? (path.fast ? 'fast' : 'ordinary') : null)),
+    live,
+  ),
+  field(
+    'disk.space_freed_by',
+    'Disk_space_freed_by',
+    'other',
+    'For each disk that is being mirrored: "discards" (and zeros), "zeros" or "nothing"',
+    (row) => row.write_paths.map((path) => (path ? (path.frees ?? 'nothing') : null)),
     live,
   ),
   field(

@@ -1,0 +1,70 @@
+/**
+ * Pure functions that choose the speed limit of a mirror job (docs/internals/mirror.md, "Speed"). QEMU limits what it
+ * reads, but `resync-rate` is about what is sent. The limit is therefore lifted while the replicas turn out to be equal.
+ * The gate cannot throttle instead, because the guest's writes would queue behind the requests that it holds.
+ */
+import type { GuestCounters } from '../../../../drivers/hypervisor/usage-types.ts';
+
+export interface Pace {
+  /** How much more was sent than the rate allows. It is negative if up to one second's worth is unused. */
+  readonly excess_bytes: number;
+  /** Most of the latest data did not have to be sent. */
+  readonly is_matching: boolean;
+}
+
+/** What has happened since the previous sample. */
+export interface Sample {
+  readonly elapsed_ms: number;
+  readonly sent_bytes: number;
+  readonly matched_bytes: number;
+}
+
+export const first_pace: Pace = { excess_bytes: 0, is_matching: false };
+/** QEMU copies this much at once, under any limit. */
+const burst_bytes = 16 << 20;
+/** Logs and journals stay below these. */
+const idle_bytes_s = 4 << 20;
+const idle_requests_s = 100;
+
+export function nextPace(pace: Pace, sample: Sample, rate_bytes_s: number, is_idle: boolean): Pace {
+  const { elapsed_ms, sent_bytes, matched_bytes } = sample;
+  // The gate also counts the guest's writes. While those matter, QEMU's own limit is trusted instead.
+  const used_bytes = is_idle ? sent_bytes : (speedLimit(pace, rate_bytes_s, false) * elapsed_ms) / 1000;
+  const excess_bytes = pace.excess_bytes + used_bytes - (rate_bytes_s * elapsed_ms) / 1000;
+  const has_copied = matched_bytes > 0 || sent_bytes >= 1 << 20;
+  return {
+    excess_bytes: rate_bytes_s === 0 ? 0 : Math.max(-rate_bytes_s, excess_bytes),
+    is_matching: has_copied ? matched_bytes >= sent_bytes : pace.is_matching,
+  };
+}
+
+/** In bytes per second; 0 means no limit. */
+export function speedLimit(
+  { excess_bytes, is_matching }: Pace,
+  rate_bytes_s: number,
+  is_idle: boolean,
+): number {
+  if (excess_bytes > burst_bytes) return Math.ceil(rate_bytes_s / 2);
+  return is_idle && is_matching && excess_bytes <= 0 ? 0 : rate_bytes_s;
+}
+
+/** Whether all guests together have hardly used their disks between two readings. */
+export function areDisksIdle(
+  before: readonly GuestCounters[],
+  now: readonly GuestCounters[],
+  elapsed_ms: number,
+): boolean {
+  const earlier = new Map(before.map(({ run, disks }) => [run, disks]));
+  let [bytes, requests] = [0, 0];
+  for (const { run, disks } of now) {
+    const [was, is] = [totalsOf(earlier.get(run) ?? []), totalsOf(disks)];
+    bytes += Math.max(0, is.bytes - was.bytes);
+    requests += Math.max(0, is.requests - was.requests);
+  }
+  return 1000 * bytes <= idle_bytes_s * elapsed_ms && 1000 * requests <= idle_requests_s * elapsed_ms;
+}
+
+const totalsOf = (disks: GuestCounters['disks']): { readonly bytes: number; readonly requests: number } => ({
+  bytes: disks.reduce((sum, disk) => sum + disk.read_bytes + disk.written_bytes, 0),
+  requests: disks.reduce((sum, { requests }) => sum + (requests ? requests.reads + requests.writes : 0), 0),
+});

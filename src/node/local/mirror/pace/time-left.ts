@@ -1,0 +1,41 @@
+/** Estimates how long each resync will still take, from its progress in the last minute. */
+
+const window_ms = 60_000;
+const least_ms = 2_000;
+
+interface Copying {
+  readonly disk: string;
+  readonly left_bytes: number;
+  readonly problem?: string;
+  readonly stalled?: true;
+}
+
+interface Point {
+  readonly at_ms: number;
+  readonly bytes: number;
+}
+
+/**
+ * Call the result regularly with the resyncs that are under way. It adds `left_s` to those that advance.
+ * @param dataLeft what is left of a disk without its holes, if that is known
+ */
+export function createTimeLeft(now_ms: () => number, dataLeft: (disk: string) => number | undefined) {
+  let histories = new Map<string, readonly Point[]>();
+  return <T extends Copying>(copies: readonly T[]): readonly (T & { readonly left_s?: number })[] => {
+    const [before, at_ms] = [histories, now_ms()];
+    histories = new Map();
+    return copies.map((copy) => {
+      if (copy.problem !== undefined || copy.stalled) return copy;
+      const bytes = Math.min(copy.left_bytes, dataLeft(copy.disk) ?? Infinity);
+      // Amounts with and without holes cannot be compared.
+      const key = `${copy.disk} ${dataLeft(copy.disk) === undefined}`;
+      const points = (before.get(key) ?? []).filter(
+        (point) => at_ms - point.at_ms <= window_ms && point.bytes >= bytes,
+      );
+      histories.set(key, [...points, { at_ms, bytes }]);
+      const [first] = points;
+      if (first === undefined || first.bytes === bytes || at_ms - first.at_ms < least_ms) return copy;
+      return { ...copy, left_s: Math.ceil((bytes * (at_ms - first.at_ms)) / (first.bytes - bytes) / 1000) };
+    });
+  };
+}

@@ -1,0 +1,69 @@
+/**
+ * Observes which path the writes to this host's primary disks take, for `instance info`. It also has the hypervisor probed
+ * for every instance with a replica here, so that a failover finds the answer ready.
+ */
+import { cluster_key } from '../../../config/keys.ts';
+import { fillHvParams } from '../../../config/params.ts';
+import type { MirrorJob } from '../../../drivers/mirror/types.ts';
+import type { WritePath } from '../../../ops/types.ts';
+import { within } from '../../../runtime/within.ts';
+import type { MirrorLoopDeps } from './loop-deps.ts';
+
+const refresh_ms = 2_000;
+/** The answer is cached, so this only notices a new instance or a new QEMU. */
+const probe_ms = 10_000;
+const timeout_ms = 30_000;
+
+type Deps = Pick<MirrorLoopDeps, 'env' | 'state' | 'drivers' | 'node_uuid'>;
+
+/** The result returns the latest observation, by the UUID of a disk, and starts the next one if it is due. */
+export function watchWritePaths(deps: Deps): () => Readonly<Record<string, WritePath>> {
+  const { env, state, drivers, node_uuid } = deps;
+  let paths: Readonly<Record<string, WritePath>> = {};
+  if (![...drivers.hypervisors.values()].some(({ mirror }) => mirror?.probe)) return () => paths;
+  /** By disk and epoch. A job is replaced only in a new epoch, and before the gate relays in it. */
+  let jobs = new Map<string, MirrorJob>();
+  let [due_ms, probe_due_ms] = [0, 0];
+  let last_error = '';
+
+  async function observe(): Promise<void> {
+    const [found, known]: [Record<string, WritePath>, typeof jobs] = [{}, new Map()];
+    const is_probe_due = env.now_ms() >= probe_due_ms;
+    const probes = new Map<string, () => Promise<void> | undefined>();
+    for (const status of await drivers.mirror.status()) {
+      const instance = state.get('instances', state.get('disks', status.disk)?.instance ?? '');
+      const mirror = instance && drivers.hypervisors.get(instance.hypervisor)?.mirror;
+      if (!instance || !mirror) continue;
+      if (is_probe_due) {
+        const hvparams = fillHvParams(state.get('cluster', cluster_key)!, instance);
+        probes.set(`${instance.hypervisor} ${hvparams['kvm_path']}`, () => mirror.probe?.(hvparams));
+      }
+      if (status.role !== 'primary' || !status.connected || instance.owner.node !== node_uuid) continue;
+      const key = `${status.disk} ${status.epoch}`;
+      const job =
+        jobs.get(key) ??
+        (await mirror.jobs(instance.name).catch(() => [])).find(({ disk }) => disk === status.disk);
+      if (job === undefined || job.state === 'none') continue;
+      known.set(key, job);
+      found[status.disk] = { fast: status.fast_path === true, ...(job.frees && { frees: job.frees }) };
+    }
+    [paths, jobs] = [found, known];
+    if (probes.size > 0) probe_due_ms = env.now_ms() + probe_ms;
+    await Promise.all([...probes.values()].map((probe) => probe()));
+  }
+
+  return () => {
+    if (env.now_ms() < due_ms) return paths;
+    due_ms = Infinity;
+    void within(env.after, observe(), timeout_ms, 'querying the disk gate and QEMU')
+      .catch(({ message }: Error) => {
+        if (message !== last_error)
+          env.log('warn', 'cannot determine the write path of mirrored disks', { error: message });
+        last_error = message;
+      })
+      .finally(() => {
+        due_ms = env.now_ms() + refresh_ms;
+      });
+    return paths;
+  };
+}
