@@ -141,7 +141,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     isShuttingDown: () => activity.running > 0,
     probes: () => probes?.report(),
     storageChanged: () => probes?.hostChanged(),
-    dataLeft: (disk) => pacer?.dataLeft(disk),
+    pacer,
     mirrorProgress: () => [...mirrors, drbd].flatMap((loop) => loop.progress()),
   });
   const { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard } = startNodeLease({

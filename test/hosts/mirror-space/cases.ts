@@ -7,6 +7,7 @@ import { it, type TestContext } from 'node:test';
 import { probeQemu } from '../../../src/drivers/hypervisor/kvm/disks/mirror-support.ts';
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
 import { waitFor } from '../../../src/drivers/testing/wait-for.ts';
+import { latest_release } from '../../cluster/support-upgrade.ts';
 import { MirroredGuest, mib, timeout_ms } from './mirrored-guest.ts';
 
 function guestWith(t: TestContext, size_mib: number): MirroredGuest {
@@ -83,6 +84,7 @@ export function testMirrorSpace(skip: string | false): void {
     await guest.resync();
     assert.ok((await sentMib(guest)) < 4, `${await sentMib(guest)} MiB were sent`);
     assert.deepEqual(guest.used_mib, [401, 401]);
+    assert.equal(Math.round((await guest.job()).allocated_bytes! / mib), 401);
     await guest.stopAndCompare();
   });
 
@@ -107,6 +109,28 @@ export function testMirrorSpace(skip: string | false): void {
     await resynced;
     await guest.stopAndCompare();
   });
+
+  for (const role of ['primary', 'secondary'])
+    test(`the ${role} may have the gate of the latest release`, async (t) => {
+      const { dir } = guestWith(t, 1);
+      const archive = join(dir, 'release.tar');
+      execFileSync('git', ['archive', '-o', archive, latest_release, 'src', 'package.json'], {
+        cwd: join(import.meta.dirname, '../../..'),
+      });
+      execFileSync('tar', ['-xf', archive, '-C', dir]);
+      const old = join(dir, 'src/gate/main.ts');
+      const guest = new MirroredGuest(32 * mib, role === 'primary' ? [old] : [undefined, old]);
+      t.after(() => guest.close());
+      guest.fill(guest.images, 1, 12, 1);
+      guest.fill([guest.images[1]], 12, 4, 2);
+      const hvparams = { kvm_path: await wrappedQemu(dir, true), disk_discard: 'unmap' };
+      await guest.start({ hvparams, may_discard: role !== 'primary' });
+      await guest.resync();
+      await guest.request('discard 1M 4M', 'write -P 0 5M 1M', 'flush');
+      if (role === 'secondary')
+        assert.deepEqual([Math.round(await sentMib(guest)), guest.used_mib], [1, [7, 7]]);
+      await guest.stopAndCompare();
+    });
 
   for (const fast of [true, false])
     for (const [qemu, disk_discard, may_discard, frees] of space_cases)

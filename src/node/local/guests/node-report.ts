@@ -13,6 +13,7 @@ import type { LeaseRenewal } from '../../cluster/ha/ha-types.ts';
 import type { EventLog } from '../../services/api/events.ts';
 import type { HostMemory } from '../memory/host-memory.ts';
 import type { MirrorLoop } from '../mirror/loop.ts';
+import type { ResyncPacer } from '../mirror/pace/pacer.ts';
 import { createTimeLeft } from '../mirror/pace/time-left.ts';
 import { createStallWatch } from '../mirror/stalls.ts';
 import { watchWritePaths } from '../mirror/write-paths.ts';
@@ -44,8 +45,7 @@ export interface NodeReportDeps {
   probes(): ProbeReport | undefined;
   storageChanged(): void;
   mirrorProgress(): ReturnType<MirrorLoop['progress']>;
-  /** What is left of a disk's resync without its holes, if that is known. */
-  dataLeft(disk: string): number | undefined;
+  readonly pacer: Pick<ResyncPacer, 'dataLeft' | 'pauseMs'> | undefined;
 }
 
 export interface NodeReporter {
@@ -76,8 +76,8 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       deps.storageChanged();
     },
   });
-  const markStalled = createStallWatch(env.now_ms);
-  const addTimeLeft = createTimeLeft(env.now_ms, deps.dataLeft);
+  const markStalled = createStallWatch(env.now_ms, (disk) => deps.pacer?.pauseMs(disk) ?? 0);
+  const addTimeLeft = createTimeLeft(env.now_ms, (disk) => deps.pacer?.dataLeft(disk));
   const writePaths = watchWritePaths(deps);
   let pool_problem: string | undefined;
   async function diskSpace(): Promise<Space> {

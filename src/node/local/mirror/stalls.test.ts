@@ -16,3 +16,16 @@ test('a copy is stalled after a minute without progress, until it advances or be
   mark([]);
   assert.equal(stalled(200, 8), false);
 });
+
+test('the pauses that a low rate causes are no stall', () => {
+  let now_ms = 0;
+  const mark = createStallWatch(
+    () => now_ms,
+    () => 100_000,
+  );
+  const stalledAt = (at_s: number) => {
+    now_ms = at_s * 1000;
+    return mark([{ disk: 'a', left_bytes: 1 }])[0]?.stalled;
+  };
+  assert.deepEqual([0, 159, 160].map(stalledAt), [undefined, undefined, true]);
+});

@@ -7,8 +7,11 @@ interface Copying {
   readonly left_bytes: number;
 }
 
-/** Call the result with the copies that are under way, regularly. It marks those that have not advanced for a minute. */
-export function createStallWatch(now_ms: () => number) {
+/**
+ * Call the result with the copies that are under way, regularly. It marks those that have not advanced for a minute.
+ * @param pauseMs how much longer a disk's speed limit may keep it from advancing
+ */
+export function createStallWatch(now_ms: () => number, pauseMs: (disk: string) => number = () => 0) {
   let last = new Map<string, { readonly left_bytes: number; readonly advanced_ms: number }>();
   return <T extends Copying>(copies: readonly T[]): readonly (T & { readonly stalled?: true })[] => {
     const before = last;
@@ -18,7 +21,7 @@ export function createStallWatch(now_ms: () => number) {
       const was = before.get(disk);
       const advanced_ms = was === undefined || left_bytes < was.left_bytes ? now_ms() : was.advanced_ms;
       last.set(disk, { left_bytes, advanced_ms });
-      return now_ms() - advanced_ms < stalled_after_ms ? copy : { ...copy, stalled: true };
+      return now_ms() - advanced_ms < stalled_after_ms + pauseMs(disk) ? copy : { ...copy, stalled: true };
     });
   };
 }

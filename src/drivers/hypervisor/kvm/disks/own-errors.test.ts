@@ -23,7 +23,14 @@ const skip = found.includes(null)
   : false;
 const uuid = '11111111-2222-3333-4444-555555555555';
 const sector_bytes = 512;
-const has_failed = { disk: uuid, state: 'in-sync', left_bytes: 0, since: 3, own_failed: true };
+const has_failed = {
+  disk: uuid,
+  state: 'in-sync',
+  left_bytes: 0,
+  since: 3,
+  size_bytes: 1 << 20,
+  own_failed: true,
+};
 
 /** Writes itself to its disk's second sector, once or without end. */
 function writingSector(busy = false): Buffer {
@@ -94,13 +101,13 @@ const inImage = async (_driver: KvmDriver, _name: string, image: string): Promis
 test('without an error both copies are the same', { skip }, async (t) => {
   // Of a format that this image has not.
   const jobs = await stopped(t, [{ event: 'l1_update', errno: 5 }], inImage);
-  assert.deepEqual(jobs, [{ disk: uuid, state: 'in-sync', left_bytes: 0, since: 3 }]);
+  assert.deepEqual(jobs, [{ disk: uuid, state: 'in-sync', left_bytes: 0, since: 3, size_bytes: 1 << 20 }]);
 });
 
 test('the replicas of a guest that is stopped in the middle of a write are in sync', { skip }, async (t) => {
   const writes = async (driver, name) => (await driver.mirror.jobs(name))[0]?.state === 'copying';
   const jobs = await stopped(t, [{ event: 'l1_update', errno: 5 }], writes, true);
-  assert.deepEqual(jobs, [{ disk: uuid, state: 'in-sync', left_bytes: 0, since: 3 }]);
+  assert.deepEqual(jobs, [{ disk: uuid, state: 'in-sync', left_bytes: 0, since: 3, size_bytes: 1 << 20 }]);
 });
 
 test('after a flush that failed when the guest was stopped they are not', { skip }, async (t) => {
@@ -178,5 +185,5 @@ test('what found no room is written when the guest is told to try again, but not
     return false;
   };
   const jobs = await stopped(t, [error, error], writes);
-  assert.deepEqual(jobs, [{ disk: uuid, state: 'in-sync', left_bytes: 0, since: 3 }]);
+  assert.deepEqual(jobs, [{ disk: uuid, state: 'in-sync', left_bytes: 0, since: 3, size_bytes: 1 << 20 }]);
 });

@@ -4,7 +4,7 @@ import type { GuestCounters } from '../../../../drivers/hypervisor/usage-types.t
 import type { MirrorDriver } from '../../../../drivers/mirror/types.ts';
 import type { Env } from '../../../../runtime/env.ts';
 import { within } from '../../../../runtime/within.ts';
-import { areDisksIdle, first_pace, nextPace, type Pace, speedLimit } from './speed.ts';
+import { areDisksIdle, burst_bytes, first_pace, nextPace, type Pace, speedLimit } from './speed.ts';
 
 export interface PacedDisk {
   readonly guest: string;
@@ -60,6 +60,12 @@ export class ResyncPacer {
   dataLeft(disk: string): number | undefined {
     const { allocated_bytes = 0, done_bytes = 0 } = this.#resyncs.get(disk) ?? {};
     return allocated_bytes > done_bytes ? allocated_bytes - done_bytes : undefined;
+  }
+
+  /** How long QEMU may sleep between two copies of this disk. A change of the limit can make it copy twice at once. */
+  pauseMs(disk: string): number {
+    const bytes_s = this.#resyncs.get(disk)?.told?.bytes_s;
+    return bytes_s ? (2 * 1000 * burst_bytes) / bytes_s : 0;
   }
 
   stop(): void {

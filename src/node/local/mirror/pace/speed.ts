@@ -21,7 +21,7 @@ export interface Sample {
 
 export const first_pace: Pace = { excess_bytes: 0, is_matching: false };
 /** QEMU copies this much at once, under any limit. */
-const burst_bytes = 16 << 20;
+export const burst_bytes = 16 << 20;
 /** Logs and journals stay below these. */
 const idle_bytes_s = 4 << 20;
 const idle_requests_s = 100;
