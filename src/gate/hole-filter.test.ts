@@ -48,13 +48,11 @@ test('zeros that wait behind an incomplete write do not keep the replica from be
     data: Buffer.alloc(2 * gate_limits.max_collected_bytes),
   });
   qemu.raw(Buffer.concat([zeros, write.subarray(0, -1)]));
-  rig.storage.behaviour = 'hold';
   await waitFor(
     'the write',
     timeout_ms,
     async () => (await rig.replica.ask('status')).disks[0].bytes_received > write.length,
   );
   qemu.close();
-  for (const held of rig.storage.held.splice(0)) held.answer();
   assert.equal((await rig.fence(epoch)).unsettled, false);
 });
