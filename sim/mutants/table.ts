@@ -1,6 +1,5 @@
 /** All mutants of the source. Those of the lease model's rules are its parameters (sim/lease), and counted apart. */
 
-import { skipped_comparison_mutants } from './skipped-comparisons.ts';
 import { agent_mutants } from './agents.ts';
 import { balloon_mutants } from './balloons.ts';
 import { ceph_mutants } from './ceph.ts';
@@ -9,6 +8,7 @@ import { damage_mutants } from './damage.ts';
 import { deletion_mutants } from './deletions.ts';
 import { drbd_mutants } from './drbd.ts';
 import { election_mutants } from './elections.ts';
+import { failed_primary_mutants } from './failed-primary.ts';
 import { generation_mutants } from './generations.ts';
 import { host_change_mutants } from './host-changes.ts';
 import { latecomer_mutants } from './latecomers.ts';
@@ -23,6 +23,7 @@ import { repair_mutants } from './repairs.ts';
 import { replication_mutants } from './replication.ts';
 import { shutdown_mutants } from './shutdowns.ts';
 import { site_mutants } from './sites.ts';
+import { skipped_comparison_mutants } from './skipped-comparisons.ts';
 import { storage_mutants } from './storage.ts';
 import { timing_mutants } from './timing.ts';
 import { watchdog_mutants } from './watchdogs.ts';
@@ -46,6 +47,7 @@ export const mutants: readonly Mutant[] = [
   ...deletion_mutants,
   ...repair_mutants,
   ...repair_first_mutants,
+  ...failed_primary_mutants,
   ...shutdown_mutants,
   ...watchdog_mutants,
   ...reload_mutants,

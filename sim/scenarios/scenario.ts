@@ -143,6 +143,7 @@ const cluster = z.strictObject({
       start_fails: chance.default(0),
       migrations_fail: chance.default(0),
       oob_fails: chance.default(0),
+      late_writes: z.exactOptional(z.number()),
       watchdog_ms: z.exactOptional(ms),
       drbd_own_network: z.exactOptional(z.boolean()),
       raft_limits: z.exactOptional(
