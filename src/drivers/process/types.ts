@@ -10,6 +10,8 @@ export interface ProcessKeeper {
   /** SIGKILL to everything in its group; resolves when proven gone. Gone already: fine. */
   kill(name: string, timeout_ms: number): Promise<void>;
   list(): Promise<readonly KeptProcess[]>;
+  /** Freezes a process. With `fenced_io`, threads that wait in the kernel count as frozen. */
+  hold?(name: string, fenced_io?: boolean): Promise<void>;
   /** Called when a kept process ended by itself or was killed. */
   onExit(
     handler: (exit: {

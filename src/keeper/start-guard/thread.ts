@@ -57,7 +57,8 @@ async function pause(guest: KeptProcess): Promise<void> {
         client.execute('stop', undefined, command_timeout_ms),
       );
     if (order.revision === 1) prepareFreeze(order.data_dir, guest.name);
-    send({ type: 'hold', id: unused_id, name: guest.name });
+    const fenced_io = record?.guest.disks.some(({ mirror }) => mirror !== undefined);
+    send({ type: 'hold', id: unused_id, name: guest.name, ...(fenced_io && { fenced_io }) });
     log('paused a guest: the agent has no lease yet', { guest: name });
   } catch (error) {
     log('cannot pause a guest while the agent starts', { guest: name, error: (error as Error).message });

@@ -52,12 +52,13 @@ export const disk_verbs = {
   /** Opens the disks of an instance of this node for another use, or closes them. On any other node it does nothing. */
   'disk.reopen': verb<{ instance: string; use: 'exclusive' | 'migration' | 'none' }>({ lease: true }),
   /** What this host has of a disk. If a replica is `outdated`, the Raft log says so too. */
-  'disk.info': verb<{ disk: string }, { exists: boolean; path: string; size_mib: number; outdated?: string }>(
-    {
-      lease: false,
-      read_only: true,
-    },
-  ),
+  'disk.info': verb<
+    { disk: string; test_writes?: boolean },
+    { exists: boolean; path: string; size_mib: number; outdated?: string }
+  >({
+    lease: false,
+    read_only: true,
+  }),
   /** Makes what is in this host's image of a disk the same as in that of the node `from`, whose guest does not run. */
   'disk.copy': verb<{ disk: string; from: string; compress?: boolean }, { copied_bytes: number }>({
     lease: true,

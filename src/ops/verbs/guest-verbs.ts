@@ -109,8 +109,13 @@ export const guest_verbs = {
       cleanup?: boolean;
       /** Keeps the dirty bitmaps for the `replica.send` of the same job. */
       stop_token?: string;
+      /**
+       * The guest is to restart on its secondary node `to`, so its process may stay `stuck` in the kernel. With `if_hung`, it
+       * is stopped only if its storage still hangs.
+       */
+      failover?: { to: string; if_hung: boolean };
     },
-    { was_running: boolean; cleaned?: boolean }
+    { was_running: boolean; cleaned?: boolean; stuck?: true }
   >({ lease: false, attempt_minutes: 60 }),
   /** Once for a `key`, which a leader of an earlier version does not give. */
   'instance.reset': verb<

@@ -1,6 +1,6 @@
 /** What the loss of a node, or of several at once, would do: which of its instances would find no place, and by how much. */
 import type { PlacementInstance } from '../model/cluster.ts';
-import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
+import { FREE_DISK, mayMigrate, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
 import { lossesOf } from './loss.ts';
 import { bears, playLoss } from './redundancy.ts';
 import type { Redundancy } from './redundancy-model.ts';
@@ -71,8 +71,10 @@ function homelessInstance(
     return best;
   };
   const say = (need: number, what: string, best: { readonly node: number; readonly free: number }): string =>
-    `${instance.name} needs ${need} MiB of ${what}, but at most ${best.free} MiB is free, on ` +
-    `${table.cluster.nodes[best.node]!.name} (${shortOf(need, best.free)} MiB short)`;
+    need === best.free
+      ? `${instance.name} needs ${need} MiB of ${what}, which would leave none on ${table.cluster.nodes[best.node]!.name}`
+      : `${instance.name} needs ${need} MiB of ${what}, but at most ${best.free} MiB is free, on ` +
+        `${table.cluster.nodes[best.node]!.name} (${shortOf(need, best.free)} MiB short)`;
   const memory = demand.uses_memory ? demand.memory : 0;
   const by_memory = place((node) => unallocatedMemory(table, node));
   if (by_memory === null) {
@@ -88,7 +90,19 @@ function homelessInstance(
     };
   }
   const by_disk = place((node) => table.state[node * STRIDE + FREE_DISK]!);
-  if (demand.local && by_disk !== null && by_disk.free <= demand.disk) {
+  // Its replica is there already, so it needs no space for a whole disk.
+  const full =
+    rescue === TAKES_OVER
+      ? [secondary, ...gone].find((node) => table.state[node * STRIDE + FREE_DISK]! <= demand.disk)
+      : undefined;
+  if (full !== undefined && gone.every((node) => mayMigrate(table, node, secondary))) {
+    const effect =
+      full === secondary ? 'could not write new data' : 'could not resync its replica afterwards';
+    const text = `${instance.name} ${effect}, because the storage of ${table.cluster.nodes[full]!.name} is full`;
+    const short_disk_mib = shortOf(demand.disk, Math.max(0, table.state[full * STRIDE + FREE_DISK]!));
+    return { instance, short_memory_mib: 0, short_disk_mib, text };
+  }
+  if (rescue !== TAKES_OVER && demand.local && by_disk !== null && by_disk.free <= demand.disk) {
     return {
       instance,
       short_memory_mib: 0,

@@ -85,14 +85,15 @@ async function assertSparse(host: SystemdHost, guest: Guest): Promise<void> {
   assert.ok(used_mib < 900, `the replica on ${host.name} takes ${used_mib} MiB, expected a sparse file`);
 }
 
-async function fillPrimary({ cluster, guest, primary }: Scene): Promise<void> {
+async function fillPrimary({ cluster, guest, client, primary, secondary }: Scene): Promise<void> {
   await assertSparse(primary, guest);
   const full = Promise.withResolvers<void>();
   await Promise.all([
     full.promise.then(() => writeNewBlocks(guest)),
     withFullStorage(primary, async () => {
       full.resolve();
-      await cluster.shows('instance', guest.name, { status: 'paused' });
+      await cluster.shows('instance', guest.name, { status: 'running', pnode: secondary.name });
+      await client.commits();
     }),
   ]);
 }

@@ -38,7 +38,7 @@ export class LoopDisk {
   }
 
   /** While it is frozen, every write to it hangs. */
-  setFrozen(container: Container, frozen: boolean): void {
+  setFrozen(container: Pick<Container, 'mounted'>, frozen: boolean): void {
     this.#runOn(container, 'fsfreeze', [frozen ? '--freeze' : '--unfreeze', '/proc/self/fd/0']);
   }
 

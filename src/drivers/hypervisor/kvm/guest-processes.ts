@@ -8,6 +8,7 @@ import type { KeptProcess, ProcessKeeper, ProcessSpec } from '../../process/type
 import { notRunning } from '../errors.ts';
 import { type GuestFiles, type GuestRecord, guestFiles, readGuestRecord } from './guest-directory.ts';
 import { command_timeout_ms, type Talk, withMonitor } from './guest-monitor.ts';
+import type { HangWatch } from './hung-storage/hang-watch.ts';
 import type { QmpClient } from './qmp.ts';
 
 const name_prefix = 'guest/';
@@ -24,10 +25,12 @@ export function guestIdentity({ tag }: KeptProcess): { readonly uuid: string; re
 
 export class GuestProcesses {
   readonly turns: Turns = createTurns();
+  readonly hangs: HangWatch | undefined;
   readonly #run_dir: string;
   readonly #keeper: ProcessKeeper;
 
-  constructor(run_dir: string, keeper: ProcessKeeper) {
+  constructor(run_dir: string, keeper: ProcessKeeper, hangs?: HangWatch) {
+    this.hangs = hangs;
     this.#run_dir = run_dir;
     this.#keeper = keeper;
   }
@@ -66,6 +69,9 @@ export class GuestProcesses {
 
   /** Resolves when the keeper has proven the process gone. It does not wait for the guest's turn. */
   async kill(name: string): Promise<void> {
+    const guest = this.hangs && (await this.record(name))?.guest;
+    const kept = guest?.disks.some(({ mirror }) => mirror) && (await this.find(name));
+    if (kept && (await this.hangs?.kill(kept, guest))) return;
     let pid: number | undefined;
     for (let waits = 1; ; waits += 1) {
       try {

@@ -141,7 +141,10 @@ export class GuestStatus {
       this.#note(name, { console_checked_ms: steadyMs() });
       await boundConsoleLog(this.#guests.files(name));
     }
-    const state = process.frozen ? 'paused' : await this.currentState(name, record);
+    const hang = this.#guests.hangs?.observe(process, record?.guest);
+    // The monitor of a hung guest may not answer, and would delay every list of this host's guests.
+    const known = hang?.state ?? (hang?.storage_hang && this.#observed.get(name)?.state);
+    const state = process.frozen ? 'paused' : (known ?? (await this.currentState(name, record)));
     // The start guard may have stopped a frozen guest without this driver's knowledge.
     this.#note(name, process.frozen ? { is_state_known: false } : { state });
     const is_state_assumed = !process.frozen && !this.#observed.get(name)?.is_state_known;
@@ -164,6 +167,7 @@ export class GuestStatus {
       ...(paused_by_disks && { paused_by_disks }),
       ...(record?.switched_to !== undefined && { switched_to: record.switched_to }),
       ...(process.held && { held: true }),
+      ...hang,
     };
   }
 

@@ -95,7 +95,7 @@ async function askToPowerOff({ guests, agents }: StopDeps, request: PowerOffRequ
   return true;
 }
 
-/** Asks the guest to power off until it has, or until `timeout_ms` is over. It does not wait for a paused guest. */
+/** Asks the guest to power off until it has, or until `timeout_ms` is over. It does not wait for a paused or hung guest. */
 async function powerDown(
   deps: StopDeps,
   name: string,
@@ -105,6 +105,7 @@ async function powerDown(
   const { guests, status } = deps;
   const deadline_ms = steadyMs() + timeout_ms;
   const pid = (await guests.find(name))?.pid;
+  const guest = (await guests.record(name))?.guest;
   const waiting = new AbortController();
   let is_first = true;
   let ask_at_ms = steadyMs();
@@ -114,6 +115,8 @@ async function powerDown(
       const process = await guests.find(name);
       const left_ms = deadline_ms - steadyMs();
       if (process === undefined || process.pid !== pid || left_ms <= 0) return;
+      const hang = guests.hangs?.observe(process, guest);
+      if (hang?.state === 'killed' || hang?.storage_hang === 'hung') return;
       if (steadyMs() >= ask_at_ms) {
         ask_at_ms = steadyMs() + powerdown_interval_ms;
         const request = { name, pid, left_ms, keep_qemu, is_first, signal: waiting.signal };

@@ -22,6 +22,7 @@ import { evidenceFor, evidenceOn, isHealthy, isSuspect } from './evidence.ts';
 import type { HaAction } from './ha-types.ts';
 import { no_memory, observe, probationMs } from './observe.ts';
 import { isReportedDown, retryDelayMs } from './repair/attempts.ts';
+import { leaveStalledPrimary } from './repair/stalled-primaries.ts';
 import { switchedRepair } from './repair/switched-guests.ts';
 import type { HaWorld } from './world.ts';
 
@@ -155,7 +156,7 @@ function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaActi
         ? null
         : sound !== null && isHealthy(world, owner)
           ? leaveFailedReplica(world, instance, owner, sound)
-          : actionFor(world, instance, owner, storm, held);
+          : (leaveStalledPrimary(world, instance, owner) ?? actionFor(world, instance, owner, storm, held));
     if (wanted !== null) queue.push({ instance, wanted });
   }
   queue.sort((a, b) => inRepairOrder(a.instance, b.instance));

@@ -25,6 +25,7 @@ export function guardedKeeper(
       return Promise.reject(new DriverError('failed', `cannot start ${spec.name}: ${reason}`));
     },
     kill: (name, timeout_ms) => keeper.kill(name, timeout_ms),
+    ...(keeper.hold && { hold: keeper.hold.bind(keeper) }),
     list: () => keeper.list(),
     onExit: (handler) => keeper.onExit(handler),
   };

@@ -39,7 +39,8 @@ export function createGuestSweep(env: Env, drivers: Pick<Drivers, 'hypervisors'>
             list_timeout_ms,
             `listing ${driver.name} guests`,
           );
-          return found.map((guest) => ({ driver, guest }));
+          // A killed guest needs no fencing, and waiting for its exit would delay the fencing of the others.
+          return found.filter(({ state }) => state !== 'killed').map((guest) => ({ driver, guest }));
         } catch (error) {
           sweep.failed = true;
           env.log('error', 'the lease guard cannot list guests', {

@@ -2,7 +2,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
-import { usesDrbd } from '../../../config/disk-templates.ts';
+import { isReplicated } from '../../../config/disk-templates.ts';
 import { haParams } from '../../../config/ha/ha-settings.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { KeeperClient } from '../../../keeper/keeper-client.ts';
@@ -85,7 +85,7 @@ export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
       hold: (name) =>
         keeper.hold(
           `guest/${name}`,
-          usesDrbd(state.find('instances', `name ${name}`)[0]?.disk_template ?? ''),
+          isReplicated(state.find('instances', `name ${name}`)[0]?.disk_template ?? ''),
         ),
       letGo: (name) => keeper.letGo(`guest/${name}`),
       changed: () => lease.renewSoon(),

@@ -2,6 +2,7 @@
  * Disk verbs. Both are idempotent in their drivers.
  */
 
+import { dirname } from 'node:path';
 import { levelHasCommand } from '../../../config/commands.ts';
 import { usesDiskGate, volumePath } from '../../../config/disk-templates.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
@@ -56,6 +57,10 @@ export const infoOfDisk: Actions['disk.info'] = async (world, args) => {
     if (!outdated) throw error;
     return { exists: false, path: volumePath(template, spec.logical_id), size: 0 };
   });
+  // LVM has just read the disks of a volume.
+  const is_tested = args.test_writes && exists && !path.startsWith('/dev/');
+  const problem = is_tested && (await world.measures.storage?.problemOf(dirname(path)));
+  if (problem) throw new Error(`${dirname(path)} ${problem.text}`);
   return { exists, path, size_mib: size, ...(outdated && { outdated }) };
 };
 

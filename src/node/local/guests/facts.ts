@@ -78,7 +78,11 @@ export function createFacts(
       if (thorough || backup.changes() !== backup_changes) await readLists();
       const ended = pollEnded();
       const lists = await Promise.all([...hypervisors.values()].map((driver) => driver.list()));
-      const listed = lists.flat().map(reportedGuest);
+      const listed = lists
+        .flat()
+        .filter(({ state }) => state !== 'killed')
+        .map(reportedGuest);
+      const stuck_guests = lists.flat().flatMap(({ state, uuid }) => (state === 'killed' ? uuid : []));
       // Free memory is only meaningful together with the guests that ran when it was read.
       if (thorough || host === null || !sameData(listed, guests)) {
         host = await readHost(hypervisor);
@@ -99,6 +103,7 @@ export function createFacts(
         ...(backups.length === 0 ? {} : { backups }),
         ...(wrong === '' ? {} : { ailing: wrong }),
         ...(gone.length === 0 ? {} : { ended: gone }),
+        ...(stuck_guests.length > 0 && { stuck_guests }),
         guests,
       };
     },
@@ -114,6 +119,7 @@ function reportedGuest(guest: GuestInfo): LiveNode['guests'][number] {
     memory_mib: guest.memory_mib,
     vcpus: guest.vcpus,
     ...(guest.assignment && { assignment: guest.assignment }),
+    ...(guest.storage_hang && { storage_hang: guest.storage_hang }),
     ...(guest.accel && { accel: guest.accel }),
     ...(guest.screen_port === undefined ? {} : { screen_port: guest.screen_port }),
     ...(guest.full_disks === undefined ? {} : { full_disks: guest.full_disks }),

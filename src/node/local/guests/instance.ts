@@ -12,7 +12,7 @@ import type { Instance, Params } from '../../../config/model.ts';
 import { withheldGateways } from '../../../config/networks/way-out.ts';
 import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../../config/params.ts';
 import { inactiveReason } from '../../../config/sites/standby.ts';
-import type { GuestDisk, Helper, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import type { GuestDisk, GuestInfo, Helper, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { OsRun } from '../../../drivers/os/types.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import { disksOf, secondariesOf } from '../../../ops/hooks/hook-environment.ts';
@@ -27,6 +27,7 @@ import { ownerFence } from '../disks/provider-disks.ts';
 import { hasMedia, withMedia } from '../images/media.ts';
 import { recordCleanStop } from '../mirror/clean-stop.ts';
 import { needCurrentReplicas } from '../mirror/generations/check.ts';
+import { stopForFailover } from '../mirror/hung-primary.ts';
 import { endPoweredOff } from '../mirror/power-offs.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { fenceProgram } from '../steps/fence-program.ts';
@@ -88,6 +89,10 @@ async function mirrorsForStart(
   const { uuid } = instance;
   // One that has powered off is only waiting to be ended.
   const here = (await driver.list()).find((guest) => guest.uuid === uuid);
+  if (here?.state === 'killed')
+    throw new Error(
+      `the killed process of ${instance.name} still waits for the storage of this node; use skein instance failover ${instance.name}`,
+    );
   if (here?.state === 'shutdown') await endPoweredOff(world, driver, here);
   else if (here !== undefined) return null;
   return await prepareMirrors(world, uuid, check);
@@ -160,6 +165,16 @@ const stopGuest = async (
   const driver = hypervisorOf(world.drivers, args.hypervisor);
   const guest = (await driver.list()).find((candidate) => candidate.name === args.name);
   if (guest && guest.uuid !== args.instance) return { was_running: false };
+  const stop = (): ReturnType<typeof stopFound> => stopFound(world, driver, guest, args);
+  return await (guest && args.failover ? stopForFailover(world, driver, guest, args.failover, stop) : stop());
+};
+
+const stopFound = async (
+  world: ActionWorld,
+  driver: HypervisorDriver,
+  guest: GuestInfo | undefined,
+  args: NodeVerbs['instance.stop']['args'],
+): Promise<NodeVerbs['instance.stop']['result']> => {
   if (guest) world.stopping(args.instance);
   // Its keeper may have ended it while the agent was away: its taps and sockets are there still.
   const timeout_ms = guest ? args.timeout_ms : 0;

@@ -82,7 +82,9 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     const known = new Set(owned.flatMap(({ disks }) => disks));
     for (const disk of memories.keys()) if (!known.has(disk)) memories.delete(disk);
     const running = await runningGuests(deps, owned, memoryOf);
-    const found = running.filter((guest) => !failed_primaries.handle({ ...guest, memoryOf }));
+    const found = running
+      .filter(({ guest }) => !guest.is_blocked)
+      .filter((guest) => !failed_primaries.handle({ ...guest, memoryOf }));
     if (found.length === 0) return;
     const statuses = await gateStatuses();
     turns = whoseTurn(found.flatMap(({ disks }) => outOfSync(disks, statuses, memoryOf)));

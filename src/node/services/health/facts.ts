@@ -83,7 +83,11 @@ export const shouldRun = ({ admin_state, forthcoming }: Instance): boolean =>
 export function instanceState(facts: Facts, instance: Instance): 'running' | 'stopped' | 'down' | 'unknown' {
   const node = facts.state.get('nodes', instance.owner.node);
   const report = node && reportOf(facts, node);
-  if (report?.guests.some(({ uuid, state }) => uuid === instance.uuid && state !== 'shutdown'))
+  if (
+    report?.guests.some(
+      ({ uuid, state, storage_hang }) => uuid === instance.uuid && state !== 'shutdown' && !storage_hang,
+    )
+  )
     return 'running';
   if (!shouldRun(instance)) return 'stopped';
   if (report !== undefined) return 'down';

@@ -5,6 +5,7 @@ import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
 import type { Instance, Job } from '../../../config/model.ts';
 import { isRepair } from '../../../ops/engine/urgent-repairs.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { hangText } from '../../../ops/opcodes/disk/stalled-storage.ts';
 import { jobInTheWay } from '../../cluster/ha/repair/delayed-repairs.ts';
 import { type Facts, type Finding, instanceState, reportOf, sentence, shouldRun } from './facts.ts';
 import { maintenance_s } from './node-problems.ts';
@@ -37,9 +38,10 @@ function down(facts: Facts, instance: Instance): Finding | null {
       ? null
       : (waitForSite(facts.state, instance) ?? waitForTurn(facts.state, instance));
   const planned = on_purpose || waitsForHost(instance, node) || turn !== null;
-  const delay = jobInTheWay(facts.jobs, instance.uuid) ?? turn;
+  const hang = hangText(instance, node.name, reportOf(facts, node));
+  const delay = jobInTheWay(facts.jobs, instance.uuid) ?? turn ?? (hang && `it ${hang}`);
   // One that nothing will restart belongs in the same message as its node.
-  const unplanned_s = isLost(node) && !is_repaired ? 5 : 60;
+  const unplanned_s = (isLost(node) || hang !== null) && !is_repaired ? 5 : 60;
   return {
     ...aboutInstance(instance),
     id: `instance-down/${instance.name}`,

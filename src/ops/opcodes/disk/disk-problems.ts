@@ -5,17 +5,19 @@ import { switchedText, switchedTo } from '../../../config/disks/switched.ts';
 import { outdatedPrimary } from '../../../config/ha/good-replica.ts';
 import type { DiskMirror, Instance } from '../../../config/model.ts';
 import type { LiveNode } from '../../types.ts';
+import { hangText } from './stalled-storage.ts';
 
 /** @param live what the node of its owner reported last; undefined: nothing */
 export function diskProblems(
   state: Pick<StateView, 'get'>,
   instance: Instance,
-  live: Pick<LiveNode, 'guests' | 'mirrors'> | undefined,
+  live: Pick<LiveNode, 'guests' | 'mirrors' | 'stuck_guests'> | undefined,
 ): readonly string[] {
   const name = (uuid: string): string => state.get('nodes', uuid)?.name ?? uuid;
   const guest = live?.guests.find(({ uuid }) => uuid === instance.uuid);
   const full = (guest?.full_disks ?? []).map((index) => `disk/${index}`);
-  const problems: string[] = [];
+  const hang = hangText(instance, name(instance.owner.node), live);
+  const problems: string[] = hang === null ? [] : [hang];
   if (guest?.full_disks !== undefined)
     problems.push(
       `is paused because there is no free space for ${full.join(' and ') || 'a disk'} on node ${name(instance.owner.node)}: ` +

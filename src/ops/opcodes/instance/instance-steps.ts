@@ -5,6 +5,7 @@
 import type { Command } from '../../../config/commands.ts';
 import type { AdminState, Evidence, Instance, Owner, Params } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 import { releaseRetired, releaseUnused } from './retired-devices.ts';
 
@@ -97,24 +98,41 @@ export async function stopGuest(
   restart_epoch: number | null = null,
   stop_token?: string,
 ): Promise<boolean> {
+  return (await stopStep(ctx, facts, timeout_s, restart_epoch, stop_token ? { stop_token } : {})) !== null;
+}
+
+/** Resolves to null if the node was lost instead. */
+export async function stopStep(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  timeout_s: number,
+  restart_epoch: number | null,
+  options: Pick<NodeVerbs['instance.stop']['args'], 'stop_token' | 'failover'>,
+): Promise<NodeVerbs['instance.stop']['result'] | null> {
   const { uuid, name, hypervisor, owner } = facts;
   const args = {
     instance: uuid,
     name,
     hypervisor,
     timeout_ms: timeout_s * 1000,
-    ...(stop_token && { stop_token }),
+    ...options,
   };
   const restart = {
     verb: 'instance.start',
     args: { instance: uuid, epoch: restart_epoch ?? 0, hvparams: {}, paused: false },
   } as const;
-  const result: { was_running: boolean } | null = await ctx.step('stop', owner.node, 'instance.stop', args, {
-    tolerate_lost: true,
-    ...(restart_epoch === null ? {} : { undo: restart }),
-  });
+  const result: NodeVerbs['instance.stop']['result'] | null = await ctx.step(
+    'stop',
+    owner.node,
+    'instance.stop',
+    args,
+    {
+      tolerate_lost: true,
+      ...(restart_epoch === null ? {} : { undo: restart }),
+    },
+  );
   if (result !== null && facts.running_size)
     await ctx.commit('stopped-size', [{ type: 'running-size-release', time: ctx.wall(), uuid: facts.uuid }]);
-  if (result !== null) await releaseRetired(ctx, facts, 'stopped-');
-  return result !== null;
+  if (result !== null && !result.stuck) await releaseRetired(ctx, facts, 'stopped-');
+  return result;
 }

@@ -10,7 +10,7 @@
 
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
 import type { Command } from '../../../config/commands.ts';
-import { isReplicated } from '../../../config/disk-templates.ts';
+import { isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
 import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
 import { comparisonProblem } from '../../../config/disks/comparisons.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
@@ -47,7 +47,8 @@ import {
   refOf,
 } from '../common/lookup.ts';
 import { needLastReplica } from '../disk/last-replica.ts';
-import { stopGuest } from '../instance/instance-steps.ts';
+import { primaryHangs } from '../disk/stalled-storage.ts';
+import { stopStep } from '../instance/instance-steps.ts';
 import { repairMayMove, startSomewhere } from './failover-start.ts';
 import { keptSource, prepareKeptDisks } from './from-kept-replica.ts';
 import { cleanUp } from './migration-cleanup.ts';
@@ -103,6 +104,8 @@ export interface Plan {
   readonly needs?: Needs;
   /** Another node will do if the target lacks something. */
   readonly may_choose?: boolean;
+  /** A mirrored guest moves to a secondary that is in sync. With `if_hung`, hung storage is the only reason. */
+  readonly to_secondary?: { readonly if_hung: boolean };
 }
 
 export const instanceFailover: Opcode<FailoverParams> = {
@@ -214,7 +217,14 @@ export async function makePlan(ctx: RunContext, given: FailoverParams, passed: P
   // A guest that is down already is not kept down by a stricter count of memory than that of placement.
   const held_mib = source === 'ask' ? 0 : Number.POSITIVE_INFINITY;
   // The age of a replica that the administrator has chosen does not matter, and prepareKeptDisks checks that it exists.
-  const needs = { ...needsOn(state, facts.uuid, target.uuid, held_mib), ...(kept && { disks: [] }) };
+  const needs = {
+    ...needsOn(state, facts.uuid, target.uuid, held_mib),
+    ...(kept && { disks: [] }),
+    ...(primaryHangs(instance, ctx.ports.live(facts.owner.node)) && { test_writes: true }),
+  };
+  const to_secondary =
+    usesDiskGate(facts.disk_template) && !holder && !given.heir && target.uuid !== facts.owner.node;
+  const if_hung = given.skein_repair && named !== null && soundNodeIn(state, instance) === null;
   return {
     facts,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
@@ -224,6 +234,7 @@ export async function makePlan(ctx: RunContext, given: FailoverParams, passed: P
     ...(chosen && { doubted: true }),
     ...(kept && { added_since_kept: kept.added }),
     ...(facts.admin_state === 'up' && { needs }),
+    ...(to_secondary && { to_secondary: { if_hung } }),
     may_choose: !chosen && (given.skein_repair ? repairMayMove(ctx, facts.uuid) : named === null),
   };
 }
@@ -331,10 +342,15 @@ export async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverPa
   }
   if (plan.source === 'ask') {
     const restart_epoch = facts.admin_state === 'up' ? facts.owner.epoch : null;
-    if (await stopGuest(ctx, facts, given.shutdown_timeout, restart_epoch)) {
+    const options = plan.to_secondary ? { failover: { to: target.uuid, ...plan.to_secondary } } : {};
+    const stopped = await stopStep(ctx, facts, given.shutdown_timeout, restart_epoch, options);
+    if (stopped !== null) {
+      const how = stopped.stuck
+        ? '; its killed process still waits for the storage, but runs no code and is disconnected from the network and the secondary'
+        : '';
       await needTarget();
       const [owner] = await ctx.commit('owner', [
-        change({ kind: 'stopped', text: `stopped on node ${facts.node_name} by job ${ctx.job}` }),
+        change({ kind: 'stopped', text: `stopped on node ${facts.node_name} by job ${ctx.job}${how}` }),
       ]);
       return owner as Owner;
     }

@@ -25,6 +25,8 @@ export interface Needs {
   readonly check: NodeVerbs['node.check']['args'];
   /** uuids of the disks that must be there, in order. */
   readonly disks: readonly string[];
+  /** The guest has not written for a while, so a replica that is in sync may be on storage that hangs too. */
+  readonly test_writes?: boolean;
 }
 
 /** Nodes that are not to be chosen: pairs of a uuid and the reason, which follows the node's name in a message. */
@@ -62,13 +64,13 @@ export async function problemsOn(
   ctx: RunContext,
   step: string,
   node: string,
-  { check, disks }: Needs,
+  { check, disks, test_writes }: Needs,
 ): Promise<readonly string[]> {
   const answers = [
     ctx.step(step, node, 'node.check', check).then(({ problems }) => problems),
     ...disks.map((disk, index) =>
       ctx
-        .step(`${step}-disk-${index}`, node, 'disk.info', { disk })
+        .step(`${step}-disk-${index}`, node, 'disk.info', { disk, ...(test_writes && { test_writes }) })
         .then(({ exists, path, outdated }) =>
           exists ? (outdated ? [outdated] : []) : [`disk ${index} is missing: ${path}`],
         ),

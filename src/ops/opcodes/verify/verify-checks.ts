@@ -236,7 +236,9 @@ function verifyGuests(
 ): readonly Finding[] {
   const found: Finding[] = [];
   const running = new Map(
-    report.guests.filter((guest) => guest.state !== 'shutdown').map((guest) => [guest.uuid, guest]),
+    report.guests
+      .filter((guest) => guest.state !== 'shutdown' && guest.state !== 'killed')
+      .map((guest) => [guest.uuid, guest]),
   );
   for (const guest of running.values()) {
     const instance = state.get('instances', guest.uuid);

@@ -67,7 +67,13 @@ export async function nicsDown(networks: Networks, guest: GuestSpec): Promise<vo
 }
 
 export async function attachedNics(guests: GuestProcesses): Promise<readonly AttachedNic[]> {
-  const records = await Promise.all((await guests.all()).map((process) => guests.record(guestName(process))));
+  const records = await Promise.all(
+    (await guests.all()).map(async (process) => {
+      const record = await guests.record(guestName(process));
+      // The interfaces of a killed guest must not be restored.
+      return guests.hangs?.observe(process, record?.guest).state === 'killed' ? null : record;
+    }),
+  );
   return records
     .filter((record) => record !== null)
     .flatMap(({ guest, incoming = false }) =>

@@ -6,6 +6,7 @@
 import { byUuid } from '../../../../config/by-uuid.ts';
 import { faultOn } from '../../../../config/disks/generations.ts';
 import type { Disk, Instance, Job } from '../../../../config/model.ts';
+import { primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
 import { evidenceFor, isHealthy } from '../evidence.ts';
 import type { HaView } from '../ha-types.ts';
@@ -80,6 +81,7 @@ function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): 
         const mirror = byUuid(view.disks ?? [], uuid)?.mirror;
         if (mirror?.own_failed || faultOn(mirror, instance.owner.node)) return attempt;
       }
+      if (primaryStall(instance, view.live.get(instance.owner.node)) !== undefined) return attempt;
       // If the guest runs although the repair failed, something else has started it, such as an administrator.
       return !view.busy.has(instance.uuid) && isSeenRunning(instance, view) ? become('started') : attempt;
   }

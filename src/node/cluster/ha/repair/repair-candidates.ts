@@ -9,6 +9,7 @@
 import type { StateView } from '../../../../config/api.ts';
 import { type Kept, keep } from '../../../../config/memoize.ts';
 import type { Disk, Instance, Node } from '../../../../config/model.ts';
+import { primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
 import { type EvidenceView, evidenceFor, isHealthy } from '../evidence.ts';
 import type { HaView } from '../ha-types.ts';
@@ -81,6 +82,7 @@ function isAtRest(
   // The end times of jobs are not passed. They could only make a report be ignored, so omitting them hides no
   // candidate.
   if (isReportedDown(instance, live, 0, undefined)) return false;
+  if (primaryStall(instance, live) !== undefined) return false;
   return disks.every(
     ({ mirror }) =>
       mirror === undefined ||

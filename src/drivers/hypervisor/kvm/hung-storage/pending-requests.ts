@@ -1,0 +1,91 @@
+/**
+ * Finds the requests that a QEMU has pending on its local replicas. It asks the kernel, because QEMU may not answer, and
+ * does not tell which replica a request waits for. The secondary is behind a socket, so it never shows up here.
+ */
+import { readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import { basename } from 'node:path';
+import { readThreads, type Thread } from '../../../process/threads.ts';
+
+/** Positions in a block device's `stat` file. */
+const [reads_done, writes_done, in_flight] = [0, 4, 8];
+/** A larger argument of a system call is an address. */
+const highest_descriptor = 0xffff;
+
+/** Threads end at any time, and kernels differ in the files that they have. */
+function orEmpty(get: () => string): string {
+  try {
+    return get();
+  } catch {
+    return '';
+  }
+}
+
+const read = (path: string): string => orEmpty(() => readFileSync(path, 'latin1').trim());
+const isVolume = (path: string): boolean => path.startsWith('/dev/');
+const countersOf = (device: string): readonly number[] => read(`${device}/stat`).split(/\s+/).map(Number);
+
+interface Replica {
+  /** What the link of a descriptor may end with. */
+  readonly names: readonly string[];
+  /** The directory of its block device in /sys. Btrfs, ZFS and FUSE have none. */
+  readonly device: string;
+}
+
+function replicaAt(path: string): Replica {
+  if (isVolume(path)) {
+    const name = basename(orEmpty(() => realpathSync(path)));
+    return { names: [basename(path), name].filter(Boolean), device: `/sys/class/block/${name}` };
+  }
+  const [mount] = read('/proc/self/mountinfo')
+    .split('\n')
+    .map((line) => line.split(' '))
+    .map(([, , number, , point = '']) => ({ number, point }))
+    .filter(({ point }) => point === '/' || path.startsWith(`${point}/`))
+    .reverse()
+    .sort((a, b) => b.point.length - a.point.length);
+  return { names: [basename(path)], device: `/sys/dev/block/${mount?.number}` };
+}
+
+function requestOf(
+  pid: number,
+  thread: Thread,
+  replicas: () => readonly Replica[],
+  is_async: boolean,
+): string | null {
+  if (thread.state !== 'D' && thread.state !== 'S') return null;
+  const task = `/proc/${pid}/task/${thread.id}`;
+  const call = read(`${task}/syscall`);
+  const descriptor = Number(call.split(' ')[1]);
+  const file =
+    descriptor <= highest_descriptor ? orEmpty(() => readlinkSync(`${task}/fd/${descriptor}`)) : '';
+  // Asynchronous I/O names no file in its calls, and some kernels do not show calls at all.
+  const is_unnamed = thread.state === 'D' && (is_async || call === '');
+  if (!is_unnamed && !file.startsWith('/')) return null;
+  const awaited = replicas().filter(({ names }) => is_unnamed || names.includes(basename(file)));
+  if (awaited.length === 0) return null;
+  // A sync may take any time on a device that keeps writing. Without counters, each wake-up counts as progress.
+  const progress = awaited.map(
+    ({ device }) => countersOf(device)[writes_done] || /^voluntary.*/m.exec(read(`${task}/status`))?.[0],
+  );
+  return [thread.id, call, read(`${task}/io`), ...progress].join(' ');
+}
+
+/** No thread waits for an asynchronous request that has reached its device. */
+function requestIn({ device }: Replica): string | null {
+  const counters = countersOf(device);
+  const is_pending = counters[in_flight] || read(`${device}/dm/suspended`) === '1';
+  return is_pending ? [device, counters[reads_done], counters[writes_done]].join(' ') : null;
+}
+
+/**
+ * Returns a text for each pending request. The text stays the same until the request ends or its storage makes progress.
+ * @param is_async QEMU uses Linux AIO or io_uring
+ */
+export function pendingRequests(pid: number, paths: readonly string[], is_async: boolean): readonly string[] {
+  let found: readonly Replica[] | undefined;
+  const replicas = (): readonly Replica[] => (found ??= paths.map(replicaAt));
+  return [
+    ...readThreads(pid).map((thread) => requestOf(pid, thread, replicas, is_async)),
+    ...(is_async ? replicas().map(requestIn) : []),
+  ].filter((text) => text !== null);
+}

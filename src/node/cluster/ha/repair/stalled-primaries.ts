@@ -1,0 +1,61 @@
+/** The repair of a mirrored guest whose primary storage hangs or is full (docs/internals/hung-primary.md). */
+import { byUuid } from '../../../../config/by-uuid.ts';
+import { volumeTemplate } from '../../../../config/disk-templates.ts';
+import { waitsForHost } from '../../../../config/ha/planned-shutdown.ts';
+import {
+  autorepairPolicy,
+  nodesInSync,
+  permitsFailover,
+  permitsMigration,
+} from '../../../../config/ha/protected.ts';
+import type { Disk, Instance, Node } from '../../../../config/model.ts';
+import { fillBeParams } from '../../../../config/params.ts';
+import { primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
+import { canMigrate } from '../../../../ops/planning/can-migrate.ts';
+import { isHealthy } from '../evidence.ts';
+import type { HaAction } from '../ha-types.ts';
+import type { HaWorld } from '../world.ts';
+
+/** With less free space on its new node, a guest with larger disks would soon pause again. */
+const least_free_mib = 256;
+
+export function leaveStalledPrimary(
+  world: HaWorld,
+  instance: Instance,
+  owner: Node,
+): Extract<HaAction, { type: 'failover' }> | null {
+  const stall = primaryStall(instance, world.live.get(owner.uuid));
+  if (stall === undefined || stall === 'stalled') return null;
+  if (!isHealthy(world, owner) || owner.boot !== instance.owner.boot || waitsForHost(instance, owner))
+    return null;
+  const disks = instance.disks.flatMap((uuid) => byUuid(world.disks, uuid) ?? []);
+  const in_sync = nodesInSync(disks);
+  const target = world.nodes.find(({ uuid }) => uuid !== owner.uuid && in_sync?.has(uuid));
+  if (target === undefined || target.drained || !isHealthy(world, target)) return null;
+  const group = byUuid(world.groups, owner.group) ?? null;
+  const policy = autorepairPolicy(world.cluster, group, instance, world.wall_s, owner);
+  const action = { type: 'failover', instance: instance.uuid, target: target.uuid } as const;
+  if (stall !== 'full') {
+    const reason = `the storage of ${owner.name} does not answer; the replica on ${target.name} is in sync`;
+    return permitsFailover(policy) ? { ...action, reason } : null;
+  }
+  // A restart would lose the writes that the paused guest holds.
+  const is_live =
+    canMigrate(world.cluster, instance) && !fillBeParams(world.cluster, instance).always_failover;
+  if (!is_live || !permitsMigration(policy) || !hasRoom(world, disks, owner, target)) return null;
+  return {
+    ...action,
+    live: true,
+    reason: `the storage of ${owner.name} is full, and ${target.name} has free space`,
+  };
+}
+
+function hasRoom({ live }: HaWorld, disks: readonly Disk[], owner: Node, target: Node): boolean {
+  // A logical volume runs out of space only in a thin pool.
+  const is_thin = disks.some(({ dev_type, logical_id }) => volumeTemplate(dev_type, logical_id) !== dev_type);
+  const freeOn = ({ uuid }: Node): number =>
+    (is_thin ? live.get(uuid)?.volume_group?.thin_pool : live.get(uuid))?.free_disk_mib ?? 0;
+  const size_mib = disks.reduce((sum, { size }) => sum + size, 0);
+  // Storage can refuse writes while it reports free space. The comparison keeps the guest from moving back and forth then.
+  return freeOn(target) >= Math.min(size_mib, least_free_mib) && freeOn(target) > freeOn(owner);
+}
