@@ -16,6 +16,7 @@ import {
 import { horizonMs } from '../../src/config/ha/failover-timeout.ts';
 import {
   cli,
+  cliOk,
   findAgent,
   keeperProcess,
   killAgent,
@@ -181,6 +182,8 @@ async function fillSecond(round: Round): Promise<void> {
 async function fillHome(round: Round, then: 'room' | 'lost'): Promise<void> {
   const { lab, say } = round;
   const { home, second } = await placeOf(lab, mirrored);
+  // Repair would migrate the guest at once.
+  await cliOk(lab, second, ['cluster', 'watcher', 'pause', '1h']);
   await labFull(lab, home);
   await waitUntil(
     async () => (await rowOf(lab, second, 'instance', mirrored)).status === 'paused',
@@ -189,8 +192,10 @@ async function fillHome(round: Round, then: 'room' | 'lost'): Promise<void> {
   );
   say(`${home} was full`);
   await isTold(round, new RegExp(`is paused because there is no free space for disk/0 on node ${home}`));
+  if (then === 'lost') await labPowerOff(lab, home);
+  // The migration then races with the return of the space.
+  await waitUntil(() => cliOk(lab, second, ['cluster', 'watcher', 'continue']).then(() => true), 'repair to continue');
   if (then === 'lost') {
-    await labPowerOff(lab, home);
     await waitUntil(
       async () => (await rowOf(lab, second, 'instance', mirrored)).pnode === second,
       `the guest to be started on ${second}`,

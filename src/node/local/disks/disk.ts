@@ -3,6 +3,7 @@
  */
 
 import { dirname } from 'node:path';
+import { needNoOrphan } from '../mirror/guest-here.ts';
 import { levelHasCommand } from '../../../config/commands.ts';
 import { usesDiskGate, volumePath } from '../../../config/disk-templates.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
@@ -52,6 +53,7 @@ export const infoOfDisk: Actions['disk.info'] = async (world, args) => {
     await storage.checkUsable(spec);
     return { exists: true, path: volumePath(template, spec.logical_id), size_mib: spec.size };
   }
+  if (instance) await needNoOrphan(world, instance);
   const outdated = instance && (await replicaProblem(world, instance, args.disk));
   const { exists, path, size } = await storage.info(spec).catch((error: unknown) => {
     if (!outdated) throw error;

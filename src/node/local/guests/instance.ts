@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import { needNoOrphan } from '../mirror/guest-here.ts';
 import { isLocal, usesDiskGate } from '../../../config/disk-templates.ts';
 import { halfWritten } from '../../../config/disks/overwrite.ts';
 import { waitForSite } from '../../../config/ha/cold-start.ts';
@@ -42,6 +43,7 @@ export const dump_timeout_ms = 86_400_000;
 
 /** Activates the instance's disks on this host, and resolves to their paths. */
 export async function diskPaths(world: ActionWorld, instance: Instance): Promise<readonly string[]> {
+  await needNoOrphan(world, instance);
   await needCurrentReplicas(world, instance);
   const paths: string[] = [];
   for (const spec of diskSpecs(world.state, instance)) {

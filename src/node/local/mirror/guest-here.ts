@@ -1,6 +1,19 @@
 /** Tells whether a guest on this host may have an instance's replicas open. */
 
 import type { MirrorLoopDeps } from './loop-deps.ts';
+import { usesDiskGate } from '../../../config/disk-templates.ts';
+import { type Instance } from '../../../config/model.ts';
+
+function hasOrphan(drivers: MirrorLoopDeps['drivers'], instance: Instance | undefined): Promise<boolean> | undefined {
+  if (instance === undefined || !usesDiskGate(instance.disk_template)) return undefined;
+  return drivers.hypervisors.get(instance.hypervisor)?.hasOrphan?.(instance.name);
+}
+
+/** @throws if a process from before the last restart of skeind may still write the instance's replicas */
+export async function needNoOrphan({ drivers }: Pick<MirrorLoopDeps, 'drivers'>, instance: Instance): Promise<void> {
+  if (await hasOrphan(drivers, instance))
+    throw new Error(`a killed process of ${instance.name} still waits for the storage of this node; repair the storage, or reboot the host`);
+}
 
 export async function hasGuest(
   { state, drivers }: Pick<MirrorLoopDeps, 'state' | 'drivers'>,
@@ -10,5 +23,6 @@ export async function hasGuest(
   // The target process of an incoming migration is ignored, because it writes nothing until this node owns the
   // instance.
   const awaited = state.get('instances', uuid)?.migration?.epoch;
+  if (await hasOrphan(drivers, state.get('instances', uuid))) return true;
   return lists.flat().some((guest) => guest.uuid === uuid && guest.epoch !== awaited);
 }

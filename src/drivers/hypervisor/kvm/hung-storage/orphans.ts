@@ -1,0 +1,27 @@
+/**
+ * Finds the guests of an earlier keeper that still wait for their storage. The present keeper does not list them, but their
+ * writes may yet arrive. They were killed before this agent started, so /proc is searched only once.
+ */
+import { readdirSync } from 'node:fs';
+import { readlink } from 'node:fs/promises';
+import { readThread, readThreads } from '../../../process/threads.ts';
+
+function isDying(pid: number): boolean {
+  try {
+    return readThread(pid, pid)?.is_dying === true;
+  } catch {
+    // The processes of other users may be hidden.
+    return false;
+  }
+}
+
+/** The result tells whether such a process has `log_file` as its standard output, even if that file was removed. */
+export function createOrphanCheck(): (log_file: string) => Promise<boolean> {
+  let pids: readonly number[] | undefined;
+  return async (log_file) => {
+    pids = (pids ?? readdirSync('/proc').map(Number).filter(Number.isInteger)).filter(isDying);
+    const links = pids.flatMap((pid) => readThreads(pid).map(({ id }) => `/proc/${pid}/task/${id}/fd/1`));
+    const outputs = await Promise.all(links.map((link) => readlink(link).catch(() => '')));
+    return outputs.some((output) => output.startsWith(log_file));
+  };
+}
