@@ -355,6 +355,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/mirror-quick.test.ts': { seconds: 70, covers: ['mirror'] },
   'test/cluster/mirror-generations.test.ts': { seconds: 100, covers: ['mirror'] },
   'test/cluster/mirror-progress.test.ts': { seconds: 45, covers: ['mirror'] },
+  'test/cluster/mirror-stalled-primary.test.ts': { seconds: 260, covers: ['mirror'] },
   'test/cluster/mirror-migration.test.ts': { seconds: 120, covers: ['mirror', 'moves'] },
   'test/volatile-disk/volatile-disk.test.ts': { seconds: 15, covers: [], needs: ['fuse'] },
   'test/cluster/old-keeper.test.ts': { seconds: 60, covers: ['upgrades'] },

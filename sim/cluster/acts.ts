@@ -13,6 +13,7 @@ import type { CopyFault } from './host/mirror.ts';
 import { changeReplica, type ReplicaChange } from './host/replica-ages.ts';
 import type { SimHost } from './host/sim-host.ts';
 import type { SlowVerb } from './host/slow-steps.ts';
+import type { StorageFault } from './host/stalled-storage.ts';
 import type { TimedKind } from './oracles/lifetimes.ts';
 import { Clients } from './workload/clients.ts';
 import { Registers } from './workload/registers.ts';
@@ -75,6 +76,8 @@ export type Act =
   /** Its copies of mirrored disks answer writes with errors, or work again. `keeps`: they lose nothing that they had. */
   | { readonly do: 'replicas'; readonly host: string; readonly change: ReplicaChange; readonly disk?: string }
   | ({ readonly do: 'copy-errors'; readonly host: string; readonly on: boolean } & Partial<CopyFault>)
+  /** The storage of its mirrored replicas hangs or is full, or works again. */
+  | { readonly do: 'stall-storage'; readonly host: string; readonly fault: StorageFault | null }
   /** Its starts report an error and leave the guest running, or work again. */
   | { readonly do: 'start-errors'; readonly host: string; readonly on: boolean }
   /** Its next lookup or removal of a missing volume, such as the one after a job, takes effect only after so long. */
@@ -213,6 +216,7 @@ export class Acts {
     const { hosts, links, options } = this.#cluster;
     links.healAll();
     this.#cluster.failing_copies.clear();
+    this.#cluster.stalled_storage.healAll();
     this.#cluster.failing_starts.clear();
     this.#cluster.slow_volume_calls.clear();
     this.#cluster.slow_steps.set([], 0);
@@ -381,6 +385,10 @@ export class Acts {
         cluster.note(host.name, act.on ? 'copies fail' : 'copies fail no more');
         if (act.on) cluster.failing_copies.set(host.name, { keeps: false, ...act });
         else cluster.failing_copies.delete(host.name);
+        return true;
+      case 'stall-storage':
+        cluster.note(host.name, `storage: ${act.fault ?? 'works again'}`);
+        cluster.stalled_storage.set(host.name, act.fault);
         return true;
       case 'replicas':
         cluster.note(host.name, `replicas: ${act.change}`);

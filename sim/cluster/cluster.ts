@@ -187,6 +187,7 @@ export class SimCluster {
     const mirrors = new MirrorNet(this.#world);
     this.mirrors = new MirrorOracle({
       members: () => this.members(),
+      checkStuckGuests: (state) => mirrors.stalled.applied(state),
       copyOf: (host, disk) => mirrors.copyOf(host, disk),
       fail: (what) => this.fail(what),
     });
@@ -199,6 +200,10 @@ export class SimCluster {
 
   get shared_files(): ReadonlyMap<string, number> {
     return this.#world.shared_files;
+  }
+
+  get stalled_storage(): MirrorNet['stalled'] {
+    return this.#world.mirrors.stalled;
   }
 
   /** {@link MirrorNet.failing} */

@@ -77,8 +77,8 @@ export const drbd_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/cluster/lease/start.ts',
-        find: 'usesDrbd(state.find(',
-        replace: 'false && usesDrbd(state.find(',
+        find: 'isReplicated(state.find(',
+        replace: 'false && isReplicated(state.find(',
       },
     ],
   },

@@ -24,6 +24,7 @@ import { replication_mutants } from './replication.ts';
 import { shutdown_mutants } from './shutdowns.ts';
 import { site_mutants } from './sites.ts';
 import { skipped_comparison_mutants } from './skipped-comparisons.ts';
+import { stalled_primary_mutants } from './stalled-primaries.ts';
 import { storage_mutants } from './storage.ts';
 import { timing_mutants } from './timing.ts';
 import { watchdog_mutants } from './watchdogs.ts';
@@ -42,6 +43,7 @@ export const mutants: readonly Mutant[] = [
   ...mirror_mutants,
   ...generation_mutants,
   ...skipped_comparison_mutants,
+  ...stalled_primary_mutants,
   ...ceph_mutants,
   ...drbd_mutants,
   ...deletion_mutants,

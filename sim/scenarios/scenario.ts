@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { replica_changes } from '../cluster/host/replica-ages.ts';
+import { storage_faults } from '../cluster/host/stalled-storage.ts';
 import { timed_kinds } from '../cluster/oracles/lifetimes.ts';
 
 /** `all`: both ways between any two hosts. */
@@ -54,6 +55,7 @@ const act = z.discriminatedUnion('do', [
     sync_ms: z.exactOptional(z.number()),
   }),
   z.strictObject({ do: z.literal('replicas'), host, change: z.enum(replica_changes) }),
+  z.strictObject({ do: z.literal('stall-storage'), host, fault: z.enum(storage_faults).nullable() }),
   z.strictObject({ do: z.literal('disk-room'), host, bytes: z.number().min(0).nullable() }),
   z.strictObject({ do: z.literal('disk-rot'), host, at: z.number().min(0).max(1) }),
   z.strictObject({ do: z.literal('start-errors'), host, on: z.boolean() }),

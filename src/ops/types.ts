@@ -9,6 +9,7 @@ import type { Command } from '../config/commands.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
 import type { StandbyCheck, StandbyQuestion, SwitchQuestion } from '../config/sites/standby-check.ts';
+import type { StorageHang } from '../drivers/hypervisor/storage-hangs.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
 import type { ProbeReport } from './host-problems.ts';
@@ -183,7 +184,10 @@ export interface LiveNode extends DiskSpace {
     readonly assignment?: import('../drivers/hypervisor/types.ts').Assignment;
     /** Disks, by index, that are full: it stands still until there is room. */
     readonly full_disks?: readonly number[];
+    readonly storage_hang?: StorageHang;
   }[];
+  /** The UUIDs of the instances whose killed processes cannot exit. They are not among `guests`. */
+  readonly stuck_guests?: readonly string[];
   /** Disks whose second copies it brings up to date now, or cannot for a reason that the other node gave. Absent: none. */
   readonly mirrors?: readonly {
     readonly disk: string;

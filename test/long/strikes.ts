@@ -183,7 +183,8 @@ async function fillHome(round: Round, then: 'room' | 'lost'): Promise<void> {
   const { lab, say } = round;
   const { home, second } = await placeOf(lab, mirrored);
   // Repair would migrate the guest at once.
-  await cliOk(lab, second, ['cluster', 'watcher', 'pause', '1h']);
+  const suspend = 'ganeti:watcher:autorepair:suspend';
+  await cliOk(lab, second, ['instance', 'add-tags', mirrored, suspend]);
   await labFull(lab, home);
   await waitUntil(
     async () => (await rowOf(lab, second, 'instance', mirrored)).status === 'paused',
@@ -192,10 +193,10 @@ async function fillHome(round: Round, then: 'room' | 'lost'): Promise<void> {
   );
   say(`${home} was full`);
   await isTold(round, new RegExp(`is paused because there is no free space for disk/0 on node ${home}`));
-  if (then === 'lost') await labPowerOff(lab, home);
-  // The migration then races with the return of the space.
-  await waitUntil(() => cliOk(lab, second, ['cluster', 'watcher', 'continue']).then(() => true), 'repair to continue');
+  // The migration then races with the return of the space, or with the power cut.
+  await cliOk(lab, second, ['instance', 'remove-tags', mirrored, suspend]);
   if (then === 'lost') {
+    await labPowerOff(lab, home);
     await waitUntil(
       async () => (await rowOf(lab, second, 'instance', mirrored)).pnode === second,
       `the guest to be started on ${second}`,

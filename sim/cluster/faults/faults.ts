@@ -21,12 +21,14 @@ import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts
 import { startReloads } from './reload-faults.ts';
 import { spoilReplica } from './replica-faults.ts';
 import { shutDownHosts } from './shutdown-faults.ts';
+import { stallStorage } from './stalled-storage-faults.ts';
 import { stall, testWatchdogs } from './stalls.ts';
 
 const hour_ms = 3_600_000;
 const stall_salt = 0x57a1;
 const copy_salt = 0xc0b1;
 const replica_salt = 0x01d5;
+const storage_salt = 0x4a96;
 const shutdown_salt = 0x5d06;
 
 export class Faults {
@@ -77,6 +79,9 @@ export class Faults {
       this.#repeat(replicas, calm * replicas.range(20_000, 100_000), () =>
         spoilReplica(this.#scene, replicas),
       );
+    const storage = new Knobs(seed ^ storage_salt);
+    if (storage.chance(0.4))
+      this.#repeat(storage, calm * storage.range(30_000, 120_000), () => stallStorage(this.#scene, storage));
     const shutdowns = new Knobs(seed ^ shutdown_salt);
     if (shutdowns.chance(0.5))
       this.#repeat(shutdowns, calm * shutdowns.range(20_000, 80_000), () =>

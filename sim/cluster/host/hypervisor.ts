@@ -153,7 +153,7 @@ function createStop(control: Control): HypervisorDriver['stop'] {
     guest.asked = true;
     if (!knobs.chance(world.habits.deaf_guests))
       world.time.after(knobs.range(200, 8_000), () => {
-        if (!guest.running) return;
+        if (!guest.running || world.mirrors.stalled.hangs(guest)) return;
         guest.powered_off = true;
         // One with mirrored disks stays, to be asked for its replicas.
         if (!isMirrored(guest)) kernel.end(guest, null);
@@ -192,6 +192,7 @@ function createStop(control: Control): HypervisorDriver['stop'] {
     const before = await kept(name);
     if (before !== undefined && timeout_ms > 0) await powerDown(name, timeout_ms);
     const left = kernel.guests.get(`${prefix}${name}`);
+    if (left?.pid === before?.pid) world.mirrors.stalled.kill(left);
     const may_ask = pause_first && left?.pid === before?.pid && left?.frozen === false;
     const still = may_ask && isMirrored(left!) && !turns.busy(name) ? await endStill(left!) : [];
     const now = await kept(name);
@@ -358,6 +359,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
             pid: row.pid,
             held: row.held ?? false,
             ...(guest && world.mirrors.errorsOf(guest)),
+            ...(guest && world.mirrors.stalled.observe(guest, keeper, (ms) => proc.sleep(ms))),
             ...(failed.length > 0 && { failed_disks: failed.map(({ disk }) => disk) }),
           };
         });

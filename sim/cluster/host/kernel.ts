@@ -161,7 +161,7 @@ export class Kernel {
 
   /** A command arrives at a guest's monitor: it acts now, or when the guest is thawed. */
   command(guest: SimGuest, act: () => void): void {
-    if (guest.gone || guest.stuck) return;
+    if (guest.gone || guest.stuck || this.#world.mirrors.stalled.hangs(guest)) return;
     if (guest.frozen || this.#frozen) guest.waiting.push(() => this.command(guest, act));
     else {
       act();
@@ -180,6 +180,11 @@ export class Kernel {
   kill(guest: SimGuest, delay_ms: number): void {
     if (guest.dying || guest.gone) return;
     guest.dying = true;
+    this.signal(guest, delay_ms);
+  }
+
+  /** SIGKILL, without the keeper's knowledge. */
+  signal(guest: SimGuest, delay_ms = 1): void {
     const { time } = this.#world;
     time.after(Math.max(delay_ms, this.#unkillable_until_ms - time.now_ms), () => this.end(guest, 'SIGKILL'));
   }
@@ -192,6 +197,11 @@ export class Kernel {
       guest.dying = true;
       this.settle(guest);
       this.#world.drbd.afterWrite(guest, () => this.end(guest, signal, code));
+      return;
+    }
+    if (this.#on && this.#world.mirrors.stalled.delaysExit(guest, () => this.end(guest, signal, code))) {
+      guest.stuck = true;
+      this.settle(guest);
       return;
     }
     guest.gone = true;

@@ -18,6 +18,7 @@ import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 import { ReplicaAges } from './replica-ages.ts';
 import type { SimProcess } from './sim-process.ts';
+import { StalledStorage } from './stalled-storage.ts';
 
 /** What a host keeps of its mirrored disks whatever ends on it. */
 export interface MirrorStore {
@@ -122,7 +123,10 @@ export class MirrorNet {
   /** Hosts whose copies answer every write with an error, and whether one that fails under its guest keeps what it had. */
   readonly failing = new Map<string, CopyFault>();
 
+  readonly stalled: StalledStorage;
+
   constructor(world: World) {
+    this.stalled = new StalledStorage(world);
     this.#world = world;
   }
 
@@ -301,7 +305,11 @@ export class MirrorNet {
     const store = this.#stores.get(kernel.host);
     if (stands || store === undefined) return;
     const { uuid } = job.disk;
-    const writes = job.pending === null && guest.running && !job.own_failed;
+    const writes =
+      job.pending === null &&
+      guest.running &&
+      !job.own_failed &&
+      (job.switched_to !== undefined || !this.stalled.blocks(kernel, guest));
     const fault = job.switched_to === undefined ? this.failing.get(kernel.host) : undefined;
     if (writes && fault) {
       if (fault.pauses && job.disk.pauses_on_error) this.#pause(kernel, guest, job, fault);
@@ -314,7 +322,7 @@ export class MirrorNet {
       if (job.switched_to === undefined) store.copies.set(uuid, next);
       job.pending = next;
     }
-    this.#drive(kernel, guest, job);
+    if (!this.stalled.hangs(guest)) this.#drive(kernel, guest, job);
   }
 
   #drive(kernel: Kernel, guest: SimGuest, job: Job): void {
@@ -372,7 +380,10 @@ export class MirrorNet {
       if (there === undefined || there.frozen || !there.on || replica === undefined || store === undefined)
         return lost();
       if (!this.#admits(replica, link, store)) return lost();
-      entry.reason = this.failing.has(peer) ? 'the export answered error 5' : '';
+      const stall = this.stalled.faultOn(peer);
+      if (stall === 'hangs') return lost();
+      const errno = this.failing.has(peer) ? 5 : stall && 28;
+      entry.reason = errno ? `the export answered error ${errno}` : '';
       if (entry.reason !== '') {
         this.#world.marks.hit('second copy refused a write');
         return lost();
@@ -576,7 +587,10 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
             disk: spec.disk,
             epoch: spec.epoch,
             mode,
-            waiting_ms: waits_since_ms === null ? 0 : world.time.now_ms - waits_since_ms,
+            waiting_ms:
+              waits_since_ms === null
+                ? world.mirrors.stalled.gateWaitMs(kernel, spec.disk)
+                : world.time.now_ms - waits_since_ms,
             connected: link !== null,
             reason,
             ...(world.time.now_ms < unsynced_until_ms && { unsynced: true }),

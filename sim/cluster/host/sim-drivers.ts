@@ -107,6 +107,7 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
       world.shared_files,
       {
         mirrors: deps.mirrors,
+        isFull: () => world.mirrors.stalled.faultOn(kernel.host) === 'full',
         deleted: (disk) => world.volumeDeleted(kernel.host, disk),
         takeDelayMs(call) {
           const key = `${kernel.host} ${call}`;

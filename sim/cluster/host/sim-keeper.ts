@@ -432,9 +432,11 @@ export class SimKeeper {
     const { kernel, world } = this.#deps;
     guest.held = true;
     kernel.setFrozen(guest, true);
-    // A thread that waits for DRBD keeps its cgroup from reporting that it is frozen.
-    if (!fenced_io && world.drbd.stalls(guest)) return false;
+    // A thread that waits for storage keeps its cgroup from reporting that it is frozen.
+    if (!fenced_io && (world.drbd.stalls(guest) || world.mirrors.stalled.hangs(guest))) return false;
     guest.paused_proven = true;
+    // A guest that is already dead cannot be harmed.
+    if (guest.stuck && world.mirrors.stalled.hangs(guest)) return true;
     world.marks.hit('keeper held a guest');
     world.watcher.harmed(kernel.host, guest.guest.name, 'paused');
     return true;

@@ -32,6 +32,7 @@ export const usedMib = (files: ReadonlyMap<string, number>): number =>
 /** What a host's volumes have to do with the rest of the simulation. */
 export interface VolumeWorld {
   readonly mirrors: MirrorStore;
+  isFull?(): boolean;
   /** A volume that existed is gone. */
   deleted(disk: string): void;
   /** How long this call for a missing volume waits before it acts. */
@@ -91,7 +92,7 @@ export function createSimStorage(
     return {
       capabilities: () => proc.answer(1, () => ({ available: true, reason: '', details: {} })),
       pools() {
-        const free_mib = total_disk_mib - usedMib(files);
+        const free_mib = files !== shared_files && volumes.isFull?.() ? 0 : total_disk_mib - usedMib(files);
         const usage = {
           pool: templateOf(template).pool!,
           location: location(),

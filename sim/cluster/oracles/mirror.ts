@@ -12,6 +12,8 @@ export interface MirrorOracleDeps {
   members(): readonly { readonly host: { readonly name: string }; readonly member: Member }[];
   /** The number written last to a host's copy. */
   copyOf(host: string, disk: string): number | undefined;
+  /** Judges the guests that a failover has left behind on hung storage. */
+  checkStuckGuests?(state: Member['state']): void;
   fail(what: string): void;
 }
 
@@ -35,6 +37,7 @@ export class MirrorOracle {
 
   /** At once: an agent may act on an entry and die before any other has applied it. */
   applied(member: Member): void {
+    this.#deps.checkStuckGuests?.(member.state);
     for (const { uuid, mirror } of member.state.list('disks')) if (mirror) this.#learn(member, uuid, mirror);
   }
 

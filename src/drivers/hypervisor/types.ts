@@ -9,6 +9,7 @@ import type { AttachedNic } from '../network/filter/types.ts';
 import type { NicSpec } from '../network/types.ts';
 import type { Capabilities } from '../types.ts';
 import type { DiskCapture } from './capture-types.ts';
+import type { StorageHang } from './storage-hangs.ts';
 import type { GuestCounters } from './usage-types.ts';
 
 export type { DiskLimits };
@@ -170,7 +171,14 @@ export interface GuestInfo {
   readonly name: string;
   readonly uuid: string;
   readonly epoch: number;
-  readonly state: 'running' | 'paused' | 'starting' | 'shutdown';
+  /** A `killed` guest is mirrored and can never run again, but its process cannot exit and may still write its replicas. */
+  readonly state: 'running' | 'paused' | 'starting' | 'shutdown' | 'killed';
+  /** The guest is `killed`, and its network interfaces are gone. */
+  readonly is_isolated?: true;
+  /** A request to one of its mirrored replicas on this host makes no progress. */
+  readonly storage_hang?: StorageHang;
+  /** Its process may have stopped in the middle of a request to the secondary, so a stall proves nothing about that. */
+  readonly is_blocked?: true;
   /** The hypervisor has not reported `state` since the agent started or the guest was thawed, so it may be wrong. */
   readonly is_state_assumed?: true;
   /** Excludes memory that the balloon has returned. */
@@ -584,6 +592,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   readonly cpuSupport?: () => Promise<readonly CpuSupport[] | undefined>;
   /** Rejects if the hypervisor would refuse the guest. It runs nothing, and resolves with what it could not check. */
   dryStart?(guest: GuestSpec): Promise<readonly string[]>;
+  /** Whether a process of this guest has outlived an earlier keeper, because it waits for its storage. */
+  hasOrphan?(name: string): Promise<boolean>;
   /** Makes a guest with `full_disks` retry its writes. Does nothing for other guests, or after a {@link pause}. */
   retryWrites?(name: string): Promise<void>;
   /** Tells a running guest that a disk has grown. Not for mirrored disks. */

@@ -27,7 +27,7 @@ import { type GuestFiles, needGuestRecord } from './guest-directory.ts';
 import { command_timeout_ms, withMonitor } from './guest-monitor.ts';
 import { GuestProcesses, guestName } from './guest-processes.ts';
 import { ejectCdrom } from './hardware/eject.ts';
-import { attachedNics, type Networks } from './hardware/guest-nics.ts';
+import { attachedNics, type Networks, nicsDown } from './hardware/guest-nics.ts';
 import { withHardware } from './hardware/hardware-revision.ts';
 import { KvmHotplug } from './hardware/hotplug.ts';
 import { changeNicLimits } from './hardware/nic-limits.ts';
@@ -36,6 +36,8 @@ import { screenAddress, screenPort, spiceEndpoint } from './hardware/screen.ts';
 import { type CpuModels, createCpuModels } from './host/cpu-support.ts';
 import { cpuOf, createPlatformCheck } from './host/platform.ts';
 import { createQemuChoice, type QemuChoice } from './host/qemu-choice.ts';
+import { HangWatch } from './hung-storage/hang-watch.ts';
+import { createOrphanCheck } from './hung-storage/orphans.ts';
 import {
   createMigration,
   createPostcopy,
@@ -179,11 +181,17 @@ async function claims(guests: GuestProcesses) {
 export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const { run_dir, network: networks, spice_dir = run_dir, onWarning = () => undefined } = options;
   const timeout_ms = options.start_timeout_ms ?? default_start_timeout_ms;
-  const guests = new GuestProcesses(run_dir, options.keeper);
+  const hangs: HangWatch = new HangWatch({
+    keeper: options.keeper,
+    disconnect: (guest) => nicsDown(networks, guest),
+    onWarning,
+  });
+  const guests = new GuestProcesses(run_dir, options.keeper, hangs);
   const choice = createQemuChoice(run_dir, options.accel ?? 'auto', options.emulation_allowed);
   const models = createCpuModels(run_dir, choice, onWarning);
   const cpus = createCpuBinding({ onWarning, running: () => claims(guests) });
   const users = createPoolUsers(async () => (await claims(guests)).map(({ uid }) => uid));
+  const isOrphaned = createOrphanCheck();
   const rescue = createRescueMonitors();
   const status = new GuestStatus(guests, options.query_timeout_ms ?? default_query_timeout_ms);
   const changes = new ChangeCarrier(guests, onWarning);
@@ -242,11 +250,13 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
         await finishArrival(migrating, client, files, warn);
       }),
     whilePaused: (name, limit_ms, act) => status.whilePausedBetweenTurns(name, limit_ms, act),
+    hasOrphan: (name) => isOrphaned(guests.files(name).qemu_log),
     retryWrites: (name) => status.retryWrites(name),
     async list() {
       void capture.removeLeftovers();
       const processes = await guests.all();
       cpus.follow(processes);
+      hangs.forgetAllBut(processes);
       status.forgetAllBut(processes);
       await agents.forgetAllBut(processes);
       return await Promise.all(
@@ -257,7 +267,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
               onWarning(String(error)),
             );
           const info = await status.info(process, record);
-          if (!process.frozen)
+          if (!process.frozen && info.state !== 'killed')
             void capture.sweep(info.name, record).catch((error: unknown) => onWarning(String(error)));
           if (info.state === 'running') agents.follow(process, record);
           if (info.state === 'running')

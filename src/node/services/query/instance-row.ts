@@ -9,6 +9,7 @@ import { dataDisks } from '../../../config/disks/state-disks.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Disk, Instance, Node, Params } from '../../../config/model.ts';
 import { fillBeParams, fillNicParams } from '../../../config/params.ts';
+import { primaryHangs } from '../../../ops/opcodes/disk/stalled-storage.ts';
 import { consoleData } from '../../../ops/opcodes/instance/console-data.ts';
 import type { LiveNode, WritePath } from '../../../ops/types.ts';
 import { leftText } from '../../../text/resync-progress.ts';
@@ -104,7 +105,10 @@ export class InstanceRow {
       mirrors.flatMap((mirror) => mirror.nodes.filter((node) => !currentNodes(mirror).includes(node))),
     );
     const names = [...behind].map((uuid) => context.state.get('nodes', uuid)?.name ?? uuid);
-    if (names.length === 0) return 'in sync';
+    if (names.length === 0)
+      return primaryHangs(this.instance, context.heard(this.node))
+        ? `storage hangs on ${this.node?.name}`
+        : 'in sync';
     const copied = this.resyncs;
     const [problem] = copied.flatMap((one) => one.problem ?? []);
     if (problem !== undefined) return `behind on ${names.join(' and ')}: ${problem}`;
@@ -149,7 +153,7 @@ export function instanceStatus(
   instance: Pick<Instance, 'admin_state' | 'admin_state_source'>,
   node: Pick<Node, 'offline'> | undefined,
   report: LiveNode | undefined,
-  guest: Pick<LiveGuest, 'state'> | undefined,
+  guest: Pick<LiveGuest, 'state' | 'storage_hang'> | undefined,
   elsewhere: boolean,
 ): string {
   const { admin_state } = instance;
@@ -158,6 +162,7 @@ export function instanceStatus(
   if (elsewhere) return 'ERROR_wrongnode';
   if (guest) {
     if (admin_state !== 'up') return 'ERROR_up';
+    if (guest.storage_hang) return 'ERROR_down';
     return guest.state === 'paused' ? 'paused' : 'running';
   }
   if (admin_state === 'up') return 'ERROR_down';

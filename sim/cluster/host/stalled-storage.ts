@@ -1,0 +1,140 @@
+/**
+ * Hosts whose storage for mirrored replicas hangs or is full, and the oracle for a killed process that cannot exit
+ * (docs/internals/hung-primary.md). A hang is of the worst kind: it stops QEMU in the middle of a request to its gate.
+ */
+import type { StateView } from '../../../src/config/api.ts';
+import { isolate, storageHang } from '../../../src/drivers/hypervisor/storage-hangs.ts';
+import type { GuestInfo } from '../../../src/drivers/hypervisor/types.ts';
+import type { ProcessKeeper } from '../../../src/drivers/process/types.ts';
+import { DriverError } from '../../../src/drivers/types.ts';
+import type { World } from '../world.ts';
+import type { Kernel, SimGuest } from './kernel.ts';
+
+/** With `refuses`, writes find no space although the storage reports some. */
+export const storage_faults = ['hangs', 'full', 'refuses'] as const;
+export type StorageFault = (typeof storage_faults)[number];
+
+/** Deleting the interfaces of a guest takes this long on a busy host. */
+const disconnect_ms = 3_000;
+
+interface HungWrite {
+  readonly kernel: Kernel;
+  readonly since_ms: number;
+  /** Completes the exit of its killed process. */
+  exit?: () => void;
+  is_disconnected?: true;
+  is_isolated?: true;
+  isolate_at_ms?: number;
+}
+
+export class StalledStorage {
+  readonly #world: World;
+  readonly #faults = new Map<string, StorageFault>();
+  readonly #hung = new Map<SimGuest, HungWrite>();
+  readonly #without_space = new WeakSet<SimGuest>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  faultOn(host: string): StorageFault | undefined {
+    return this.#faults.get(host);
+  }
+
+  set(host: string, fault: StorageFault | null): void {
+    if (fault === null) this.#faults.delete(host);
+    else this.#faults.set(host, fault);
+    for (const [guest, { kernel, exit }] of this.#hung) {
+      if (kernel.host !== host || fault === 'hangs') continue;
+      this.#hung.delete(guest);
+      exit?.();
+    }
+  }
+
+  healAll(): void {
+    for (const host of this.#faults.keys()) this.set(host, null);
+  }
+
+  /** Whether the guest's next write to its primary replica has to wait. */
+  blocks(kernel: Kernel, guest: SimGuest): boolean {
+    const fault = this.faultOn(kernel.host);
+    if (fault === undefined) this.#without_space.delete(guest);
+    else if (fault !== 'hangs') this.#without_space.add(guest);
+    else if (!this.hangs(guest)) this.#hung.set(guest, { kernel, since_ms: this.#world.time.now_ms });
+    return fault !== undefined;
+  }
+
+  hangs(guest: SimGuest): boolean {
+    return this.#hung.has(guest);
+  }
+
+  /** Returns false if the process can exit now. */
+  delaysExit(guest: SimGuest, exit: () => void): boolean {
+    const write = this.#hung.get(guest);
+    if (write !== undefined) write.exit ??= exit;
+    return write !== undefined;
+  }
+
+  /** How long the gate has waited for the rest of a request. */
+  gateWaitMs(kernel: Kernel, disk: string): number {
+    const write = this.#writesTo(disk).find(([, one]) => one.kernel === kernel)?.[1];
+    return write === undefined ? 0 : this.#world.time.now_ms - write.since_ms;
+  }
+
+  #writesTo(disk: string): readonly (readonly [SimGuest, HungWrite])[] {
+    return [...this.#hung].filter(
+      ([{ gone, guest }]) => !gone && guest.disks.some(({ uuid }) => uuid === disk),
+    );
+  }
+
+  /** As HangWatch.observe. */
+  observe(guest: SimGuest, keeper: ProcessKeeper, sleep: (ms: number) => Promise<void>): Partial<GuestInfo> {
+    const write = this.#hung.get(guest);
+    if (write === undefined) return this.#without_space.has(guest) ? { full_disks: [0] } : {};
+    const { now_ms } = this.#world.time;
+    const storage_hang = storageHang(now_ms - write.since_ms);
+    if (!guest.stuck) return { is_blocked: true, ...(storage_hang && { storage_hang }) };
+    if (!(write.is_isolated && guest.held) && now_ms >= (write.isolate_at_ms ?? 0)) {
+      write.isolate_at_ms = now_ms + 2 * disconnect_ms;
+      void isolate({
+        disconnect: () =>
+          sleep(disconnect_ms).then(() => void Object.assign(write, { is_disconnected: true })),
+        hold: async () => (guest.gone ? undefined : await keeper.hold?.(guest.spec.name, true)),
+      }).then(
+        () => Object.assign(write, { is_isolated: true }),
+        () => undefined,
+      );
+    }
+    return { state: 'killed', is_blocked: true, ...(write.is_isolated && { is_isolated: true }) };
+  }
+
+  /** As HangWatch.kill when it has run out of time. It does nothing to a guest that can exit. */
+  kill(guest: SimGuest | undefined): void {
+    const write = guest && this.#hung.get(guest);
+    if (guest === undefined || write === undefined) return;
+    write.kernel.signal(guest);
+    this.#world.marks.hit('hung guest killed');
+    throw new DriverError('timeout', `${guest.guest.name} still exists after SIGKILL`);
+  }
+
+  /** The oracle. It judges each hung guest whose stop is the evidence for a change of owner in this state. */
+  applied(state: StateView): void {
+    for (const [{ guest, gone, stuck }, { kernel, is_disconnected }] of this.#hung) {
+      const change = state
+        .get('instances', guest.uuid)
+        ?.owner_log.find(({ from }) => from?.epoch === guest.epoch);
+      if (gone || change?.evidence.kind !== 'stopped') continue;
+      const relays = guest.disks.some(({ uuid }) => kernel.gate.primaries.get(uuid)?.mode === 'relay');
+      const can = !stuck
+        ? 'run'
+        : !is_disconnected
+          ? 'reach the network'
+          : relays
+            ? 'reach its secondary'
+            : null;
+      if (can !== null)
+        this.#world.fail(`O1: ${guest.name} counts as stopped on ${kernel.host}, but can still ${can}`);
+      this.#world.marks.hit('stuck guest left behind');
+    }
+  }
+}

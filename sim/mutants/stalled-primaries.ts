@@ -1,0 +1,144 @@
+/** Mutants of the rules for primary storage that hangs or is full (docs/internals/hung-primary.md). */
+import type { Mutant } from './mutant.ts';
+
+export const stalled_primary_mutants: readonly Mutant[] = [
+  {
+    name: 'stuck-guest-keeps-network',
+    danger: 'The kernel still sends the packets of a guest that runs elsewhere.',
+    simulator: 'scenarios',
+    scenario: 'hung-primary',
+    edits: [
+      { file: 'src/drivers/hypervisor/storage-hangs.ts', find: 'await process.disconnect();', replace: '' },
+    ],
+  },
+  {
+    name: 'stuck-guest-unproven',
+    danger: 'A failed kill counts as evidence.',
+    simulator: 'scenarios',
+    scenario: 'hung-primary',
+    edits: [
+      {
+        file: 'src/node/local/mirror/hung-primary.ts',
+        find: 'if (guest.is_isolated) return true;',
+        replace: 'return true;',
+      },
+    ],
+  },
+  {
+    name: 'stuck-guest-keeps-gate',
+    danger: 'The sockets of a killed guest still reach its secondary.',
+    simulator: 'scenarios',
+    scenario: 'hung-primary',
+    edits: [
+      { file: 'src/node/local/mirror/hung-primary.ts', find: 'await holdGates(world, uuid);', replace: '' },
+    ],
+  },
+  {
+    name: 'stuck-guest-is-overwritten',
+    danger: 'A late write of the killed process damages a replica after its resync.',
+    simulator: 'scenarios',
+    scenario: 'hung-primary',
+    edits: [
+      {
+        file: 'src/node/local/mirror/guest-here.ts',
+        find: 'guest.epoch !== awaited',
+        replace: "guest.epoch !== awaited && guest.state !== 'killed'",
+      },
+    ],
+  },
+  {
+    name: 'stuck-guest-not-held',
+    danger: 'The watchdog resets a host for a process that can do no harm.',
+    simulator: 'scenarios',
+    scenario: 'hung-primary-loses-lease',
+    edits: [{ file: 'src/drivers/hypervisor/storage-hangs.ts', find: 'await process.hold();', replace: '' }],
+  },
+  {
+    name: 'hung-guest-not-held',
+    danger: 'A hung guest is killed when the lease expires, and its host is reset.',
+    simulator: 'scenarios',
+    scenario: 'hung-primary-loses-lease',
+    edits: [
+      {
+        file: 'src/node/cluster/lease/start.ts',
+        find: 'isReplicated(state',
+        replace: 'false && isReplicated(state',
+      },
+    ],
+  },
+  {
+    name: 'hang-blamed-on-secondary',
+    danger: 'The only usable replica is marked as out of sync.',
+    simulator: 'scenarios',
+    scenario: 'hung-primary',
+    edits: [{ file: 'src/node/local/mirror/loop.ts', find: '!guest.is_blocked', replace: 'true' }],
+  },
+  {
+    name: 'hang-has-no-limit',
+    danger: 'Slow storage restarts its guests.',
+    simulator: 'scenarios',
+    scenario: 'hung-primary',
+    edits: [
+      {
+        file: 'src/node/cluster/ha/repair/stalled-primaries.ts',
+        find: " || stall === 'stalled'",
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'hang-not-checked-again',
+    danger: 'A guest whose storage has returned is restarted.',
+    simulator: 'scenarios',
+    scenario: 'hung-primary-returns-late',
+    edits: [{ file: 'src/node/local/mirror/hung-primary.ts', find: 'if_hung && !hangs', replace: 'false' }],
+  },
+  {
+    name: 'hang-kills-without-replica',
+    danger: 'A guest is killed although it can start nowhere.',
+    simulator: 'scenarios',
+    scenario: 'hung-secondary-then-primary',
+    edits: [
+      { file: 'src/config/ha/protected.ts', find: '[currentNodes(mirror)]', replace: '[mirror.nodes]' },
+    ],
+  },
+  {
+    name: 'hang-ignores-policy',
+    danger: 'A guest is restarted while its repair is suspended.',
+    simulator: 'scenarios',
+    scenario: 'stalled-primary-suspended',
+    edits: [
+      {
+        file: 'src/node/cluster/ha/repair/stalled-primaries.ts',
+        find: 'permitsFailover(policy)',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    name: 'full-ignores-policy',
+    danger: 'A guest migrates while its repair is suspended.',
+    simulator: 'scenarios',
+    scenario: 'stalled-primary-suspended',
+    edits: [
+      {
+        file: 'src/node/cluster/ha/repair/stalled-primaries.ts',
+        find: '!permitsMigration(policy)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'full-moves-to-no-more-space',
+    danger: 'A guest migrates between two nodes that both refuse its writes.',
+    simulator: 'scenarios',
+    scenario: 'full-primary',
+    edits: [
+      {
+        file: 'src/node/cluster/ha/repair/stalled-primaries.ts',
+        find: ' && freeOn(target) > freeOn(owner)',
+        replace: '',
+      },
+    ],
+  },
+];
