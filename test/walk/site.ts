@@ -20,6 +20,14 @@ export interface Target {
   readonly dir: string;
 }
 
+/** Each function harms the file system with a node's disks, and returns the function that repairs it. */
+export interface BreakableStorage {
+  fill(node: string): () => void;
+  hang(node: string): () => void;
+  /** It must be repaired while the node is off. */
+  fail(node: string): () => void;
+}
+
 export interface Site {
   readonly nodes: readonly string[];
   /** A template that is listed twice is chosen twice as often. */
@@ -37,6 +45,10 @@ export interface Site {
   readonly can_reboot: boolean;
   /** Undefined if the site cannot make copies last. */
   readonly stall?: Stall;
+  /** A site that has it also keeps its volumes in files that this machine can change. */
+  readonly storage?: BreakableStorage;
+  /** Makes a guest power itself off, and resolves when its process is gone. Undefined if the site cannot do that. */
+  readonly powerOffGuest?: (node: string, instance: string) => Promise<void>;
   /** The lab that this one is paired with. */
   readonly second?: Site;
   socket(node: string): string;

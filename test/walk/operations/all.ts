@@ -11,6 +11,7 @@ import { moves } from './moves.ts';
 import { nodes } from './nodes.ts';
 import { power } from './power.ts';
 import { projects } from './projects.ts';
+import { replicas } from './replicas.ts';
 import { replication } from './replication.ts';
 import { snapshots } from './snapshots.ts';
 import { wrong_clock } from './wrong-clock.ts';
@@ -31,4 +32,5 @@ export const operations: readonly Operation[] = [
   ...replication,
   ...burnin,
   busy_outage,
+  ...replicas,
 ];

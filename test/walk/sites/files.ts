@@ -1,10 +1,13 @@
 /** A lab of three hosts on this machine, with the templates that keep disks in files. */
+
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { labPowerOff, labPowerOn } from '../../../cli/lab/faults.ts';
 import { logFile } from '../../../cli/lab/host.ts';
 import { isGenerationFile } from '../../../src/drivers/storage/file/generation-files.ts';
-import { type CleanUp, cliOk, commandLine, type Lab, withLab } from '../../cluster/support.ts';
+import { powerOffInside } from '../../cluster/power-off-inside.ts';
+import { type CleanUp, cliOk, commandLine, type Lab, waitUntil, withLab } from '../../cluster/support.ts';
+import { processOf } from '../../cluster/support-mirror.ts';
 import { powerOnWithClock } from '../../hosts/support/shifted-clock.ts';
 import type { OpenSite, Site, Volume } from '../site.ts';
 import { installStall } from '../stall.ts';
@@ -95,6 +98,11 @@ export function siteOf(lab: Lab, dir: string): Site {
     guests: async () => guestsOf(lab),
     powerOff: (node) => labPowerOff(lab, node),
     powerOn: (node) => labPowerOn(lab, node),
+    async powerOffGuest(node, instance) {
+      const { pid } = processOf(lab, node, `guest=${instance},`);
+      await powerOffInside(lab, node, instance);
+      await waitUntil(() => !fs.existsSync(`/proc/${pid}`), `the end of the process of ${instance}`);
+    },
     kill: async (_node, pid) => void process.kill(pid, 'SIGKILL'),
     log: (node) => fs.readFileSync(logFile(lab.node(node)), 'utf8'),
   };

@@ -1,4 +1,5 @@
 /** The lab of files.ts with mirrored disks. n3 has QEMU 10, and the other hosts have this machine's QEMU 7.2. */
+
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -6,6 +7,7 @@ import { requireProgram } from '../../../src/drivers/process/program-path.ts';
 import { cliOk } from '../../cluster/support.ts';
 import { debianMirror, programDirectory, qemu10Programs } from '../../hosts/qemu10.ts';
 import type { OpenSite } from '../site.ts';
+import { breakableStorage } from './breakable-storage.ts';
 import { openLab, siteOf } from './files.ts';
 
 export function whyNoMixedQemu(): string | false {
@@ -28,5 +30,9 @@ esac
   const lab = await openLab(t, dir);
   await cliOk(lab, 'n1', ['cluster', 'modify', '-H', 'kvm:machine_version=pc-i440fx-7.2']);
   // Conversions need a second template.
-  return { ...siteOf(lab, dir), templates: [...Array(19).fill('mirror'), 'file'] };
+  return {
+    ...siteOf(lab, dir),
+    storage: breakableStorage(t, lab),
+    templates: [...Array(19).fill('mirror'), 'file'],
+  };
 };
