@@ -41,6 +41,10 @@ test('an outdated replica never replaces a current one', { timeout: 600_000 }, a
     if (found !== undefined) assert.ok(Number.parseInt(found, 16) >= booted_after);
     acknowledged = lastRecord(node);
   }
+  /** A host's console log continues over several runs of the guest. */
+  function clearConsoles() {
+ for (const path of globSync(`${lab.dir}/n?/run/kvm/${instance}/console.log`)) writeFileSync(path, '');
+}
   async function bothAreComplete() {
     await allMembers(lab, 'n1');
     await inSync(lab, 'n1');
@@ -76,6 +80,7 @@ test('an outdated replica never replaces a current one', { timeout: 600_000 }, a
     acknowledged = lastRecord('n3');
     await writesOn('n3');
     await run('shutdown --timeout 0');
+    clearConsoles();
     booted_after = acknowledged;
     restore('n2');
     await run('startup');
@@ -97,6 +102,7 @@ test('an outdated replica never replaces a current one', { timeout: 600_000 }, a
     acknowledged = lastRecord('n2');
     await writesOn('n2');
     await run('shutdown --timeout 0');
+    clearConsoles();
     for (const node of ['n2', 'n3']) restore(node);
     const before = ['n2', 'n3'].map((node) => imagesOf(lab, node)[0]);
     assert.equal((await cli(lab, 'n1', words('startup'))).code, 1);

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { no_volatile_disk } from '../../volatile-disk/volatile-disk.ts';
 import { Dice } from '../../walk/dice.ts';
 import { cli, patience_ms, withLab } from '../support.ts';
+import { withReleasedLab } from '../support-upgrade.ts';
 import { VolatileCluster } from './cluster.ts';
 import { type Kind, kinds, runRound } from './rounds.ts';
 
@@ -27,7 +28,12 @@ export function testLostCaches({ skip = false, only }: Options = {}): void {
       chosen.every((kind) => kinds.includes(kind)),
       `SKEIN_CACHE_KINDS: expected some of ${kinds}`,
     );
-    const cluster = new VolatileCluster(await withLab(t, { hypervisor: 'kvm', lease: 'default' }));
+    const release = process.env.SKEIN_CACHE_RELEASE;
+    const released = release ? await withReleasedLab(t, release) : null;
+    const lab = released?.lab ?? (await withLab(t, { hypervisor: 'kvm', lease: 'default' }));
+    const cluster = new VolatileCluster(lab);
+    // The leader stays on that release too, and n3 boots from this checkout.
+    if (released) cluster.installations.set('n2', released.installation);
     cluster.must_cache = true;
     await cluster.setUp(t);
     // A new cluster has nothing in doubt, however soon after a join it gets its first disks.
