@@ -468,6 +468,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/lvm-thin-restore.test.ts': { seconds: 60, covers: ['lvm'], needs: ['uml'], heavy: true },
   'test/hosts/mirror-space.test.ts': { seconds: 35, covers: ['mirror'], needs: ['gcc'] },
   'test/hosts/mirror-space-qemu10.test.ts': { seconds: 35, covers: ['mirror'], needs: ['gcc', 'qemu10'] },
+  'test/hosts/hung-storage.test.ts': { seconds: 20, covers: ['mirror'] },
   'test/hosts/mirror-lvm.test.ts': { seconds: 200, covers: ['lvm', 'mirror'], needs: ['uml'], alone: true },
   'test/hosts/mistakes/bridges.test.ts': { seconds: 235, covers: ['health'] },
   'test/hosts/mistakes/directories.test.ts': { seconds: 200, covers: ['health'] },

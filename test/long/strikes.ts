@@ -184,7 +184,7 @@ async function fillHome(round: Round, then: 'room' | 'lost'): Promise<void> {
   const { home, second } = await placeOf(lab, mirrored);
   // Repair would migrate the guest at once.
   const suspend = 'ganeti:watcher:autorepair:suspend';
-  await cliOk(lab, second, ['instance', 'add-tags', mirrored, suspend]);
+  await cliOk(lab, second, ['tag', 'add', 'instance', mirrored, suspend]);
   await labFull(lab, home);
   await waitUntil(
     async () => (await rowOf(lab, second, 'instance', mirrored)).status === 'paused',
@@ -194,7 +194,7 @@ async function fillHome(round: Round, then: 'room' | 'lost'): Promise<void> {
   say(`${home} was full`);
   await isTold(round, new RegExp(`is paused because there is no free space for disk/0 on node ${home}`));
   // The migration then races with the return of the space, or with the power cut.
-  await cliOk(lab, second, ['instance', 'remove-tags', mirrored, suspend]);
+  await cliOk(lab, second, ['tag', 'remove', 'instance', mirrored, suspend]);
   if (then === 'lost') {
     await labPowerOff(lab, home);
     await waitUntil(

@@ -10,6 +10,7 @@ import { findProgram } from '../process/program-path.ts';
 import { createTurns } from '../process/turns.ts';
 import { readHoles } from '../storage/holes.ts';
 import { type Capabilities, DriverError } from '../types.ts';
+import { awaitDirectWrites } from './direct-writes.ts';
 import { checkFreeSpace } from './free-space.ts';
 import { flushSocketOf, unsyncedFileOf } from './gate/disk-files.ts';
 import type { Fields, GateClient } from './gate-client.ts';
@@ -68,6 +69,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
     },
 
     socketOf,
+
+    awaitDirectWrites,
 
     skipped_syncs: createSkippedSyncs(options, (disk, act) => turns.take(disk, act)),
 

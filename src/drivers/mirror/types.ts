@@ -133,6 +133,8 @@ export interface MirrorDriver {
   /** Fences a disk that is removed from this host, and then deletes it from the gate and from the recorded epochs. */
   forget(disk: string): Promise<void>;
   status(): Promise<readonly MirrorStatus[]>;
+  /** Rejects while this host's replica has direct writes in flight. Simulated hosts have none. */
+  awaitDirectWrites?(path: string): Promise<void>;
   /** Simulated hosts lack it. */
   readonly skipped_syncs?: SkippedSyncs;
 }

@@ -136,3 +136,14 @@ test('of several at once, and of a failure domain, with what has both of its cop
   // Two nodes with the copies of `near` say nothing of room.
   assert.deepEqual(pairs.borne, ['any one node', 'any 2 nodes of a group']);
 });
+
+test('full storage is named as the reason why a mirrored instance is at risk', () => {
+  function reason(full: string): string | undefined {
+    const nodes = ['a', 'b'].map((name) => node(name, name === full ? { free_disk_mib: 0 } : {}));
+    const of = cluster(nodes, [instance('db', { template: 'drbd', primary: 0, secondary: 1 })]);
+    const ask = { template: 'sharedfile', losses_only: true, lost: ['a'], losses: [] } as const;
+    return reportCluster({ cluster: of, refusals: [null, null] }, ask).losses[0]?.homeless[0]?.text;
+  }
+  assert.equal(reason('a'), 'db could not resync its replica afterwards, because the storage of a is full');
+  assert.equal(reason('b'), 'db could not write new data, because the storage of b is full');
+});

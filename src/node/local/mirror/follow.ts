@@ -14,7 +14,7 @@ import type { Mesh } from '../../base/typed-mesh.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
 import { type CheckDeps, checkReplica } from './generations/check.ts';
-import { hasGuest } from './guest-here.ts';
+import { awaitLeftWrites, hasGuest } from './guest-here.ts';
 
 export const follow_method = 'mirror.follow';
 
@@ -89,6 +89,8 @@ export function serveFollow(deps: FollowDeps): Follower {
   ): Promise<MirroredDisk> {
     const problem = await checkReplica(deps, await ready(from, ask), ask.generation);
     if (problem !== null) throw new Error(problem);
+    const one = followed(from, ask);
+    if (!one.mirror.in_sync.includes(node_uuid)) await awaitLeftWrites(deps, one);
     return followed(from, ask);
   }
 

@@ -1,18 +1,41 @@
 /** Tells whether a guest on this host may have an instance's replicas open. */
 
-import type { MirrorLoopDeps } from './loop-deps.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
-import { type Instance } from '../../../config/model.ts';
+import type { Instance } from '../../../config/model.ts';
+import { fillHvParams } from '../../../config/params.ts';
+import { activateDisk } from '../guests/disk-activation.ts';
+import type { MirroredDisk } from './disks.ts';
+import type { MirrorLoopDeps } from './loop-deps.ts';
 
-function hasOrphan(drivers: MirrorLoopDeps['drivers'], instance: Instance | undefined): Promise<boolean> | undefined {
+function hasOrphan(
+  drivers: MirrorLoopDeps['drivers'],
+  instance: Instance | undefined,
+): Promise<boolean> | undefined {
   if (instance === undefined || !usesDiskGate(instance.disk_template)) return undefined;
   return drivers.hypervisors.get(instance.hypervisor)?.hasOrphan?.(instance.name);
 }
 
 /** @throws if a process from before the last restart of skeind may still write the instance's replicas */
-export async function needNoOrphan({ drivers }: Pick<MirrorLoopDeps, 'drivers'>, instance: Instance): Promise<void> {
+export async function needNoOrphan(
+  { drivers }: Pick<MirrorLoopDeps, 'drivers'>,
+  instance: Instance,
+): Promise<void> {
   if (await hasOrphan(drivers, instance))
-    throw new Error(`a killed process of ${instance.name} still waits for the storage of this node; repair the storage, or reboot the host`);
+    throw new Error(
+      `a killed process of ${instance.name} still waits for the storage of this node; repair the storage, or reboot the host`,
+    );
+}
+
+/** Call it before a resync. Only with io_uring can a guest's writes outlive its process and escape a sync. */
+export async function awaitLeftWrites(
+  { state, drivers }: Pick<MirrorLoopDeps, 'state' | 'drivers'>,
+  { instance, disk, spec }: MirroredDisk,
+): Promise<void> {
+  const cluster = state.get('cluster', 'cluster');
+  if (cluster === undefined || fillHvParams(cluster, instance)['disk_aio'] !== 'io_uring') return;
+  await drivers.mirror.awaitDirectWrites?.(
+    await activateDisk({ drivers }, { template: disk.dev_type, spec }),
+  );
 }
 
 export async function hasGuest(

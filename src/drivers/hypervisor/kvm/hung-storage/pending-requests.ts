@@ -2,7 +2,7 @@
  * Finds the requests that a QEMU has pending on its local replicas. It asks the kernel, because QEMU may not answer, and
  * does not tell which replica a request waits for. The secondary is behind a socket, so it never shows up here.
  */
-import { readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename } from 'node:path';
 import { readThreads, type Thread } from '../../../process/threads.ts';
 
@@ -31,19 +31,20 @@ interface Replica {
   readonly device: string;
 }
 
-function replicaAt(path: string): Replica {
+function replicaAt(pid: number, path: string): Replica {
   if (isVolume(path)) {
     const name = basename(orEmpty(() => realpathSync(path)));
     return { names: [basename(path), name].filter(Boolean), device: `/sys/class/block/${name}` };
   }
-  const [mount] = read('/proc/self/mountinfo')
-    .split('\n')
-    .map((line) => line.split(' '))
-    .map(([, , number, , point = '']) => ({ number, point }))
-    .filter(({ point }) => point === '/' || path.startsWith(`${point}/`))
-    .reverse()
-    .sort((a, b) => b.point.length - a.point.length);
-  return { names: [basename(path)], device: `/sys/dev/block/${mount?.number}` };
+  // The path may contain links, and following them could hang. QEMU's descriptor names the mount.
+  const name = basename(path);
+  const isReplica = (fd: string): boolean =>
+    basename(orEmpty(() => readlinkSync(`/proc/${pid}/fd/${fd}`))) === name;
+  const descriptor = orEmpty(() => readdirSync(`/proc/${pid}/fd`).find(isReplica) ?? '');
+  const id = /^mnt_id:\s*(\d+)/m.exec(read(`/proc/${pid}/fdinfo/${descriptor}`))?.[1];
+  const mounts = [pid, 'self'].flatMap((owner) => read(`/proc/${owner}/mountinfo`).split('\n'));
+  const number = mounts.find((line) => line.startsWith(`${id} `))?.split(' ')[2];
+  return { names: [name], device: `/sys/dev/block/${number}` };
 }
 
 function requestOf(
@@ -83,7 +84,7 @@ function requestIn({ device }: Replica): string | null {
  */
 export function pendingRequests(pid: number, paths: readonly string[], is_async: boolean): readonly string[] {
   let found: readonly Replica[] | undefined;
-  const replicas = (): readonly Replica[] => (found ??= paths.map(replicaAt));
+  const replicas = (): readonly Replica[] => (found ??= paths.map((path) => replicaAt(pid, path)));
   return [
     ...readThreads(pid).map((thread) => requestOf(pid, thread, replicas, is_async)),
     ...(is_async ? replicas().map(requestIn) : []),
