@@ -11,17 +11,16 @@ test('a resync shows its time left, and instance info shows the path, also after
   const lab = await withLab(t, { nodes: 2, hypervisor: 'kvm', lease: 'default' });
   const run = (line: string) => cliOk(lab, 'n1', line.split(' '));
   const row = () => rowOf(lab, 'n1', 'instance', instance);
+  const shown = /Write path: +fast\s+Frees space: +when the guest writes zeros/;
+  const info = () => run(`instance info ${instance}`);
   const showsPath = () =>
-    waitUntil(
-      async () =>
-        /Write path:? +fast\s+Frees space:? +when the guest writes zeros/.test(
-          await run(`instance info ${instance}`),
-        ),
-      'the path of the disk',
+    waitUntil(async () => shown.test(await info()), 'the path of the disk').catch(async () =>
+      assert.match(await info(), shown),
     );
   await run('cluster modify -D mirror:resync-rate=4096');
   const options = '-o noop --no-install --no-nics --ignore-ipolicy -B memory=16m -H disk_discard=unmap';
   await run(`instance add -t mirror -n n1:n2 -s 8g ${options} ${instance}`);
+  await run(`instance startup ${instance}`);
   await inSync(lab, 'n1');
   await showsPath();
 

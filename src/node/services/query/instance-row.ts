@@ -124,7 +124,7 @@ export class InstanceRow {
   /** One for each disk that the guest sees. It is undefined unless the disk is being mirrored. */
   get write_paths(): readonly (WritePath | undefined)[] {
     const reported = this.context.live.get(this.instance.primary_node)?.write_paths;
-    return this.disks.filter(({ role }) => role === undefined).map(({ uuid }) => reported?.[uuid]);
+    return this.disks.map(({ uuid }) => reported?.[uuid]);
   }
 
   get kept_replicas(): readonly string[] {
