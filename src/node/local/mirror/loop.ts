@@ -107,8 +107,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     const waits = disks.some(({ disk }) => (gateOf(disk.uuid, statuses)?.waiting_ms ?? 0) > silent_ms);
     const drain = disks.some((one) => needsDrain(one, statuses, memoryOf(one.disk.uuid)));
     const { instance } = disks[0]!;
-    const grows = disks.some(({ disk }) => memoryOf(disk.uuid).growth?.is_switching);
-    const stopWatching = drain || grows ? watchGate(driver, instance) : null;
+    // Backups, snapshots and growth drain the disks too, so any query may have to wait for a drain.
+    const stopWatching = healthy || waits ? null : watchGate(driver, instance);
     const jobs = healthy ? [] : waits ? null : await jobsOf(driver, instance.name, drain);
     stopWatching?.();
     // The guest has migrated here and is not resumed yet. The step that resumes it sets up the gate.

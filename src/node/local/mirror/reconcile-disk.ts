@@ -10,7 +10,7 @@ import { isNewlyFailed, noteProblem, rest_min_ms } from './disk-memory.ts';
 import { isSecondaryLeaving, otherNode, resyncRate } from './disks.ts';
 import { observeGrowth } from './growth.ts';
 import { act_timeout_ms, type MirrorLoopDeps } from './loop-deps.ts';
-import { addSetback } from './setbacks.ts';
+import { addSetback, restAfter } from './setbacks.ts';
 import { followProblem, writeProblem } from './write-problem.ts';
 
 export interface Observation {
@@ -119,6 +119,8 @@ async function decideAndAct(
   const view = await viewOf(deps, loop, target, seen);
   const wanted = decideMirror({ ...view, growth: observeGrowth(deps, target, job) });
   if (wanted === 'alone') noteSetback(deps, target, silenceText(target, seen));
+  if (wanted === 'alone' && gate?.connected)
+    memory.ask_at_ms = Math.max(memory.ask_at_ms, env.now_ms() + restAfter(memory.setbacks));
   if (wanted === null || (wanted === 'ask' && env.now_ms() < memory.ask_at_ms)) return;
   await within(
     env.after,

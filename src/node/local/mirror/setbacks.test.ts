@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { addSetback, type Setbacks, stallCause } from './setbacks.ts';
+import { addSetback, restAfter, type Setbacks, stallCause } from './setbacks.ts';
 
 function causeAt(
   now_s: number,
@@ -21,4 +21,12 @@ test('a resync is stalled while its attempts keep failing without progress', () 
     causeAt(21, [0, 10, 20], (at_s) => 100 - at_s),
     null,
   );
+});
+
+test('only repeated failures without progress are followed by a pause, and the stall is still noticed', () => {
+  const first = addSetback(null, 'hangs', 9, 0);
+  const second = addSetback(first, 'hangs', 9, 3_000);
+  assert.deepEqual([first, addSetback(first, 'hangs', 8, 3_000), second].map(restAfter), [0, 0, 10_000]);
+  const fourth = addSetback(addSetback(second, 'hangs', 9, 16_000), 'hangs', 9, 29_000);
+  assert.equal(stallCause(fourth, 39_000), 'hangs');
 });

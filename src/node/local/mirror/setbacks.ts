@@ -12,6 +12,10 @@ const stalled_after_ms = 20_000;
 /** Failures are forgotten after this time, which is longer than an attempt that times out plus the pause after it. */
 const forgotten_after_ms = 20_000;
 
+/** An attempt on a secondary that hangs stalls the guest, so one that has failed repeatedly is followed by this pause. */
+export const restAfter = (setbacks: Setbacks | null): number =>
+  setbacks !== null && setbacks.last_ms > setbacks.first_ms ? forgotten_after_ms / 2 : 0;
+
 export function addSetback(
   before: Setbacks | null,
   cause: string,
