@@ -28,6 +28,7 @@ async function askedAt(migrates_ms: number, deadline_ms: number, lease_ms = 1): 
     drivers: { hypervisors: new Map([['kvm', driver]]) },
     stopping: () => undefined,
     controlGuest: <T>(_uuid: string, step: () => Promise<T>) => step(),
+    generations: { aroundStop: (_uuid, stop) => stop() },
   };
   const deps = { world, lease: { left_ms: () => lease_ms } } as unknown as ShutdownDeps;
   await stopGuests(deps, { deadline_ms, due: async (waiting) => waiting }, () => undefined);

@@ -36,6 +36,7 @@ async function stopOn(uuids: readonly string[], more: { cleanup?: boolean; stuck
     state: { get: () => undefined },
     stopping: () => undefined,
     controlGuest,
+    generations: { aroundStop: (_uuid, stop) => stop() },
     drivers: { hypervisors: new Map([['fake', driver]]) },
     memory: ballooning_off,
   } as unknown as ActionWorld;

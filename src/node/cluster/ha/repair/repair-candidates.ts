@@ -7,6 +7,7 @@
  * If you make a decider act on or count an instance that {@link isAtRest} excludes, change that function too.
  */
 import type { StateView } from '../../../../config/api.ts';
+import { currentNodes } from '../../../../config/disks/generations.ts';
 import { type Kept, keep } from '../../../../config/memoize.ts';
 import type { Disk, Instance, Node } from '../../../../config/model.ts';
 import { primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
@@ -86,6 +87,8 @@ function isAtRest(
   return disks.every(
     ({ mirror }) =>
       mirror === undefined ||
-      (mirror.own_failed !== true && mirror.in_sync.length > 1 && mirror.nodes.every((one) => good.has(one))),
+      (mirror.own_failed !== true &&
+        currentNodes(mirror).length > 1 &&
+        mirror.nodes.every((one) => good.has(one))),
   );
 }
