@@ -9,7 +9,7 @@ import { hung_ms } from '../../src/drivers/hypervisor/storage-hangs.ts';
 import { isStuck, readThreads } from '../../src/drivers/process/threads.ts';
 import { LoopDisk } from '../hosts/support/loop-disk.ts';
 import { allMembers, cliOk, keeperProcess, rowOf, suiteLab, waitUntil } from './support.ts';
-import { addGuest, countOnConsole, runInGuest, runsOnce } from './support-guest.ts';
+import { addGuest, countOnConsole, guestProcesses, runInGuest, runsOnce } from './support-guest.ts';
 import { inSync, instance } from './support-mirror.ts';
 
 const writer = 'while :; do dd if=/dev/urandom of=/dev/vdb seek=1 count=1 conv=fsync; sleep 1; done';
@@ -48,7 +48,12 @@ describe('primary storage that takes no writes', { timeout: 900_000 }, () => {
       is_frozen = false;
     }
     t.after(thaw);
-    await waitUntil(async () => (await row()).status === 'ERROR_down', 'the report of the hang', undefined, 500);
+    await waitUntil(
+      async () => (await row()).status === 'ERROR_down',
+      'the report of the hang',
+      undefined,
+      500,
+    );
     return { pid, thaw };
   }
 
@@ -111,9 +116,7 @@ describe('primary storage that takes no writes', { timeout: 900_000 }, () => {
     await runsOn('n3');
     // Without a majority the lease expires, but nothing fails over.
     await Promise.all(['n2', 'n3'].map((node) => labCut(lab, node)));
-    const group = /^0::(.*)$/m.exec(readFileSync(`/proc/${other.pid}/cgroup`, 'utf8'))?.[1];
-    const events = ['', '/unified'].map((root) => `/sys/fs/cgroup${root}${group}/cgroup.events`).find(existsSync)!;
-    await waitUntil(() => readFileSync(events, 'utf8').includes('frozen 1'), 'the other guest to be frozen');
+    await waitUntil(() => guestProcesses(lab, 'other')[0]?.held, 'the other guest to be frozen');
     await labHeal(lab, 'n2');
     await labHeal(lab, 'n3');
     assert.equal((await runsOnce(lab, 'n1', 'other')).pid, other.pid);

@@ -1,7 +1,7 @@
 /** Pure functions that read from a node's report whether a mirrored guest waits for that node's storage. */
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
-import { hung_ms, type StorageHang } from '../../../drivers/hypervisor/storage-hangs.ts';
+import type { StorageHang } from '../../../drivers/hypervisor/storage-hangs.ts';
 import type { LiveNode } from '../../types.ts';
 
 type Report = Pick<LiveNode, 'guests' | 'stuck_guests'> | undefined;
@@ -28,5 +28,5 @@ export function hangText(instance: Instance, node_name: string, live: Report): s
   const command = `skein instance failover ${instance.name}`;
   return primaryStall(instance, live) === 'killed'
     ? `was killed, but cannot exit ${cause}; to move it to its secondary node: ${command}`
-    : `hangs ${cause}; it fails over after ${hung_ms / 1000} s if its repair policy and its secondary node allow that, or at once with: ${command}`;
+    : `hangs ${cause}; it fails over after two minutes if its repair policy and its secondary node allow that, or at once with: ${command}`;
 }
