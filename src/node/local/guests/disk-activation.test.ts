@@ -39,7 +39,7 @@ function setUp(node_uuid = 'node-1') {
       mayStart: () => null,
       stopping: () => undefined,
       controlGuest: <T>(_uuid: string, step: () => Promise<T>) => step(),
-      generations: { aroundStop: (_uuid, stop) => stop() },
+      generations: { advance: async () => undefined, aroundStop: (_uuid, stop) => stop() },
     },
     env: { log: (_level: string, message: string) => void calls.push(message) },
     drivers: {

@@ -8,6 +8,7 @@ import { createOpenCaptures } from '../disks/open-captures.ts';
 import { ballooning_off } from '../memory/testing/off.ts';
 import { createOs, osRunOf, startInstance, stopInstance } from './instance.ts';
 
+const generations = { advance: async () => undefined, aroundStop: (_uuid, stop) => stop() };
 const controlGuest = <T>(_uuid: string, step: () => Promise<T>) => step();
 
 const activation = {
@@ -36,7 +37,7 @@ async function stopOn(uuids: readonly string[], more: { cleanup?: boolean; stuck
     state: { get: () => undefined },
     stopping: () => undefined,
     controlGuest,
-    generations: { aroundStop: (_uuid, stop) => stop() },
+    generations,
     drivers: { hypervisors: new Map([['fake', driver]]) },
     memory: ballooning_off,
   } as unknown as ActionWorld;
@@ -86,7 +87,7 @@ test('one with mirrored disks that ends just when it is started again is not sta
   };
   const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }), ...activation };
   const world = {
-    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, mayStart: () => null },
+    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, generations, mayStart: () => null },
     captures: createOpenCaptures(() => assert.fail()),
     drivers: {
       hypervisors: new Map([[command.instance.hypervisor, driver]]),
@@ -132,7 +133,7 @@ test('a start whose step ended while it looked for its disks starts nothing', as
     return { exists: true, size: 1 << 20, path: '/disk' };
   }
   const world = {
-    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, mayStart: () => null },
+    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, generations, mayStart: () => null },
     captures: createOpenCaptures(() => assert.fail()),
     drivers: {
       hypervisors: new Map([[hypervisor, { start: assert.fail }]]),
@@ -155,7 +156,7 @@ test('a guest does not start while an interrupted job still reads its disks', as
   });
   const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }), ...activation };
   const world = {
-    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, mayStart: () => null, captures },
+    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, generations, mayStart: () => null, captures },
     drivers: {
       hypervisors: new Map([[hypervisor, { start: async () => void acts.push('start') }]]),
       storage: new Map([['file', storage]]),
