@@ -43,8 +43,8 @@ test('an outdated replica never replaces a current one', { timeout: 600_000 }, a
   }
   /** A host's console log continues over several runs of the guest. */
   function clearConsoles() {
- for (const path of globSync(`${lab.dir}/n?/run/kvm/${instance}/console.log`)) writeFileSync(path, '');
-}
+    for (const path of globSync(`${lab.dir}/n?/run/kvm/${instance}/console.log`)) writeFileSync(path, '');
+  }
   async function bothAreComplete() {
     await allMembers(lab, 'n1');
     await inSync(lab, 'n1');

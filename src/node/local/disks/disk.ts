@@ -3,7 +3,6 @@
  */
 
 import { dirname } from 'node:path';
-import { needNoOrphan } from '../mirror/guest-here.ts';
 import { levelHasCommand } from '../../../config/commands.ts';
 import { usesDiskGate, volumePath } from '../../../config/disk-templates.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
@@ -17,6 +16,7 @@ import { diskSpecs } from '../guests/guest-spec.ts';
 import { compareCopies, type Hasher, hash_method, hasherOf, mayDiscard } from '../mirror/compare.ts';
 import { otherNode, replicatedDisks, resyncRate } from '../mirror/disks.ts';
 import { replicaProblem } from '../mirror/generations/check.ts';
+import { needNoOrphan } from '../mirror/guest-here.ts';
 import { withFencedStorage } from '../steps/fence-program.ts';
 import { type CopyOptions, copyDiskHere, read_method } from './disk-copy.ts';
 import { ownerFence } from './provider-disks.ts';

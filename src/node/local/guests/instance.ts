@@ -4,7 +4,6 @@
  */
 
 import { join } from 'node:path';
-import { needNoOrphan } from '../mirror/guest-here.ts';
 import { isLocal, usesDiskGate } from '../../../config/disk-templates.ts';
 import { halfWritten } from '../../../config/disks/overwrite.ts';
 import { waitForSite } from '../../../config/ha/cold-start.ts';
@@ -28,6 +27,7 @@ import { ownerFence } from '../disks/provider-disks.ts';
 import { hasMedia, withMedia } from '../images/media.ts';
 import { recordCleanStop } from '../mirror/clean-stop.ts';
 import { needCurrentReplicas } from '../mirror/generations/check.ts';
+import { needNoOrphan } from '../mirror/guest-here.ts';
 import { stopForFailover } from '../mirror/hung-primary.ts';
 import { endPoweredOff } from '../mirror/power-offs.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
