@@ -5,6 +5,7 @@
 
 import { switchedTo } from '../../../src/config/disks/switched.ts';
 import { contestedCopy, openChoice, soundNodeIn } from '../../../src/config/ha/good-replica.ts';
+import { nodesInSync } from '../../../src/config/ha/protected.ts';
 import { Knobs } from '../../kit/knobs.ts';
 import { total_memory_mib } from '../world.ts';
 import type { FaultScene } from './fault-scene.ts';
@@ -26,12 +27,15 @@ export class CopyFaults {
       ({ name, mirrors }) => mirrors.copies.size > 0 || cluster.drbd.hasVolumes(name),
     );
     if (holders.length === 0 || !this.#hasRoom()) return;
-    const host = knobs.pick(holders).name;
+    const own = new Knobs(Math.floor(acts.now_ms));
+    const any_holder = knobs.pick(holders).name;
+    // Amid the other faults, few hosts have a guest that could switch to its secondary.
+    const primaries = cluster.options.drbd ? [] : this.#protectedPrimaries();
+    const host = primaries.length > 0 && own.chance(0.7) ? own.pick(primaries) : any_holder;
     if (cluster.options.drbd && knobs.chance(0.5)) {
       acts.perform({ do: 'congest-drbd', host, ms: knobs.integer(1_000, 40_000) });
       return;
     }
-    const own = new Knobs(Math.floor(acts.now_ms));
     const pausing = !cluster.options.drbd &&
       own.chance(0.7) && { pauses: true, sync_ms: own.pick([0, 100, 1_000, 15_000]) };
     acts.perform({ do: 'copy-errors', host, on: true, keeps: true, ...pausing });
@@ -39,6 +43,17 @@ export class CopyFaults {
     cluster.marks.hit('fault: copies fail');
     if (!this.#tended) this.#tend();
     this.#tended = true;
+  }
+
+  /** The hosts that run a guest whose replicas are all in sync. */
+  #protectedPrimaries(): readonly string[] {
+    const { cluster } = this.#scene;
+    const state = cluster.leader()?.member.state;
+    return (state?.list('instances') ?? [])
+      .filter(
+        ({ disks }) => nodesInSync(disks.flatMap((uuid) => state?.get('disks', uuid) ?? []))?.size === 2,
+      )
+      .flatMap(({ uuid }) => [...cluster.oracles.hostsRunning(uuid)]);
   }
 
   /** Plenty, on any host: nobody here would make room for a guest that can start on one only. */
