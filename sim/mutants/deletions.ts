@@ -67,7 +67,7 @@ export const deletion_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/config/ha/protected.ts',
-        find: '[mirror.in_sync]',
+        find: '[currentNodes(mirror)]',
         replace: '[[...mirror.in_sync, ...(mirror.kept ?? []).map(({ node }) => node)]]',
       },
       {

@@ -43,7 +43,7 @@ export const mirror_mutants: readonly Mutant[] = [
       },
       {
         file: 'src/config/ha/protected.ts',
-        find: '[] : [mirror.in_sync]));',
+        find: '[] : [currentNodes(mirror)]));',
         replace: '[] : [mirror.nodes]));',
       },
     ],

@@ -203,7 +203,7 @@ export const kvm_parameters: ParameterTable = {
     'guest',
     oneOf('default', 'ignore', 'unmap'),
     'ignore',
-    'Whether discard (TRIM) requests free space in the disk image; with the template mirror, that depends on QEMU, and written zeros free space too',
+    'Whether discard (TRIM) requests free space in the disk image; with the template mirror, written zeros do',
   ),
   disk_type: parameter(
     { concerns: 'guest', members: member_disk_types },

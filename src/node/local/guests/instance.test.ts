@@ -108,7 +108,7 @@ test('a system is installed where the guest has powered off, and is ended first;
   const driver = { list: async () => [guest], stop: async () => void acts.push('stop') };
   const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }), ...activation };
   const world = {
-    ...{ state, node_uuid: 'node-1', boot: 1, log_dir: '/log' },
+    ...{ state, node_uuid: 'node-1', boot: 1, log_dir: '/log', generations },
     drivers: {
       hypervisors: new Map([[hypervisor, driver]]),
       storage: new Map([['file', storage]]),
