@@ -14,12 +14,16 @@ export function spoilReplica(scene: FaultScene, knobs: Knobs): void {
   const disk = knobs.pick([...mirrors.ages.generations.keys()]);
   const node = member!.node_uuid;
   acts.perform({ do: 'replicas', host, disk, change: 'save' });
-  acts.after(knobs.range(5_000, 30_000), () => {
+  let attempts = 30;
+  acts.after(1_000, function attempt(): void {
     const saved = mirrors.ages.saved.get(disk)?.number ?? Number.POSITIVE_INFINITY;
     // A copy of the present generation cannot be detected, as the manual says.
-    const is_earlier = cluster.hosts.every(
-      (each) => each.member && (recordedGeneration(each.member.state, disk, node)?.number ?? 0) > saved,
-    );
+    const is_earlier = cluster.hosts
+      .filter((each) => each.mirrors.ages.generations.has(disk))
+      .every(
+        (each) => each.member && (recordedGeneration(each.member.state, disk, node)?.number ?? 0) > saved,
+      );
+    if (!is_earlier && --attempts > 0) acts.after(1_000, attempt);
     if (!scene.on || !is_earlier || !acts.perform({ do: 'power-off', host })) return;
     acts.perform({
       do: 'replicas',

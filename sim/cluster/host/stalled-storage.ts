@@ -124,6 +124,8 @@ export class StalledStorage {
         .get('instances', guest.uuid)
         ?.owner_log.find(({ from }) => from?.epoch === guest.epoch);
       if (gone || change?.evidence.kind !== 'stopped') continue;
+      // A shutdown on a lost node only raises the epoch there, and does not claim that the process has ended.
+      if (change.to.node === change.from?.node) continue;
       const relays = guest.disks.some(({ uuid }) => kernel.gate.primaries.get(uuid)?.mode === 'relay');
       const can = !stuck
         ? 'run'

@@ -127,6 +127,7 @@ async function createRig(t: TestContext): Promise<Rig> {
     log_dir: dir,
     version: '0',
     mayStart: () => rig.lease,
+    generations: { advance: async () => undefined },
     hash: () => ({ index: 0, hash: '' }),
   } as unknown as ActionWorld;
   const server = createStepServer({
