@@ -37,10 +37,17 @@ export const generation_commands = {
         const disk = draft.get('disks', uuid);
         if (disk?.mirror?.since !== since || !disk.mirror.nodes.includes(node)) continue;
         if ((recordedGeneration(draft, uuid, node)?.number ?? 0) > number) continue;
-        const record = draft.get('replica_generations', uuid);
-        const others = record?.replicas.filter((replica) => replica.node !== node) ?? [];
+        const { last_fault, ...record } = draft.get('replica_generations', uuid) ?? { replicas: [] };
+        const others = record.replicas.filter((replica) => replica.node !== node);
+        // A replica that has come back intact, as after a late mount, leaves no warning behind.
+        const is_back = faultOn(disk.mirror, node) !== undefined && disk.mirror.outdated?.length === 1;
         const replicas = [...others, { node, id, number }];
-        draft.put('replica_generations', uuid, { ...record, disk: uuid, replicas });
+        draft.put('replica_generations', uuid, {
+          ...record,
+          disk: uuid,
+          replicas,
+          ...(last_fault && !is_back && { last_fault }),
+        });
         if (faultOn(disk.mirror, node)) putMirror(draft, disk, withFault(disk.mirror, node, null), time);
       }
     },
