@@ -1,6 +1,6 @@
 /** Describes the disk problems of an instance, from the last report of its node. Pure. */
 import type { StateView } from '../../../config/api.ts';
-import { outdatedReplicas } from '../../../config/disks/generations.ts';
+import { faultOn, outdatedReplicas } from '../../../config/disks/generations.ts';
 import { switchedText, switchedTo } from '../../../config/disks/switched.ts';
 import { outdatedPrimary } from '../../../config/ha/good-replica.ts';
 import type { DiskMirror, Instance } from '../../../config/model.ts';
@@ -40,6 +40,7 @@ export function diskProblems(
       );
     const behind = nodes.find((node) => !in_sync.includes(node));
     if (problem === undefined || behind === undefined) continue;
+    if (faultOn(state.get('disks', uuid)?.mirror, behind)) continue;
     problems.push(
       `has an out-of-sync secondary replica of disk/${index}, because node ${name(behind)} could not write it (${problem}): ` +
         'it resyncs automatically when that node can write again',

@@ -13,6 +13,7 @@
 
 import { isLocal, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
 import { comparisonProblem } from '../../../config/disks/comparisons.ts';
+import { outdatedReplicas } from '../../../config/disks/generations.ts';
 import { switchedTo } from '../../../config/disks/switched.ts';
 import { nicLink } from '../../../config/firewall/nic-link.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
@@ -508,6 +509,7 @@ async function awaitSecond(
       );
     // 0: they did all the time, or do again by now.
     if (hasBoth()) return 0;
+    if (outdatedReplicas(ctx.state, needInstance(ctx.state, uuid)).length > 0) return null;
     return (await ctx.until(hasBoth, timeout_ms, `the replica on node ${node_name} to be in sync`))
       ? Math.round((ctx.wall() - begun_s) * 1000)
       : null;
