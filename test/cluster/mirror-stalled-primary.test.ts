@@ -48,12 +48,6 @@ describe('primary storage that takes no writes', { timeout: 900_000 }, () => {
       is_frozen = false;
     }
     t.after(thaw);
-    await waitUntil(
-      async () => (await row()).status === 'ERROR_down',
-      'the report of the hang',
-      undefined,
-      500,
-    );
     return { pid, thaw };
   }
 
@@ -91,6 +85,12 @@ describe('primary storage that takes no writes', { timeout: 900_000 }, () => {
   test('a guest on hung storage restarts by itself, and the replica resyncs when the storage returns', async (t) => {
     const lab = started();
     const { pid, thaw } = await hang(t);
+    await waitUntil(
+      async () => (await row()).status === 'ERROR_down',
+      'the report of the hang',
+      undefined,
+      500,
+    );
     const interfaces = interfacesOfN2();
     assert.equal((await row()).mirror, 'storage hangs on n2');
     assert.match(await run('why'), /hangs because the storage of node n2 does not answer/);
@@ -112,7 +112,9 @@ describe('primary storage that takes no writes', { timeout: 900_000 }, () => {
     await addGuest(lab, 'n1', 'other', 'n2');
     const { pid, thaw } = await hang(t);
     const other = await runsOnce(lab, 'n1', 'other');
-    await run('failover -f --shutdown-timeout 3600');
+    // The hang has not been noticed yet, so the guest is first asked to shut down.
+    const failover = `instance failover -f --shutdown-timeout 3600 ${instance}`;
+    await cliOk(lab, 'n1', failover.split(' '), { timeout_ms: hung_ms - 10_000 });
     await runsOn('n3');
     // Without a majority the lease expires, but nothing fails over.
     await Promise.all(['n2', 'n3'].map((node) => labCut(lab, node)));

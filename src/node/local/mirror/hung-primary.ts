@@ -13,6 +13,7 @@ type Stop = NodeVerbs['instance.stop'];
 
 const isolation_timeout_ms = 20_000;
 const poll_ms = 200;
+const shutdown_check_ms = 20_000;
 
 /** @param stop the ordinary stop */
 export async function stopForFailover(
@@ -29,7 +30,7 @@ export async function stopForFailover(
   if (hangs && !nodesInSync(mirroredDisks(world.state, instanceOf(world, uuid)))?.has(to))
     throw new Error(`${name} was not stopped, because its secondary replicas are no longer in sync`);
   try {
-    if (!hangs) return await stop();
+    if (!hangs) return await stop().finally(killIfItHangs(world, driver, guest, to));
     // The guest could not shut down, and the rest of an ordinary stop would wait for the storage.
     world.stopping(uuid);
     await driver.stop(name, 0, false);
@@ -39,6 +40,32 @@ export async function stopForFailover(
     await holdGates(world, uuid);
     return { was_running: true, stuck: true };
   }
+}
+
+/** A hang takes a while to be noticed, so a shutdown may begin that can never finish. The result ends the watch. */
+function killIfItHangs(
+  world: ActionWorld,
+  driver: HypervisorDriver,
+  { name, uuid, pid }: GuestInfo,
+  to: string,
+): () => void {
+  const { env, state } = world;
+  let is_over = false;
+  async function check(): Promise<void> {
+    const now = (await driver.list()).find((one) => one.uuid === uuid && one.pid === pid);
+    if (is_over) return;
+    if (now?.storage_hang && nodesInSync(mirroredDisks(state, instanceOf(world, uuid)))?.has(to))
+      await driver.stop(name, 0, false);
+    else cancel = checkSoon();
+  }
+  const log = ({ message }: Error): void =>
+    env.log('info', 'a guest has not stopped yet', { guest: name, error: message });
+  const checkSoon = (): (() => void) => env.after(shutdown_check_ms, () => void check().catch(log));
+  let cancel = checkSoon();
+  return () => {
+    is_over = true;
+    cancel();
+  };
 }
 
 /** Whether the process runs no code and has no network, or has exited after all. */

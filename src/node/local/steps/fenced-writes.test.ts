@@ -61,6 +61,7 @@ test('a step fills a shared disk only under the lease that its keeper knows, wha
     adopt: (pid: number) => client.adopt(pid),
     ask: async (_node: string, _method: string, { offset, length }: ReadAsk) =>
       (await source()).subarray(offset, offset + length),
+    generations: { advance: async () => undefined },
   } as unknown as ActionWorld;
   const ctx = { signal: t.signal, progress: () => undefined };
   const args = { disk: spec.uuid, from: 'n2', name: 'web', image: 'disk0', instance: 'web', compress: false };

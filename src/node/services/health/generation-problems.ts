@@ -12,6 +12,7 @@ export function generationProblems({ state, cluster, wall_s }: Facts): readonly 
     const instance = disk && state.get('instances', disk.instance);
     if (!last_fault || !disk || !instance) continue;
     const { node, fault, time } = last_fault;
+    if ((findings.get(instance.uuid)?.since ?? 0) > time) continue;
     const present = outdatedReplicas(state, instance).join(', and ');
     // Repair can be quicker than the next review of the alerts, and somebody must still learn of the cause.
     if (present === '' && Math.abs(wall_s - time) >= recent_s * timeScale(cluster)) continue;

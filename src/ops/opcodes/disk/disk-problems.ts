@@ -40,7 +40,12 @@ export function diskProblems(
       );
     const behind = nodes.find((node) => !in_sync.includes(node));
     if (problem === undefined || behind === undefined) continue;
-    if (faultOn(state.get('disks', uuid)?.mirror, behind)) continue;
+    if (faultOn(state.get('disks', uuid)?.mirror, behind) === 'missing') {
+      problems.push(
+        `cannot resync disk/${index} to node ${name(behind)}: mount its storage, or run skein instance replace-disks -s ${instance.name}`,
+      );
+      continue;
+    }
     problems.push(
       `has an out-of-sync secondary replica of disk/${index}, because node ${name(behind)} could not write it (${problem}): ` +
         'it resyncs automatically when that node can write again',
