@@ -125,7 +125,7 @@ export class StalledStorage {
         ?.owner_log.find(({ from }) => from?.epoch === guest.epoch);
       if (gone || change?.evidence.kind !== 'stopped') continue;
       // A shutdown on a lost node only raises the epoch there, and does not claim that the process has ended.
-      if (change.to.node === change.from?.node) continue;
+      if (change.node === change.from?.node) continue;
       const relays = guest.disks.some(({ uuid }) => kernel.gate.primaries.get(uuid)?.mode === 'relay');
       const can = !stuck
         ? 'run'
