@@ -303,7 +303,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/package/npm.test.ts': { seconds: 180, covers: ['packaging'], heavy: true },
   'test/package/repository.test.ts': { seconds: 60, covers: ['packaging'], needs: ['apt'] },
   'test/hosts/package.test.ts': { seconds: 350, covers: ['packaging'], needs: ['apt', 'containers'], heavy: true },
-  'test/hosts/acceptance/acceptance.test.ts': { seconds: 1040, covers: ['mirror', 'packaging'], needs: ['apt', 'containers', 'postgresql'], alone: true, release_only: too_long },
+  'test/hosts/acceptance/acceptance.test.ts': { seconds: 1400, covers: ['mirror', 'packaging'], needs: ['apt', 'containers', 'postgresql'], alone: true, release_only: too_long },
   'test/hosts/life-cycle.test.ts': { seconds: 540, covers: ['packaging', 'upgrades'], needs: ['apt', 'containers'], alone: true, release_only: too_long },
 
   // Real agents.
@@ -355,7 +355,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/mirror-quick.test.ts': { seconds: 70, covers: ['mirror'] },
   'test/cluster/mirror-generations.test.ts': { seconds: 100, covers: ['mirror'] },
   'test/cluster/mirror-progress.test.ts': { seconds: 45, covers: ['mirror'] },
-  'test/cluster/mirror-stalled-primary.test.ts': { seconds: 260, covers: ['mirror'] },
+  'test/cluster/mirror-stalled-primary.test.ts': { seconds: 290, covers: ['mirror'] },
   'test/cluster/mirror-migration.test.ts': { seconds: 120, covers: ['mirror', 'moves'] },
   'test/volatile-disk/volatile-disk.test.ts': { seconds: 15, covers: [], needs: ['fuse'] },
   'test/cluster/old-keeper.test.ts': { seconds: 60, covers: ['upgrades'] },
@@ -410,7 +410,6 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/sites/standby.test.ts': { seconds: 110, covers: ['sites'], heavy: true },
   'test/hosts/sites/damage.test.ts': { seconds: 90, covers: ['sites'] },
   'test/hosts/sites/lvm.test.ts': { seconds: 240, covers: ['sites', 'lvm'], needs: ['uml'], alone: true },
-  'test/hosts/sites/drbd.test.ts': { seconds: 600, covers: ['sites', 'drbd'], needs: ['uml', 'drbd'], alone: true, release_only: too_long },
   'test/hosts/sites/rbd.test.ts': { seconds: 100, covers: ['sites', 'rbd'], needs: ['ceph'], heavy: true },
   'test/hosts/sites/start-checks.test.ts': { seconds: 60, covers: ['sites'] },
   'test/hosts/sites/projects.test.ts': { seconds: 60, covers: ['sites'], needs: ['chromium'] },

@@ -1,6 +1,6 @@
 import { test } from 'node:test';
-import { whyNoDrbd } from '../support/drbd-cluster.ts';
-import { switchBetweenUmlSites } from '../support/uml-sites.ts';
+import { whyNoDrbd } from '../hosts/support/drbd-cluster.ts';
+import { switchBetweenUmlSites } from '../hosts/support/uml-sites.ts';
 
 test('a guest on DRBD switches to the other site and returns', { skip: await whyNoDrbd() }, (t) =>
   switchBetweenUmlSites(t, 'drbd'),
