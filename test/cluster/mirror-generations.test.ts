@@ -98,6 +98,7 @@ test('an outdated replica never replaces a current one', { timeout: 600_000 }, a
   });
 
   await t.test('both are restored, and the administrator chooses', async () => {
+    await waitUntil(() => generation('n3'), 'the first generation of the new replica');
     for (const node of ['n2', 'n3']) save(node);
     acknowledged = lastRecord('n2');
     await writesOn('n2');

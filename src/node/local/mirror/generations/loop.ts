@@ -167,6 +167,12 @@ export class GenerationLoop {
     const has_credit = this.#credit >= 1;
     const advances: (Advance | null)[] = [];
     for (const { disk } of all) {
+      // The successor of a missing replica must not wait for its first generation.
+      if (
+        !recordedGeneration(this.#deps.state, disk.uuid, this.#deps.node_uuid) &&
+        this.#seen.delete(disk.uuid)
+      )
+        this.#retry_at_ms.delete(disk.uuid);
       if (this.#stopped || this.#deps.mayStart() !== null) break;
       if (this.#visits.busy(disk.uuid) || env.now_ms() < (this.#retry_at_ms.get(disk.uuid) ?? 0)) continue;
       const visit = this.#visits
@@ -211,7 +217,7 @@ export class GenerationLoop {
     const is_new_phase = seen?.phase !== phaseOf(one);
     if (seen && activity === seen.activity && !is_new_phase) return null;
     // Skein does not write it now. An advance could overwrite the generation of a copy that is just being restored.
-    if (seen && mirror.even && (!is_new_phase || activity === seen.activity)) {
+    if (seen && mirror.even) {
       await checkReplica(this.#deps, one);
       this.#seen.set(uuid, { ...seen, activity, phase: phaseOf(one) });
       return null;
