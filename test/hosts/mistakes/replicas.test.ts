@@ -15,14 +15,14 @@ testMistakes([
     mirrored: true,
     make: 'mkdir -p "$LAB/file/.trash"; mv "$LAB"/file/* "$LAB/file/.trash"',
     repair: 'mv "$LAB"/file/.trash/* "$LAB/file"',
-    cause: /the replica of disk\/0 on node n2 is missing/,
+    cause: /The resync to n2 fails: the replica is missing/,
     fate: 'stays down',
   },
   {
     name: 'the file storage is not mounted',
     mirrored: true,
     ...emptyDirectory('$LAB/file'),
-    cause: /the replica of disk\/0 on node n2 is missing/,
+    cause: /The resync to n2 fails: the replica is missing/,
     fate: 'stays down',
   },
 ]);
