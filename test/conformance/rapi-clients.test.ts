@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { GuestSpec } from '../../src/drivers/hypervisor/types.ts';
-import { waitUntil, withLab } from '../cluster/support.ts';
+import { cliOk, submitAndWait, waitUntil, withLab } from '../cluster/support.ts';
 import { skeinPeer } from './ganeti/peer.ts';
 
 interface Job {
@@ -98,11 +98,28 @@ test('what clients depend on', { timeout: 300_000 }, async (t) => {
     assert.deepEqual(hardware(), [1, '192.0.2.2', false]);
     await take('success');
   });
+});
 
-  await t.test('migrating a mirrored instance of the fake hypervisor fails with the reason', async () => {
-    await job('PUT', '/2/modify', { enabled_disk_templates: ['file', 'sharedfile', 'diskless', 'drbd'] });
-    await create('twin', { disk_template: 'drbd', snode: 'n2' });
-    const { opresult } = await job('PUT', '/2/instances/twin/migrate', {}, 'error');
-    assert.match(JSON.stringify(opresult), /hypervisor fake copies no disks/);
-  });
+// Without namespaces, both replicas would be one file, and the generations would refuse the start whenever they noticed.
+test('migrating a mirrored instance of the fake hypervisor fails with the reason', {
+  skip: process.getuid?.() !== 0 && 'needs root',
+  timeout: 300_000,
+}, async (t) => {
+  const lab = await withLab(t, { nodes: 2 });
+  const small = ['-o', 'noop', '--no-install', '--no-nics', '-s', '4m', '-B', 'memory=32m'];
+  await cliOk(lab, 'n1', [
+    'instance',
+    'add',
+    '-t',
+    'mirror',
+    '-n',
+    'n1:n2',
+    '--no-wait-for-sync',
+    ...small,
+    'twin',
+  ]);
+  await cliOk(lab, 'n1', ['instance', 'start', 'twin']);
+  const job = await submitAndWait(lab, 'n1', { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: 'twin' });
+  assert.equal(job.status, 'error');
+  assert.match(JSON.stringify(job), /hypervisor fake copies no disks/);
 });
