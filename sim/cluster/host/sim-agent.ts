@@ -2,12 +2,14 @@
  * One life of an agent on a simulated host: as main.ts and agent.ts, without the local socket. Everything that it
  * reaches of its host goes through its process, so that its end is the end of all of it.
  */
+
 import { type KnownLevels, UnknownLevel } from '../../../src/config/levels.ts';
 import { default_timing } from '../../../src/consensus/api.ts';
 import type { KeeperClient } from '../../../src/keeper/keeper-client.ts';
 import type { ClusterGeneration } from '../../../src/mesh/mesh-types.ts';
 import type { AgentOptions } from '../../../src/node/base/agent-options.ts';
 import type { ApiHandler } from '../../../src/node/base/api/api-server.ts';
+import { unpaced } from '../../../src/node/base/api/request-scheduler.ts';
 import type { Host } from '../../../src/node/base/host/host.ts';
 import type { Member } from '../../../src/node/base/member-types.ts';
 import type { MachineEnv } from '../../../src/node/base/store/machine.ts';
@@ -64,7 +66,12 @@ export interface AgentDeps {
 
 const quiet: ReadonlySet<LogLevel> = new Set(['debug']);
 const close_timeout_ms = 8_000;
-const no_client = { signal: new AbortController().signal, event: () => undefined, upgrade: () => undefined };
+const no_client = {
+  signal: new AbortController().signal,
+  pace: unpaced,
+  event: () => undefined,
+  upgrade: () => undefined,
+};
 
 export class SimAgent {
   readonly #deps: AgentDeps;

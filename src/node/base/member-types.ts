@@ -20,6 +20,7 @@ import type { EventLog } from '../services/api/events.ts';
 import type { SharedArchive } from '../services/api/shared-archive.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { RecoverLook } from './api/api-data.ts';
+import type { RequestScheduler } from './api/request-scheduler.ts';
 import type { CrashPoint } from './host/crash-point.ts';
 import type { Drivers } from './host/drivers.ts';
 import type { Host } from './host/host.ts';
@@ -30,6 +31,8 @@ import type { Mesh } from './typed-mesh.ts';
 export interface Member {
   readonly options: AgentOptions;
   readonly env: Env;
+  /** All work that users ask for goes through it. */
+  readonly requests: RequestScheduler;
   readonly drivers: Drivers;
   readonly mesh: Mesh;
   readonly replica: ReplicaApi;

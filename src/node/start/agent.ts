@@ -8,6 +8,7 @@ import type { Env } from '../../runtime/env.ts';
 import type { AgentOptions } from '../base/agent-options.ts';
 import { type ApiHandler, startApiServer } from '../base/api/api-server.ts';
 import { bindMethods } from '../base/api/method.ts';
+import { RequestScheduler } from '../base/api/request-scheduler.ts';
 import type { CrashPoint } from '../base/host/crash-point.ts';
 import type { Host } from '../base/host/host.ts';
 import { nodeVersionWarning } from '../base/host/node-version.ts';
@@ -61,6 +62,7 @@ export interface Agent {
 export async function startAgent(deps: AgentDeps): Promise<Agent> {
   const { options, env, keeper, host } = deps;
   await mkdir(options.data_dir, { recursive: true, mode: 0o700 });
+  const requests = new RequestScheduler(env, setImmediate);
   let member: Member | null = null;
   let rapi: Rapi | null = null;
   let alerting: Alerting | null = null;
@@ -114,6 +116,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     member = await startMember({
       options,
       env,
+      requests,
       host,
       keeper,
       drivers: deps.drivers,
@@ -197,6 +200,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     auditedMethods(current, record, watchChanges),
     env,
     () => (member ? haNotice(member) : ''),
+    requests,
   );
   const status_page = await startStatusPage(deps, view.member);
   env.log('info', 'agent is up', {

@@ -6,6 +6,7 @@ import type { KeeperClient } from '../../keeper/keeper-client.ts';
 import type { ClusterGeneration } from '../../mesh/mesh-types.ts';
 import type { Env } from '../../runtime/env.ts';
 import type { AgentOptions } from '../base/agent-options.ts';
+import type { RequestScheduler } from '../base/api/request-scheduler.ts';
 import type { CrashPoint } from '../base/host/crash-point.ts';
 import type { Host } from '../base/host/host.ts';
 import type { Member } from '../base/member-types.ts';
@@ -28,6 +29,8 @@ import type { HostDrivers } from './make-drivers.ts';
 export interface MemberDeps {
   readonly options: AgentOptions;
   readonly env: Env;
+  /** The agent's scheduler. A simulation leaves it out. */
+  readonly requests?: RequestScheduler;
   readonly host: Host;
   readonly keeper: KeeperClient;
   readonly drivers: HostDrivers;

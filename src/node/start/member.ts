@@ -4,6 +4,7 @@
  */
 
 import { opcodes } from '../../ops/opcodes/registry.ts';
+import { RequestScheduler } from '../base/api/request-scheduler.ts';
 import { stepDownWhenOverloaded } from '../base/host/event-loop-watch.ts';
 import type { Member } from '../base/member-types.ts';
 import { feedArchive } from '../base/store/archived-jobs.ts';
@@ -19,7 +20,9 @@ import { close, retire } from './member-stop.ts';
 import { createWaker } from './member-waker.ts';
 
 /** What the services of the agent may use of the parts. */
-function viewOf(parts: MemberParts): Omit<Member, 'shutdown' | 'liveNodes' | 'archive' | 'retire' | 'close'> {
+function viewOf(
+  parts: MemberParts,
+): Omit<Member, 'shutdown' | 'liveNodes' | 'archive' | 'requests' | 'retire' | 'close'> {
   const { options, env, host, drivers, file, machine, state, replica, mesh, leader, events, placement } =
     parts;
   const { node, reads, addresses, nodeName, onApplied, inspectStandbys, surveyRecovery } = parts;
@@ -90,10 +93,12 @@ function runMember(parts: MemberParts, archive: JobArchive | null): Member {
   parts.leadership.reconcile();
   // The previous agent may have died before it had left the destroyed cluster.
   endWithCluster();
+  const requests = parts.requests ?? new RequestScheduler(env);
   const unwatch = stepDownWhenOverloaded(env, replica);
 
   // A spread would call the getter `file` only once.
   return Object.assign(viewOf(parts), served, {
+    requests,
     archive: archive && shareArchive(archive, { state, mesh, env, member: file.member }),
     retire: (reason: string) => retire(parts, reason),
     async close(hand_over: boolean): Promise<void> {

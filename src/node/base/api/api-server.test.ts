@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { FlowStream } from '../../../mesh/flow.ts';
+import { createTestEnv } from '../../../runtime/testing/env.ts';
 import { ApiFailure, type ApiHandler, startApiServer } from './api-server.ts';
 
-const env = { log: () => undefined };
+const env = createTestEnv();
 
 interface Client {
   readonly socket: Socket;
@@ -134,11 +135,13 @@ test('errors keep their code and what to try; what is thrown and no error is int
 });
 
 test('a client that goes away aborts its calls; one that does not read is dropped', async (t) => {
+  let begun = 0;
   let aborted = 0;
   let send: (event: unknown) => void = () => undefined;
   const open = await serve(t, {
     watch: (_params, ctx) =>
       new Promise((resolve) => {
+        begun += 1;
         send = ctx.event;
         ctx.signal.addEventListener('abort', () => {
           aborted += 1;
@@ -149,8 +152,7 @@ test('a client that goes away aborts its calls; one that does not read is droppe
   const gone = await open();
   gone.send({ id: 1, method: 'watch' });
   gone.send({ id: 2, method: 'watch' });
-  await until('it watches', () => gone.socket.bytesWritten > 0);
-  await new Promise((resolve) => setImmediate(resolve));
+  await until('it watches', () => begun === 2);
   gone.socket.destroySoon();
   const deaf = await open();
   deaf.socket.pause();

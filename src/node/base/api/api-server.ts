@@ -10,14 +10,19 @@ import { socketStream } from '../../../mesh/socket-stream.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { input_limits } from '../../../text/input-limits.ts';
 import type { ApiError } from './api-data.ts';
+import { JsonWriter, max_unread_bytes } from './json-writer.ts';
+import {
+  type Pace,
+  type RequestCaller,
+  RequestScheduler,
+  type ScheduledRequest,
+} from './request-scheduler.ts';
 
 /** One request line at most. */
 const max_line_bytes = input_limits.request;
 const too_long = `the request is too long: the limit is ${max_line_bytes} bytes`;
 const max_connections = 512;
 const max_calls_per_connection = 64;
-/** A client that does not read is dropped when this much waits for it. */
-const max_unread_bytes = 16 * 1024 * 1024;
 /** Longest path of a unix socket that Linux takes. */
 const max_socket_path_bytes = 107;
 
@@ -35,6 +40,8 @@ export class ApiFailure extends Error {
 
 export interface ApiContext {
   readonly signal: AbortSignal;
+  /** Long work calls this in its loops (request-scheduler.ts). */
+  readonly pace: Pace;
   event(event: unknown): void;
   /** After the result has been sent, the connection becomes this stream. */
   upgrade(stream: FlowStream): void;
@@ -112,18 +119,18 @@ function parseRequest(line: string): Request {
 function serveConnection(
   socket: Socket,
   methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
-  env: Pick<Env, 'log'>,
+  env: Pick<Env, 'after' | 'log'>,
   notice: () => string,
+  open: (signal: AbortSignal) => ScheduledRequest,
 ): void {
   const calls = new Map<number | string, AbortController>();
   /** What came after the last whole line. Kept as bytes: a character may be cut in two on the way. */
   let rest: Buffer = Buffer.alloc(0);
   let mode: 'lines' | 'raw' | 'closing' = 'lines';
 
+  const writer = new JsonWriter(socket, env);
   const send = (value: unknown) => {
-    if (socket.destroyed || socket.writableEnded || mode === 'raw') return;
-    socket.write(`${JSON.stringify(value)}\n`);
-    if (socket.writableLength > max_unread_bytes) socket.destroy();
+    if (mode !== 'raw') writer.send(value);
   };
   const refuse = (id: number | string | null, message: string) =>
     send({ id, error: { code: 'invalid', message, next: '' } satisfies ApiError });
@@ -145,20 +152,29 @@ function serveConnection(
     const abort = new AbortController();
     calls.set(request.id, abort);
     let stream: FlowStream | null = null;
+    let scheduled: ScheduledRequest | null = null;
     try {
+      scheduled = open(abort.signal);
+      // Many methods wait for a job or for events, and the limits of the connections bound their number.
+      scheduled.mayIdle();
+      const { pace } = scheduled;
+      await pace();
       const result = await handler(request.params, {
         signal: abort.signal,
+        pace,
         event: (event) => send({ id: request.id, event }),
         upgrade: (upgrade) => {
           stream = upgrade;
         },
       });
       const note = notice();
-      send({ id: request.id, result: result ?? null, ...(note === '' ? {} : { notice: note }) });
+      const answer = { id: request.id, result: result ?? null, ...(note === '' ? {} : { notice: note }) };
+      if (stream) send(answer);
+      else if (mode !== 'raw') await writer.sendPaced(answer, pace);
       if (stream) join(stream);
       stream = null;
     } catch (error) {
-      if (abort.signal.aborted) return;
+      if (abort.signal.aborted || socket.destroyed) return;
       const api_error = toApiError(error);
       if (api_error.code === 'internal') {
         env.log('warn', 'API call failed', {
@@ -170,6 +186,7 @@ function serveConnection(
     } finally {
       // Given to us, and not passed on: nobody else closes it.
       (stream as FlowStream | null)?.close();
+      scheduled?.close();
       calls.delete(request.id);
     }
   }
@@ -216,9 +233,10 @@ function serveConnection(
 export async function startApiServer(
   path: string,
   methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
-  env: Pick<Env, 'log'>,
+  env: Pick<Env, 'after' | 'log' | 'now_ms'>,
   /** What whoever types a command should know; '' for nothing. */
   notice: () => string = () => '',
+  requests: RequestScheduler = new RequestScheduler(env, setImmediate),
 ): Promise<ApiServer> {
   if (Buffer.byteLength(path) > max_socket_path_bytes) {
     throw new Error(
@@ -228,10 +246,14 @@ export async function startApiServer(
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   await rm(path, { force: true });
   const sockets = new Set<Socket>();
+  let connections = 0;
   const server: Server = createServer((socket) => {
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket));
-    serveConnection(socket, methods, env, notice);
+    connections += 1;
+    // Only root can connect. Each connection is a caller, so that a busy script does not delay a typed command.
+    const caller: RequestCaller = { key: `socket ${connections}`, is_admin: true };
+    serveConnection(socket, methods, env, notice, (signal) => requests.open(caller, signal));
   });
   server.maxConnections = max_connections;
   await new Promise<void>((resolve, reject) => {

@@ -10,6 +10,8 @@ import type { Env } from '../../../runtime/env.ts';
 import type { ApiError } from '../../base/api/api-data.ts';
 import { ApiFailure, type ApiHandler, toApiError } from '../../base/api/api-server.ts';
 import { HttpError, shortened } from '../../base/api/http-error.ts';
+import { mapPaced } from '../../base/api/paced.ts';
+import { Overloaded, type Pace, unpaced } from '../../base/api/request-scheduler.ts';
 import type { Guard } from '../access/token-guard.ts';
 import type { ApiMethods } from '../api/api-types.ts';
 import type { QueryKind } from '../query/fields/index.ts';
@@ -24,6 +26,8 @@ export interface ClusterApi {
   observed(observer: Guard): ClusterApi;
   /** The same cluster, with secrets removed from all results and events. */
   redacted(): ClusterApi;
+  /** The same cluster, whose methods work in the slices of one request. */
+  paced(pace: Pace): ClusterApi;
   /** Rejects as the guard would for `events`: a stream that has begun has no status to say it in. */
   mayFollow(): Promise<unknown>;
   readonly version: string;
@@ -63,8 +67,12 @@ const status_of: Readonly<Record<ApiError['code'], number>> = {
   'unknown-outcome': 504,
 };
 
+export const retry_soon = { 'retry-after': '2' } as const;
+
 export function toHttpError(error: unknown): HttpError {
   if (error instanceof HttpError) return error;
+  if (error instanceof Overloaded)
+    return new HttpError(error.is_own ? 429 : 503, error.message, { headers: retry_soon });
   const { code, message } = toApiError(error);
   // What nobody foresaw may say anything, such as paths of this host: its log has it.
   const unforeseen = code === 'internal' && !(error instanceof ApiFailure);
@@ -79,6 +87,7 @@ export function createClusterApi(
   version: string,
   env: Pick<Env, 'after' | 'wall_s'>,
   guard: Guard = (_method, params, pass) => pass(params),
+  pace: Pace = unpaced,
 ): ClusterApi {
   const call: ClusterApi['call'] = async (method, params, signal, onEvent = () => undefined) => {
     const handler = methods.get(method);
@@ -87,11 +96,11 @@ export function createClusterApi(
       throw new Error(`${method} is not available through the remote API`);
     };
     const pass = async (given: object) =>
-      handler(given as Record<string, unknown>, { signal, event: onEvent, upgrade });
+      handler(given as Record<string, unknown>, { signal, pace, event: onEvent, upgrade });
     return (await guard(method, params, pass)) as never;
   };
   const drbdSetting: ClusterApi['drbdSetting'] = async ({ signal }) => {
-    const unguarded = createClusterApi(methods, version, env);
+    const unguarded = createClusterApi(methods, version, env, undefined, pace);
     const { rows } = await unguarded.call('query', { resource: 'cluster', names: [] }, signal);
     return { drbd_enabled: rows[0]?.['drbd_enabled'] === true };
   };
@@ -99,12 +108,17 @@ export function createClusterApi(
     drbdSetting,
     version,
     after: env.after,
-    behind: (other) => createClusterApi(methods, version, env, other),
+    behind: (other) => createClusterApi(methods, version, env, other, pace),
+    paced: (other) => createClusterApi(methods, version, env, guard, other),
     observed: (observer) =>
-      createClusterApi(methods, version, env, (method, params, pass) =>
-        observer(method, params, (given) => guard(method, given, pass)),
+      createClusterApi(
+        methods,
+        version,
+        env,
+        (method, params, pass) => observer(method, params, (given) => guard(method, given, pass)),
+        pace,
       ),
-    redacted: () => createClusterApi(redactedMethods(methods), version, env, guard),
+    redacted: () => createClusterApi(redactedMethods(methods), version, env, guard, pace),
     call,
     mayFollow: () => guard('events', {}, async () => null),
     async rows({ signal }, what, fields, filter = null, names = []) {
@@ -113,7 +127,9 @@ export function createClusterApi(
         { what, fields, filter, names, ganeti: true },
         signal,
       );
-      return data.map((row) => Object.fromEntries(fields.map((name, at) => [name, row[at]?.[1] ?? null])));
+      return mapPaced(data, pace, (row) =>
+        Object.fromEntries(fields.map((name, at) => [name, row[at]?.[1] ?? null])),
+      );
     },
     async submit(request, source, given) {
       const setting = given.some(mayUseAlias) ? await drbdSetting(request) : {};

@@ -47,6 +47,7 @@ export function runRapi(
   const users_file = openUsersFile(users, env);
   const deps = {
     env,
+    requests: member.requests,
     ...audit,
     cluster: createClusterApi(methods, version, env),
     users: users_file.users,

@@ -3,6 +3,7 @@ import { namesAllowed } from '../../../config/access/api-token.ts';
 import { redacted, redactSecrets } from '../../../text/redact.ts';
 import type { ApiHandler } from '../../base/api/api-server.ts';
 import { HttpError } from '../../base/api/http-error.ts';
+import { redactPaced } from '../../base/api/paced.ts';
 import type { ApiMethods } from '../api/api-types.ts';
 
 type Methods = Pick<ReadonlyMap<string, ApiHandler>, 'get'>;
@@ -34,7 +35,7 @@ export function redactedMethods(methods: Methods): Methods {
         // A filter on the real values would reveal them by the rows that it selects.
         const given = name === 'query2' && params['filter'] ? { ...params, filter_redacted: true } : params;
         const event = (data: unknown): void => context.event(redactSecrets(data));
-        return redactSecrets(await handler(given, { ...context, event }));
+        return redactPaced(await handler(given, { ...context, event }), context.pace);
       };
     },
   };

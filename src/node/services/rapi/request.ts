@@ -2,6 +2,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { HttpError, shortened } from '../../base/api/http-error.ts';
+import type { Pace } from '../../base/api/request-scheduler.ts';
 import type { Caller } from '../access/caller.ts';
 import type { Sessions } from '../access/sessions.ts';
 
@@ -19,6 +20,8 @@ export interface RapiRequest {
   readonly last_event_id: string | null;
   /** Aborted when the client has gone. */
   readonly signal: AbortSignal;
+  /** Long work calls this in its loops (request-scheduler.ts). */
+  readonly pace: Pace;
   /** The age of the local replica if the credentials were checked against it (see `stale_ok`); otherwise null. */
   readonly stale_ms: number | null;
   /** Returns what the user of a command should know about the cluster, or an empty text. */

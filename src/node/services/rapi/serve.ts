@@ -8,19 +8,22 @@ import type { Env } from '../../../runtime/env.ts';
 import { checkSize, decodeStream, parseJson, TextError } from '../../../text/decode.ts';
 import { input_limits } from '../../../text/input-limits.ts';
 import { errorBody, HttpError } from '../../base/api/http-error.ts';
+import type { RequestCaller, RequestScheduler, ScheduledRequest } from '../../base/api/request-scheduler.ts';
 import { bearerOf } from '../access/tokens.ts';
 import { realm } from '../access/users.ts';
 import { type Watch, type WatchDeps, watchAccess } from '../access/watch-access.ts';
-import { openEvents, sendJson } from './answer.ts';
-import { type AuthorizeDeps, authorize } from './authorize.ts';
+import { openEvents, sendAnswer, sendJson } from './answer.ts';
+import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
 import { isFromPage, refuseForeign, refuseForeignOrigin, sessionSecretOf } from './browser-guards.ts';
 import { toHttpError } from './cluster-api.ts';
+import { maySeeSecrets } from './redacted-methods.ts';
 import { QueryArgs, type RapiRequest } from './request.ts';
 import { type AuditDeps, RequestAudit } from './request-audit.ts';
 import { route } from './resources.ts';
 
 export interface ServeDeps extends AuthorizeDeps, AuditDeps, WatchDeps {
-  readonly env: Pick<Env, 'after' | 'log' | 'uuid' | 'wall_s'>;
+  readonly env: Pick<Env, 'after' | 'log' | 'now_ms' | 'uuid' | 'wall_s'>;
+  readonly requests: RequestScheduler;
   readonly notice?: RapiRequest['notice'];
 }
 
@@ -65,12 +68,17 @@ function toSessionError(error: unknown): HttpError {
   return refusal.status === 502 || refusal.status === 504 ? new HttpError(503, refusal.message) : refusal;
 }
 
-/** @param onWait called when all that is left of the request is to wait */
+function schedulerCaller({ name, caller }: Client, message: IncomingMessage): RequestCaller {
+  if (caller === null) return { key: `address ${message.socket.remoteAddress}`, is_admin: false };
+  return { key: `${caller.kind} ${name}`, is_admin: maySeeSecrets(caller.rights) };
+}
+
+/** @param onAdmitted called when the caller is known, and the scheduler has begun to count the request */
 export async function serve(
   deps: ServeDeps,
   message: IncomingMessage,
   response: ServerResponse,
-  onWait: () => void,
+  onAdmitted: () => void,
 ): Promise<void> {
   const gone = new AbortController();
   response.on('close', () => gone.abort());
@@ -78,6 +86,7 @@ export async function serve(
   const [path = '', ...query] = url.split('?');
   let of_session = sessionSecretOf(message) !== null;
   let streamed = false;
+  let scheduled: ScheduledRequest | null = null;
   const audit = new RequestAudit(deps, message);
   try {
     refuseForeign(message);
@@ -91,9 +100,13 @@ export async function serve(
     const admit = () => authorize(deps, resource, message);
     const client = await admit();
     const user = client.name;
-    const cluster = audit.admitted(client);
+    scheduled = deps.requests.open(schedulerCaller(client, message), gone.signal);
+    onAdmitted();
+    const { pace } = scheduled;
+    const cluster = audit.admitted(client).paced(pace);
     streamed = resource.binary === true;
     const text = streamed ? '' : await readBody(message);
+    await pace();
     // The body may have taken long to arrive.
     client.recheck();
     const request: RapiRequest = {
@@ -105,6 +118,7 @@ export async function serve(
       request_id: requestId(deps, message, user, text),
       last_event_id: message.headers['last-event-id']?.toString() ?? null,
       signal: gone.signal,
+      pace,
       stale_ms: client.stale_ms,
       notice: deps.notice,
       access: {
@@ -121,7 +135,7 @@ export async function serve(
       },
     };
     audit.body = request.body;
-    if (resource.waits || resource.events || resource.respond) onWait();
+    if (resource.waits || resource.events || resource.respond) scheduled.mayIdle();
     const answer = await resource.answer(request, cluster);
     const { events, respond } = resource;
     const watch = { client, admit, beat: () => undefined };
@@ -134,7 +148,7 @@ export async function serve(
     if (user && resource.opcodes.length > 0)
       deps.env.log('info', 'job submitted through the remote API', { user, method, path, job: answer });
     if (resource.text_type) response.writeHead(200, { 'content-type': resource.text_type }).end(answer);
-    else await sendJson(response, 200, answer);
+    else await sendAnswer(response, answer, deps.env, pace);
   } catch (error) {
     if (!response.headersSent) void audit.failed(error);
     if (gone.signal.aborted) return;
@@ -160,6 +174,8 @@ export async function serve(
     if (streamed) message.resume();
     if (!message.complete && !discard) headers['connection'] = 'close';
     await sendJson(response, refusal.status, errorBody(refusal), headers);
+  } finally {
+    scheduled?.close();
   }
 }
 

@@ -4,8 +4,10 @@ import { createServer as createTlsServer, type Server as TlsServer } from 'node:
 import type { Socket } from 'node:net';
 import type { SecureContext, TlsOptions } from 'node:tls';
 import { errorBody, HttpError } from '../../base/api/http-error.ts';
+import { RequestScheduler } from '../../base/api/request-scheduler.ts';
 import type { PemPair } from '../../base/secrets/make-certificate.ts';
 import { sendJson } from './answer.ts';
+import { retry_soon } from './cluster-api.ts';
 import { type ConsoleDeps, serveConsoleSockets, wantsConsole } from './console-socket.ts';
 import { type ServeDeps, serve } from './serve.ts';
 import { isWebUiRequest, serveWebUi } from './web-ui.ts';
@@ -13,7 +15,7 @@ import { isWebUiRequest, serveWebUi } from './web-ui.ts';
 const max_connections = 512;
 /** One client, whether it is slow or means harm, leaves room for others. */
 const max_connections_of_one = 64;
-/** Those that wait for a job or for events apart: they are as many as connections at most. */
+/** Requests whose caller is not known yet, and files of the web interface. The scheduler counts all others. */
 const max_requests = 128;
 const max_headers = 100;
 const limits = {
@@ -58,9 +60,10 @@ function limitClients(server: Server | TlsServer): void {
 export async function startRapiServer(
   where: { readonly host: string; readonly port: number },
   certificate: PemPair | null,
-  deps: ConsoleDeps & ServeDeps,
+  given: ConsoleDeps & Omit<ServeDeps, 'requests'> & Partial<Pick<ServeDeps, 'requests'>>,
   contextFor?: (server_name: string) => SecureContext | undefined,
 ): Promise<RapiServer> {
+  const deps = { ...given, requests: given.requests ?? new RequestScheduler(given.env, setImmediate) };
   let requests = 0;
   const listener: RequestListener = (request, response) => {
     const failed = (error: Error) => {
@@ -70,7 +73,7 @@ export async function startRapiServer(
     response.on('error', failed);
     if (requests >= max_requests) {
       const busy = new HttpError(503, `More than ${max_requests} requests at a time`);
-      sendJson(response, busy.status, errorBody(busy), { connection: 'close' }).catch(failed);
+      sendJson(response, busy.status, errorBody(busy), { ...retry_soon, connection: 'close' }).catch(failed);
       return;
     }
     requests += 1;

@@ -6,6 +6,7 @@ import { redactUrls } from '../../../../text/redact.ts';
 import type { ApiError } from '../../../base/api/api-data.ts';
 import { toApiError } from '../../../base/api/api-server.ts';
 import { HttpError } from '../../../base/api/http-error.ts';
+import { JsonWriter } from '../../../base/api/json-writer.ts';
 import type { ApiMethods } from '../../api/api-types.ts';
 import { plainRows } from '../../query/query.ts';
 import { type ClusterApi, toHttpError } from '../cluster-api.ts';
@@ -18,7 +19,6 @@ import { remoteSubmission } from './remote-jobs.ts';
 const media_type = 'application/x-ndjson';
 /** A client takes a longer silence for the death of this node. */
 const beat_ms = 2_000;
-const max_unread_bytes = 16 * 1024 * 1024;
 const max_advertised_nodes = 8;
 const codes_by_status: Readonly<Record<number, ApiError['code']>> = {
   400: 'invalid',
@@ -79,17 +79,19 @@ function describeError(error: unknown, { access, path }: RapiRequest): ApiError 
 async function respond(request: RapiRequest, cluster: ClusterApi, response: ServerResponse): Promise<void> {
   const { sessions, caller } = request.access;
   const nodes = sessions ? endpointsOf(sessions.deps.state, response.socket?.localPort ?? 0) : [];
+  const writer = new JsonWriter(response, cluster);
+  function begin(): void {
+    if (response.headersSent || response.destroyed) return;
+    response.writeHead(200, {
+      'content-type': media_type,
+      'cache-control': 'no-store',
+      'x-accel-buffering': 'no',
+      'skein-nodes': nodes.join(','),
+    });
+  }
   function send(line?: object): void {
-    if (response.writableLength > max_unread_bytes) response.destroy();
-    if (response.destroyed || response.writableEnded) return;
-    if (!response.headersSent)
-      response.writeHead(200, {
-        'content-type': media_type,
-        'cache-control': 'no-store',
-        'x-accel-buffering': 'no',
-        'skein-nodes': nodes.join(','),
-      });
-    response.write(`${JSON.stringify(line) ?? ''}\n`);
+    begin();
+    writer.send(line);
   }
   function sendEvent(event: unknown): void {
     try {
@@ -106,7 +108,8 @@ async function respond(request: RapiRequest, cluster: ClusterApi, response: Serv
   try {
     const result = (await call(request, cluster, sendEvent)) ?? null;
     const notice = namesAllowed(caller?.rights ?? [], 'cluster', 'read').length > 0 && request.notice?.();
-    send({ result, ...(notice && { notice }) });
+    begin();
+    await writer.sendPaced({ result, ...(notice && { notice }) }, request.pace);
   } catch (error) {
     const is_denial = error instanceof HttpError && [401, 403, 429].includes(error.status);
     if (request.signal.aborted || (is_denial && !response.headersSent)) throw error;

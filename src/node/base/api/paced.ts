@@ -1,0 +1,84 @@
+/** Loops over large values that give way to other work (request-scheduler.ts). */
+import { redactSecrets } from '../../../text/redact.ts';
+import type { Pace } from './request-scheduler.ts';
+
+/** A value of this size is handled in one piece, which takes well under a millisecond. */
+export const piece_bytes = 32 * 1024;
+
+/**
+ * Estimates both the memory of a JSON value and the length of its text.
+ * @param enough counting stops beyond this, so that the call is cheap for a value of any size
+ */
+export function sizeOf(value: unknown, enough = Number.POSITIVE_INFINITY): number {
+  if (typeof value === 'string') return 8 + value.length;
+  if (typeof value !== 'object' || value === null) return 8;
+  if (ArrayBuffer.isView(value)) return value.byteLength;
+  let size = 32;
+  if (Array.isArray(value)) {
+    for (let at = 0; at < value.length && size <= enough; at += 1) size += sizeOf(value[at], enough - size);
+    return size;
+  }
+  for (const key in value) {
+    if (size > enough) break;
+    size += key.length + sizeOf((value as Record<string, unknown>)[key], enough - size);
+  }
+  return size;
+}
+
+export const isSmall = (value: unknown): boolean => sizeOf(value, piece_bytes) <= piece_bytes;
+
+/** Like `items.map(change)`. @param bytesOf the new memory that a result takes, such as {@link sizeOf} */
+export async function mapPaced<T, R>(
+  items: Iterable<T>,
+  pace: Pace,
+  change: (item: T) => R,
+  bytesOf: (result: R) => number = () => 0,
+): Promise<R[]> {
+  const results: R[] = [];
+  await pace();
+  for (const item of items) {
+    const result = change(item);
+    results.push(result);
+    await pace(bytesOf(result));
+  }
+  return results;
+}
+
+/** Work that can be done with or without pauses. It yields the memory that it has taken since it last yielded. */
+export type Steps<T> = Generator<number, T, void>;
+
+export async function runPaced<T>(steps: Steps<T>, pace: Pace): Promise<T> {
+  await pace();
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done) return step.value;
+    await pace(step.value);
+  }
+}
+
+function* redactionSteps(value: unknown): Steps<unknown> {
+  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || isSmall(value)) {
+    yield 0;
+    return redactSecrets(value);
+  }
+  // A text is redacted beside its key, or beside the item before it, because either may name it as a secret.
+  if (Array.isArray(value)) {
+    const items: unknown[] = [];
+    for (const [at, item] of value.entries()) {
+      const is_named = at === 1 && typeof item === 'string' && typeof value[0] === 'string';
+      items.push(is_named ? redactSecrets([value[0], item])[1] : yield* redactionSteps(item));
+    }
+    return items;
+  }
+  const entries: [string, unknown][] = [];
+  for (const [key, item] of Object.entries(value)) {
+    const is_text = typeof item === 'string';
+    entries.push([key, is_text ? redactSecrets({ [key]: item })[key] : yield* redactionSteps(item)]);
+    yield 0;
+  }
+  return Object.fromEntries(entries);
+}
+
+/** Gives the same result as `redactSecrets`. */
+export async function redactPaced<T>(value: T, pace: Pace): Promise<T> {
+  return isSmall(value) ? redactSecrets(value) : ((await runPaced(redactionSteps(value), pace)) as T);
+}

@@ -1,0 +1,311 @@
+/**
+ * Shares the agent's thread and memory between the requests of users (docs/internals/requests.md). Requests work in
+ * slices of a few milliseconds, one at a time, and the event loop runs between any two. Raft, leases, steps and repair
+ * do not use the scheduler, so they wait for one slice at most.
+ *
+ * Both API servers open a request here, pace before its method runs, and send its answer in slices. A method gets
+ * `ctx.pace`, and a route gets `request.pace`. Call it before costly work that follows any other `await`, and in loops:
+ *
+ *     await readState(member, false);
+ *     for (const instance of member.state.list('instances')) {
+ *       await ctx.pace();
+ *       const row = describe(instance);
+ *       rows.push(row);
+ *       await ctx.pace(sizeOf(row)); // Only for what grows with the cluster and is kept until the answer is sent.
+ *     }
+ *
+ * `mapPaced` in paced.ts is that loop. Entries are applied between slices, but an array from `state.list` and the
+ * objects in it never change. Work that a user causes in another way, such as a call from a peer, opens its own request:
+ *
+ *     member.requests.run(peerCaller(from), signal, (pace) => ...)
+ */
+import type { Env } from '../../../runtime/env.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+
+/**
+ * Resolves at once while the request's slice lasts, and otherwise when it is given the next one.
+ * @param bytes memory that the request has taken since the last call, and keeps until it ends
+ * @throws Overloaded, AnswerTooLarge, or an Error if the client has gone
+ */
+export type Pace = (bytes?: number) => Promise<void>;
+
+/** For work that no user has asked for, and for tests. */
+export const unpaced: Pace = () => Promise.resolve();
+
+export interface RequestCaller {
+  /** Requests with the same key share one caller's part of the capacity. */
+  readonly key: string;
+  /** Administrators have limits of their own and half of the time, however many other callers there are. */
+  readonly is_admin: boolean;
+}
+
+export const peerCaller = (member: number): RequestCaller => ({ key: `peer ${member}`, is_admin: false });
+
+export interface ScheduledRequest {
+  readonly pace: Pace;
+  /** Says that the request may wait for long. From now on it counts only while it waits for a slice or holds memory. */
+  mayIdle(): void;
+  /** Frees its place and its memory. */
+  close(): void;
+}
+
+/** docs/reference/limits.md lists these for users. The totals apply to administrators and to all others separately. */
+export const request_limits = {
+  slice_ms: 4,
+  /** For one slice, or for memory. */
+  wait_ms: 30_000,
+  requests_of_caller: 64,
+  requests: 128,
+  answer_bytes: 64 * bytes_per_mib,
+  /** A request never waits for this much memory. */
+  small_bytes: bytes_per_mib / 4,
+  /** Beyond this, only the oldest of a caller's requests may take more. */
+  caller_bytes: 8 * bytes_per_mib,
+  /** Beyond this total, callers that hold more than `caller_bytes` wait. */
+  shared_bytes: 80 * bytes_per_mib,
+  /** Beyond this total, all callers wait. The oldest request never does, so that one of them always ends. */
+  total_bytes: 112 * bytes_per_mib,
+};
+type Limits = typeof request_limits;
+
+/** After a full slice, requests pause for this share of its length, because a renewal needs many turns of the loop. */
+const pause_share = 0.25;
+const max_pause_ms = 50;
+const memory_poll_ms = 20;
+
+/** The same request may succeed later. `toApiError` knows the code. */
+export class Overloaded extends Error {
+  override readonly name = 'Overloaded';
+  readonly code = 'busy';
+  /** Whether the caller's own requests are the cause. */
+  readonly is_own: boolean;
+  constructor(message: string, is_own: boolean) {
+    super(`${message}; try again in a few seconds`);
+    this.is_own = is_own;
+  }
+}
+
+export class AnswerTooLarge extends Error {
+  override readonly name = 'AnswerTooLarge';
+  readonly code = 'invalid';
+  constructor(max_bytes: number) {
+    super(
+      `the answer is too large: expected ${max_bytes / bytes_per_mib} MiB at most; ask for fewer fields or objects`,
+    );
+  }
+}
+
+/** What one caller uses, or one of the two classes of callers. */
+class Share {
+  /** The requests that count against the limits. */
+  readonly active = new Set<Request>();
+  /** The requests that hold more than a little memory, the oldest first. */
+  readonly large = new Set<Request>();
+  open = 0;
+  bytes = 0;
+  /** The share with the lowest value gets the next slice. */
+  used_ms = 0;
+  /** Of a class: `used_ms` of the caller that was served last. */
+  floor_ms = 0;
+}
+
+interface Request {
+  readonly caller: Share;
+  readonly group: Share;
+  bytes: number;
+  used_ms: number;
+  waiters: number;
+  may_idle: boolean;
+  is_closed: boolean;
+}
+
+interface Waiter {
+  readonly request: Request;
+  readonly grows: boolean;
+  readonly since_ms: number;
+  resolve(): void;
+  reject(error: Error): void;
+}
+
+const gone = (): Error => new Error('the client disconnected');
+const isFirst = (request: Request, { large }: Share): boolean => large.values().next().value === request;
+
+/** Negative if `a` is served first: the class, then the caller, then the request that has had the least time. */
+function order({ request: a }: Waiter, { request: b }: Waiter): number {
+  return a.group.used_ms - b.group.used_ms || a.caller.used_ms - b.caller.used_ms || a.used_ms - b.used_ms;
+}
+
+export class RequestScheduler {
+  readonly #env: Pick<Env, 'after' | 'now_ms'>;
+  readonly #soon: (fn: () => void) => void;
+  readonly #limits: Limits;
+  readonly #admins = new Share();
+  readonly #others = new Share();
+  readonly #callers = new Map<string, Share>();
+  readonly #waiters = new Set<Waiter>();
+  #slice: { readonly request: Request; readonly since_ms: number } | null = null;
+  #is_pausing = false;
+  #cancelPoll: (() => void) | null = null;
+  /** `used_ms` of the class that was served last. */
+  #floor_ms = 0;
+
+  /** @param soon `setImmediate`. The default suits a simulation, whose clock stands still while code runs. */
+  constructor(
+    env: Pick<Env, 'after' | 'now_ms'>,
+    soon: (fn: () => void) => void = (fn) => void Promise.resolve().then(fn),
+    limits: Partial<Limits> = {},
+  ) {
+    this.#env = env;
+    this.#soon = soon;
+    this.#limits = { ...request_limits, ...limits };
+  }
+
+  /** The request must be closed. @param signal aborted when the client has gone. @throws Overloaded */
+  open({ key, is_admin }: RequestCaller, signal: AbortSignal): ScheduledRequest {
+    const { requests, requests_of_caller } = this.#limits;
+    const group = is_admin ? this.#admins : this.#others;
+    const id = `${is_admin} ${key}`;
+    const caller = this.#callers.get(id) ?? new Share();
+    if (caller.active.size >= requests_of_caller)
+      throw new Overloaded(`this client already has ${requests_of_caller} requests in progress`, true);
+    if (group.active.size >= requests)
+      throw new Overloaded(`this node already has ${requests} requests in progress`, false);
+    this.#callers.set(id, caller);
+    caller.open += 1;
+    const request: Request = {
+      ...{ caller, group, bytes: 0, used_ms: 0, waiters: 0 },
+      ...{ may_idle: false, is_closed: signal.aborted },
+    };
+    const stop = (): void => {
+      request.is_closed = true;
+      if (request.waiters === 0) return;
+      for (const waiter of this.#waiters) if (waiter.request === request) this.#take(waiter).reject(gone());
+    };
+    signal.addEventListener('abort', stop);
+    this.#count(request);
+    let is_freed = false;
+    return {
+      pace: (bytes = 0) => this.#pace(request, bytes),
+      mayIdle: () => {
+        request.may_idle = true;
+        this.#count(request);
+      },
+      close: () => {
+        if (is_freed) return;
+        is_freed = true;
+        signal.removeEventListener('abort', stop);
+        stop();
+        for (const share of [caller, group]) {
+          share.bytes -= request.bytes;
+          share.active.delete(request);
+          share.large.delete(request);
+        }
+        caller.open -= 1;
+        if (caller.open === 0) this.#callers.delete(id);
+      },
+    };
+  }
+
+  /** Opens a request, begins `work` in its first slice, and closes it. */
+  async run<T>(caller: RequestCaller, signal: AbortSignal, work: (pace: Pace) => Promise<T>): Promise<T> {
+    const { pace, close } = this.open(caller, signal);
+    try {
+      await pace();
+      return await work(pace);
+    } finally {
+      close();
+    }
+  }
+
+  #pace(request: Request, bytes: number): Promise<void> {
+    if (request.is_closed) return Promise.reject(gone());
+    const grows = bytes > 0;
+    if (grows) this.#hold(request, Math.ceil(bytes));
+    if (request.bytes > this.#limits.answer_bytes && grows)
+      return Promise.reject(new AnswerTooLarge(this.#limits.answer_bytes));
+    const now_ms = this.#env.now_ms();
+    const slice = this.#slice;
+    const has_time = slice?.request === request && now_ms - slice.since_ms < this.#limits.slice_ms;
+    if (has_time && (!grows || this.#mayGrow(request))) return Promise.resolve();
+    return new Promise((resolve, reject) => {
+      this.#waiters.add({ request, grows, since_ms: now_ms, resolve, reject });
+      request.waiters += 1;
+      this.#count(request);
+      if (slice === null && !this.#is_pausing) this.#next();
+    });
+  }
+
+  #hold(request: Request, bytes: number): void {
+    request.bytes += bytes;
+    for (const share of [request.caller, request.group]) {
+      share.bytes += bytes;
+      share.active.add(request);
+      if (request.bytes > this.#limits.small_bytes) share.large.add(request);
+    }
+  }
+
+  #mayGrow(request: Request): boolean {
+    const { small_bytes, caller_bytes, shared_bytes, total_bytes } = this.#limits;
+    const { caller, group } = request;
+    if (request.bytes <= small_bytes || isFirst(request, group)) return true;
+    if (caller.bytes <= caller_bytes) return group.bytes <= total_bytes;
+    return isFirst(request, caller) && group.bytes <= shared_bytes;
+  }
+
+  #count(request: Request): void {
+    const counts = !request.is_closed && (!request.may_idle || request.waiters > 0 || request.bytes > 0);
+    for (const { active } of [request.caller, request.group])
+      if (counts) active.add(request);
+      else active.delete(request);
+  }
+
+  #take(waiter: Waiter): Waiter {
+    this.#waiters.delete(waiter);
+    waiter.request.waiters -= 1;
+    this.#count(waiter.request);
+    return waiter;
+  }
+
+  /** Gives out the next slice. */
+  #next(): void {
+    this.#cancelPoll?.();
+    this.#cancelPoll = null;
+    this.#is_pausing = false;
+    const now_ms = this.#env.now_ms();
+    let best: Waiter | null = null;
+    for (const waiter of this.#waiters) {
+      const { caller, group } = waiter.request;
+      // Time that a caller has not used is not saved up.
+      group.used_ms = Math.max(group.used_ms, this.#floor_ms - this.#limits.slice_ms);
+      caller.used_ms = Math.max(caller.used_ms, group.floor_ms - this.#limits.slice_ms);
+      const may_run = !waiter.grows || this.#mayGrow(waiter.request);
+      if (may_run && (best === null || order(waiter, best) < 0)) best = waiter;
+      else if (now_ms - waiter.since_ms > this.#limits.wait_ms)
+        this.#take(waiter).reject(new Overloaded('this node is too busy with other requests', false));
+    }
+    if (best === null) {
+      if (this.#waiters.size > 0) this.#cancelPoll = this.#env.after(memory_poll_ms, () => this.#next());
+      return;
+    }
+    const { request } = best;
+    this.#floor_ms = Math.max(this.#floor_ms, request.group.used_ms);
+    request.group.floor_ms = Math.max(request.group.floor_ms, request.caller.used_ms);
+    this.#slice = { request, since_ms: now_ms };
+    this.#take(best).resolve();
+    this.#soon(() => this.#endSlice(request, now_ms));
+  }
+
+  #endSlice(request: Request, since_ms: number): void {
+    const length_ms = this.#env.now_ms() - since_ms;
+    for (const user of [request, request.caller, request.group]) user.used_ms += length_ms;
+    // The floor moves on with each slice, or a stream of new callers would starve the others.
+    request.group.floor_ms += length_ms / Math.max(1, request.group.active.size);
+    this.#slice = null;
+    if (length_ms < this.#limits.slice_ms) {
+      this.#next();
+      return;
+    }
+    this.#is_pausing = true;
+    this.#env.after(Math.min(max_pause_ms, length_ms * pause_share), () => this.#next());
+  }
+}
