@@ -19,6 +19,13 @@ export interface StateView extends TableReader {
   readonly index: number;
   /** What would come of a command now. Changes nothing. */
   foresee(command: Command): ApplyResult;
+  /** The state as it is now, whatever is applied later. A view that is derived from the state does not have this. */
+  pin?(): PinnedState;
+}
+
+export interface PinnedState extends StateView {
+  /** Must be called, because the state keeps replaced objects for it until then. It must not be read afterwards. */
+  release(): void;
 }
 
 /** Keys: cluster `cluster`; meta `meta`; groups, nodes, instances, disks `UUID`; jobs the id padded to 12 digits; steps `stepKey()`; tokens id; filters `UUID`; requests id. */

@@ -6,7 +6,7 @@
  */
 
 import { hash } from 'node:crypto';
-import type { Change, State } from '../api.ts';
+import type { Change, PinnedState, State } from '../api.ts';
 import { type ApplyResult, type Command, checkCommand } from '../commands.ts';
 import type { Disk, TableName, Tables } from '../model.ts';
 import { table_names, tables } from '../tables.ts';
@@ -15,6 +15,7 @@ import { sameData } from './canonical.ts';
 import { isDecoded } from './codec.ts';
 import { Draft, type TableSet } from './draft.ts';
 import { type ByTable, type Indexed, rank_of, type Term, terms_of } from './index-keys.ts';
+import { Pin } from './pinned-state.ts';
 import { plainData } from './plain-data.ts';
 import { Refused } from './refused.ts';
 import { Table } from './table.ts';
@@ -58,6 +59,8 @@ class ClusterState implements State {
   /** {@link ClusterState.hash} as of the last change; null: not asked since. */
   #hash: string | null = null;
 
+  readonly #pins = new Set<Pin>();
+
   get index(): number {
     return this.#index;
   }
@@ -88,6 +91,12 @@ class ClusterState implements State {
 
   foresee(command: Command): ApplyResult {
     return outcomeOf(new Draft(this.#index + 1, this.#tables), command);
+  }
+
+  pin(): PinnedState {
+    const pin: Pin = new Pin(this.#index, this.#tables, () => this.#pins.delete(pin));
+    this.#pins.add(pin);
+    return pin;
   }
 
   skip(index: number): void {
@@ -146,6 +155,8 @@ class ClusterState implements State {
       }
     }
     this.#tables = after;
+    // They go on reading the former tables, which no longer change.
+    this.#pins.clear();
     this.#hash = null;
     this.#index = index;
   }
@@ -160,6 +171,7 @@ class ClusterState implements State {
   #write(table: TableName, key: string, value: Tables[TableName] | null): void {
     const target = this.#tables[table] as Table<Tables[TableName]>;
     const before = target.get(key);
+    for (const pin of this.#pins) pin.keep(table, key);
     if (value === null) {
       if (before === undefined) return;
       target.delete(key);

@@ -6,7 +6,7 @@ import type { KeeperClient } from '../../keeper/keeper-client.ts';
 import type { ClusterGeneration } from '../../mesh/mesh-types.ts';
 import type { Env } from '../../runtime/env.ts';
 import type { AgentOptions } from '../base/agent-options.ts';
-import type { RequestScheduler } from '../base/api/request-scheduler.ts';
+import { RequestScheduler } from '../base/api/request-scheduler.ts';
 import type { CrashPoint } from '../base/host/crash-point.ts';
 import type { Host } from '../base/host/host.ts';
 import type { Member } from '../base/member-types.ts';
@@ -70,6 +70,7 @@ export async function openMember(deps: MemberDeps) {
   const placement = host.openPlacement();
   return {
     ...deps,
+    requests: deps.requests ?? new RequestScheduler(env),
     file,
     machine,
     state,

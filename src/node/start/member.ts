@@ -4,7 +4,6 @@
  */
 
 import { opcodes } from '../../ops/opcodes/registry.ts';
-import { RequestScheduler } from '../base/api/request-scheduler.ts';
 import { stepDownWhenOverloaded } from '../base/host/event-loop-watch.ts';
 import type { Member } from '../base/member-types.ts';
 import { feedArchive } from '../base/store/archived-jobs.ts';
@@ -72,7 +71,7 @@ function viewOf(
 }
 
 function runMember(parts: MemberParts, archive: JobArchive | null): Member {
-  const { env, file, machine, state, replica, mesh } = parts;
+  const { env, file, machine, state, replica, mesh, requests } = parts;
   let closing = false;
   let ended = false;
   function endWithCluster(): void {
@@ -93,13 +92,12 @@ function runMember(parts: MemberParts, archive: JobArchive | null): Member {
   parts.leadership.reconcile();
   // The previous agent may have died before it had left the destroyed cluster.
   endWithCluster();
-  const requests = parts.requests ?? new RequestScheduler(env);
   const unwatch = stepDownWhenOverloaded(env, replica);
 
   // A spread would call the getter `file` only once.
   return Object.assign(viewOf(parts), served, {
     requests,
-    archive: archive && shareArchive(archive, { state, mesh, env, member: file.member }),
+    archive: archive && shareArchive(archive, { state, mesh, env, member: file.member, requests }),
     retire: (reason: string) => retire(parts, reason),
     async close(hand_over: boolean): Promise<void> {
       await close(parts, hand_over, () => {

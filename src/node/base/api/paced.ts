@@ -55,6 +55,11 @@ export async function runPaced<T>(steps: Steps<T>, pace: Pace): Promise<T> {
   }
 }
 
+/** For work that is known to be small. */
+export function runAtOnce<T>(steps: Steps<T>): T {
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
+}
+
 function* redactionSteps(value: unknown): Steps<unknown> {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || isSmall(value)) {
     yield 0;

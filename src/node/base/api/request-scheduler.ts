@@ -24,7 +24,7 @@ import { bytes_per_mib } from '../../../text/quantities.ts';
 
 /**
  * Resolves at once while the request's slice lasts, and otherwise when it is given the next one.
- * @param bytes memory that the request has taken since the last call, and keeps until it ends
+ * @param bytes memory that the request has taken since the last call, and keeps until it ends; negative if it has freed some
  * @throws Overloaded, AnswerTooLarge, or an Error if the client has gone
  */
 export type Pace = (bytes?: number) => Promise<void>;
@@ -43,7 +43,7 @@ export const peerCaller = (member: number): RequestCaller => ({ key: `peer ${mem
 
 export interface ScheduledRequest {
   readonly pace: Pace;
-  /** Says that the request may wait for long. From now on it counts only while it waits for a slice or holds memory. */
+  /** Says that the request may wait for long. From now on it counts only while it waits for a slice or holds much memory. */
   mayIdle(): void;
   /** Frees its place and its memory. */
   close(): void;
@@ -220,7 +220,7 @@ export class RequestScheduler {
   #pace(request: Request, bytes: number): Promise<void> {
     if (request.is_closed) return Promise.reject(gone());
     const grows = bytes > 0;
-    if (grows) this.#hold(request, Math.ceil(bytes));
+    if (bytes !== 0) this.#hold(request, Math.ceil(bytes));
     if (request.bytes > this.#limits.answer_bytes && grows)
       return Promise.reject(new AnswerTooLarge(this.#limits.answer_bytes));
     const now_ms = this.#env.now_ms();
@@ -239,9 +239,10 @@ export class RequestScheduler {
     request.bytes += bytes;
     for (const share of [request.caller, request.group]) {
       share.bytes += bytes;
-      share.active.add(request);
       if (request.bytes > this.#limits.small_bytes) share.large.add(request);
+      else share.large.delete(request);
     }
+    this.#count(request);
   }
 
   #mayGrow(request: Request): boolean {
@@ -253,7 +254,8 @@ export class RequestScheduler {
   }
 
   #count(request: Request): void {
-    const counts = !request.is_closed && (!request.may_idle || request.waiters > 0 || request.bytes > 0);
+    const is_idle = request.may_idle && request.waiters === 0 && request.bytes <= this.#limits.small_bytes;
+    const counts = !request.is_closed && !is_idle;
     for (const { active } of [request.caller, request.group])
       if (counts) active.add(request);
       else active.delete(request);
@@ -277,7 +279,7 @@ export class RequestScheduler {
       const { caller, group } = waiter.request;
       // Time that a caller has not used is not saved up.
       group.used_ms = Math.max(group.used_ms, this.#floor_ms - this.#limits.slice_ms);
-      caller.used_ms = Math.max(caller.used_ms, group.floor_ms - this.#limits.slice_ms);
+      caller.used_ms = Math.max(caller.used_ms, group.floor_ms);
       const may_run = !waiter.grows || this.#mayGrow(waiter.request);
       if (may_run && (best === null || order(waiter, best) < 0)) best = waiter;
       else if (now_ms - waiter.since_ms > this.#limits.wait_ms)
@@ -299,7 +301,7 @@ export class RequestScheduler {
     const length_ms = this.#env.now_ms() - since_ms;
     for (const user of [request, request.caller, request.group]) user.used_ms += length_ms;
     // The floor moves on with each slice, or a stream of new callers would starve the others.
-    request.group.floor_ms += length_ms / Math.max(1, request.group.active.size);
+    request.group.floor_ms += length_ms / (this.#waiters.size + 1);
     this.#slice = null;
     if (length_ms < this.#limits.slice_ms) {
       this.#next();

@@ -4,6 +4,7 @@ import { jobKey } from '../../../config/keys.ts';
 import type { SharedArchive } from '../../services/api/shared-archive.ts';
 import type { JobRow } from '../../services/query/fields/job-fields.ts';
 import type { QueryFilter } from '../../services/query/types.ts';
+import { type Pace, unpaced } from '../api/request-scheduler.ts';
 import { isDestroyed } from './destroyed.ts';
 import type { JobArchive } from './job-archive.ts';
 import type { ChangesHandler } from './machine.ts';
@@ -41,6 +42,7 @@ export async function withArchived(
   archive: SharedArchive,
   { names, filter, all }: { names: readonly string[]; filter: QueryFilter | null; all: boolean },
   search: QueryFilter | null = filter,
+  pace: Pace = unpaced,
 ): Promise<readonly JobRow[] | null> {
   const gone = names
     .filter((name) => /^\d{1,12}$/.test(name))
@@ -50,8 +52,12 @@ export async function withArchived(
   if (by_name ? gone.length === 0 : !all && !asksForArchived(filter)) return null;
   // Before the archive is read: one that leaves meanwhile is in one of the two.
   const queued = state.list('jobs');
-  const found = await (by_name ? archive.read(gone, null) : archive.read(null, search));
-  const rows = new Map<number, JobRow>(found.map((job) => [job.id, { ...job, archived: true }]));
+  const found = await (by_name ? archive.read(gone, null, pace) : archive.read(null, search, pace));
+  const rows = new Map<number, JobRow>();
+  for (const job of found) {
+    await pace();
+    rows.set(job.id, { ...job, archived: true });
+  }
   for (const job of queued) rows.set(job.id, job);
   return [...rows.values()].sort((a, b) => a.id - b.id);
 }

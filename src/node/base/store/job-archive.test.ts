@@ -11,6 +11,7 @@ import { RpcError, type RpcHandler } from '../../../mesh/mesh-types.ts';
 import { createTestEnv } from '../../../runtime/testing/env.ts';
 import { shareArchive } from '../../services/api/shared-archive.ts';
 import type { QueryFilter } from '../../services/query/types.ts';
+import { RequestScheduler } from '../api/request-scheduler.ts';
 import type { Mesh } from '../typed-mesh.ts';
 import { feedArchive, withArchived } from './archived-jobs.ts';
 import { openJobArchive } from './job-archive.ts';
@@ -49,8 +50,9 @@ function threeHosts(t: TestContext, limits: Parameters<typeof setUp>[1] = {}) {
       });
     },
   });
-  const lacks = shareArchive(setUp(t).archive, { state, env, mesh: meshOf(2), member: 2 });
-  const has = shareArchive(archive, { state, env, mesh: meshOf(3), member: 3 });
+  const requests = new RequestScheduler(env);
+  const lacks = shareArchive(setUp(t).archive, { state, env, mesh: meshOf(2), member: 2, requests });
+  const has = shareArchive(archive, { state, env, mesh: meshOf(3), member: 3, requests });
   const feed = feedArchive(state, archive);
   const apply = (command: Command) => {
     assert.ok(state.apply(state.index + 1, command).ok);

@@ -6,18 +6,24 @@
 
 import { appendFile, mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
+import { StringDecoder } from 'node:string_decoder';
 import type { Job } from '../../../config/model.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { within } from '../../../runtime/within.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { ApiFailure } from '../api/api-server.ts';
+import { type Pace, unpaced } from '../api/request-scheduler.ts';
 import { countFileAges } from './file-ages.ts';
+
+type Wanted = (job: Job) => boolean | Promise<boolean>;
+/** Runs a call to the file system after those of the other reads. */
+type InTurn = <T>(act: () => Promise<T>) => Promise<T>;
 
 export interface JobArchive {
   /** Returns at once, and never throws. */
   add(job: Job): void;
   /** Those that are `wanted`, of all that was added before. @param ids null: any. @throws when they are too many, or it takes too long */
-  read(ids: readonly number[] | null, wanted: (job: Job) => boolean): Promise<readonly Job[]>;
+  read(ids: readonly number[] | null, wanted: Wanted, pace?: Pace): Promise<readonly Job[]>;
   /** Writes what is left, if that is soon done. Never rejects. */
   close(): Promise<void>;
 }
@@ -34,6 +40,7 @@ const default_limits = {
   waiting_reads: 256,
 };
 const jobs_per_file = 100;
+const piece_bytes = 64 * 1024;
 const prune_every_ms = 3_600_000;
 const read_timeout_ms = 20_000;
 const close_timeout_ms = 2_000;
@@ -111,19 +118,27 @@ export function openJobArchive(
     }
   }
 
-  async function scan(ids: readonly number[] | null, wanted: (job: Job) => boolean, until_ms: number) {
+  // Reads take turns piece by piece, so that a long search does not hold up the request for one job.
+  const inTurn: InTurn = (act) => {
+    const turn = reads.then(act);
+    reads = Promise.allSettled([turn]).then(() => undefined);
+    return turn;
+  };
+
+  async function scan(ids: readonly number[] | null, wanted: Wanted, until_ms: number, pace: Pace) {
     await writes;
     const named = ids && new Set(ids);
     const found = new Map<number, Job>();
     let chars = 0;
-    for (const file of ids === null ? await files() : new Set(ids.map(fileOf))) {
+    for (const file of ids === null ? await inTurn(files) : new Set(ids.map(fileOf))) {
       if (env.now_ms() > until_ms) throw new Error('reading the job archive took too long');
-      await eachLine(pathOf(file), (line) => {
+      await eachLine(pathOf(file), inTurn, async (line) => {
+        await pace();
         const job = jobOf(line);
         if (job === null) return warn(new Error(`a line of ${pathOf(file)} is damaged`));
         // The later one counts: a log that is replayed brings jobs again, a recovered cluster their numbers.
         found.delete(job.id);
-        if (named?.has(job.id) === false || !wanted(job)) return;
+        if (named?.has(job.id) === false || !(await wanted(job))) return;
         found.set(job.id, job);
         chars += line.length;
         if (chars > limits.answer_chars)
@@ -132,6 +147,7 @@ export function openJobArchive(
             `too many archived jobs match (at least ${found.size}): use a narrower filter`,
             `skein job list --archived 'id >= ${file + jobs_per_file}'`,
           );
+        await pace(line.length);
       });
     }
     return [...found.values()];
@@ -143,7 +159,7 @@ export function openJobArchive(
       if (unwritten.length >= limits.unwritten_jobs) return warn(new Error('the disk is too slow'));
       if (unwritten.push(job) === 1) writes = writes.then(write).catch(warn);
     },
-    async read(ids, wanted) {
+    async read(ids, wanted, pace = unpaced) {
       if (waiting_reads >= limits.waiting_reads)
         throw new ApiFailure(
           'unavailable',
@@ -151,11 +167,10 @@ export function openJobArchive(
         );
       waiting_reads += 1;
       const until_ms = env.now_ms() + read_timeout_ms;
-      const turn = reads.then(() => scan(ids, wanted, until_ms));
-      reads = Promise.allSettled([turn]).then(() => {
+      const found = scan(ids, wanted, until_ms, pace).finally(() => {
         waiting_reads -= 1;
       });
-      return within(env.after, turn, read_timeout_ms, 'reading the job archive');
+      return within(env.after, found, read_timeout_ms, 'reading the job archive');
     },
     async close() {
       await within(env.after, writes, close_timeout_ms, 'writing').catch(warn);
@@ -185,17 +200,24 @@ function jobOf(line: string): Job | null {
 }
 
 /** Piece by piece, so that the agent does other things in between. */
-async function eachLine(path: string, take: (line: string) => void): Promise<void> {
-  const handle = await unlessGone(open(path));
+async function eachLine(path: string, inTurn: InTurn, take: (line: string) => Promise<void>): Promise<void> {
+  const handle = await inTurn(() => unlessGone(open(path)));
   if (handle === null) return;
-  let rest = '';
-  // The stream closes the file, however the loop is left.
-  for await (const piece of handle.createReadStream({ encoding: 'utf8' })) {
-    const lines = `${rest}${piece}`.split('\n');
-    rest = lines.pop()!;
-    for (const line of lines) if (line !== '') take(line);
+  try {
+    const decoder = new StringDecoder();
+    const buffer = Buffer.allocUnsafe(piece_bytes);
+    let rest = '';
+    for (;;) {
+      const { bytesRead } = await inTurn(() => handle.read(buffer, 0, piece_bytes, null));
+      if (bytesRead === 0) break;
+      const lines = `${rest}${decoder.write(buffer.subarray(0, bytesRead))}`.split('\n');
+      rest = lines.pop()!;
+      for (const line of lines) if (line !== '') await take(line);
+    }
+    if (rest !== '') await take(rest);
+  } finally {
+    await inTurn(() => handle.close());
   }
-  if (rest !== '') take(rest);
 }
 
 /** Resolves with null if the file does not exist. */

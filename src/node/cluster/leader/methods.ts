@@ -11,6 +11,8 @@ import { gatherJob, type SubmittedJob } from '../../../ops/engine/submission.ts'
 import { tell_wait_every_ms } from '../../../ops/engine/waiting.ts';
 import { opcodes } from '../../../ops/opcodes/registry.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { isSmall, mapPaced } from '../../base/api/paced.ts';
+import { peerCaller, type RequestScheduler } from '../../base/api/request-scheduler.ts';
 import type { PeerNote, PeerParams } from '../../base/peer-calls.ts';
 import type { ClusterKey } from '../../base/secrets/cluster-key.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
@@ -20,6 +22,7 @@ import { proposeJoin } from './propose-join.ts';
 
 export interface LeaderMethodsDeps {
   readonly env: Pick<Env, 'after' | 'wall_s'>;
+  readonly requests: Pick<RequestScheduler, 'run'>;
   readonly state: StateView;
   readonly replica: ReplicaApi;
   readonly mesh: Pick<Mesh, 'call' | 'handle'>;
@@ -75,7 +78,7 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
     await led().vouch(uuid, confirmation);
     return null;
   });
-  mesh.handle('lead.submit', (_from, params) => afterTakeover(() => submit(deps, params)));
+  mesh.handle('lead.submit', (from, params, ctx) => afterTakeover(() => submit(deps, params, from, ctx)));
   mesh.handle('lead.renew', (_from, { renewal }) => afterTakeover(() => led().granter.renew(renewal)));
   mesh.handle('relay.renew', (from, params) => {
     const status = replica.status();
@@ -106,6 +109,8 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
 async function submit(
   deps: LeaderMethodsDeps,
   { request_id, jobs }: PeerParams<'lead.submit'>,
+  from: number,
+  ctx: { readonly signal: AbortSignal },
 ): Promise<readonly number[]> {
   const { env, state, secrets } = deps;
   const inFull = fullNames(
@@ -113,9 +118,14 @@ async function submit(
     jobs.flatMap(({ ops }) => ops),
   );
   // The names in a member's job were resolved within its project.
-  const named = jobs.map((job) => (job.project === undefined ? { ...job, ops: job.ops.map(inFull) } : job));
+  const read = (job: SubmittedJob): SubmittedJob =>
+    readJob(job.project === undefined ? { ...job, ops: job.ops.map(inFull) } : job);
+  // The agents' own submissions are small, so they never wait behind users.
+  const checked = isSmall(jobs)
+    ? jobs.map(read)
+    : await deps.requests.run(peerCaller(from), ctx.signal, (pace) => mapPaced(jobs, pace, read));
   // Encryption comes before the checks: it may need a log entry, and the leader or the queue may change meanwhile.
-  const sealed = await secrets.sealJobs(named.map(readJob));
+  const sealed = await secrets.sealJobs(checked);
   const is_known = state.get('requests', request_id) !== undefined;
   const is_pause = jobs.every(({ ops }) => ops.every(isPauseOp));
   if (state.get('meta', meta_key)?.queue_drained === true && !is_known && !is_pause)

@@ -8,6 +8,14 @@ import type { Job } from '../../../config/model.ts';
 import { RpcError } from '../../../mesh/mesh-types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
+import { runPaced, type Steps, sizeOf } from '../../base/api/paced.ts';
+import {
+  Overloaded,
+  type Pace,
+  peerCaller,
+  type RequestScheduler,
+  unpaced,
+} from '../../base/api/request-scheduler.ts';
 import type { PeerParams, PeerResult } from '../../base/peer-calls.ts';
 import type { JobArchive } from '../../base/store/job-archive.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
@@ -18,7 +26,7 @@ import type { QueryFilter } from '../query/types.ts';
 /** Archived jobs, wherever they are. */
 export interface SharedArchive {
   /** A host that does not answer is a warning in the log. @param ids null: any. @throws when they are too many */
-  read(ids: readonly number[] | null, filter: QueryFilter | null): Promise<readonly Job[]>;
+  read(ids: readonly number[] | null, filter: QueryFilter | null, pace?: Pace): Promise<readonly Job[]>;
 }
 
 interface Deps {
@@ -26,29 +34,51 @@ interface Deps {
   readonly mesh: Pick<Mesh, 'call' | 'handle' | 'isUp' | 'isStanding'>;
   readonly env: Pick<Env, 'log'>;
   readonly member: number;
+  readonly requests: Pick<RequestScheduler, 'run'>;
 }
 
 const method = 'archive.read';
 const most_hosts = 3;
 /** How far back a list looks for gaps: about what an archive has room for. */
 const most_ids = 100_000;
+const ids_per_step = 512;
+/** The memory of a number in a set. */
+const id_bytes = 32;
 /** Well within a frame of the mesh. */
 const page_bytes = 2 << 20;
 const timeout_ms = 10_000;
 
 const fields = new Map(job_fields.map((field) => [field.name, field]));
 
-function matcher(state: StateView, filter: QueryFilter | null): (job: Job) => boolean {
+function matcher(
+  state: StateView,
+  filter: QueryFilter | null,
+  pace: Pace,
+): (job: Job) => boolean | Promise<boolean> {
   if (filter === null) return () => true;
-  const { holds } = compileFilter(filter, fields);
-  return (job) => holds({ ...withProjectName(state, job), archived: true });
+  const { test } = compileFilter(filter, fields);
+  return (job) => runPaced(test({ ...withProjectName(state, job), archived: true }), pace);
 }
 
-function firstPage(found: readonly Job[]): PeerResult<typeof method> {
+/** The jobs that have left the state. @param ids null: the newest `most_ids` */
+function* archivedIds(state: StateView, ids: readonly number[] | null): Steps<Set<number>> {
+  const last = (state.get('meta', meta_key)?.next_job ?? 1) - 1;
+  const gone = new Set<number>();
+  const count = ids?.length ?? Math.min(last, most_ids);
+  for (let at = 0; at < count; at += 1) {
+    const id = ids?.[at] ?? last - at;
+    if (id <= last && state.get('jobs', jobKey(id)) === undefined) gone.add(id);
+    if (at % ids_per_step === ids_per_step - 1) yield ids_per_step * id_bytes;
+  }
+  return gone;
+}
+
+function* firstPage(found: readonly Job[]): Steps<PeerResult<typeof method>> {
   let count = 0;
   for (let bytes = 0; count < found.length; count++) {
     bytes += Buffer.byteLength(JSON.stringify(found[count]));
     if (bytes > page_bytes && count > 0) break;
+    yield 0;
   }
   return { jobs: found.slice(0, count), more: found.slice(count).map(({ id }) => id) };
 }
@@ -56,10 +86,12 @@ function firstPage(found: readonly Job[]): PeerResult<typeof method> {
 /** Also answers the other hosts, from `own` alone. */
 export function shareArchive(
   own: Pick<JobArchive, 'read'>,
-  { state, mesh, env, member }: Deps,
+  { state, mesh, env, member, requests }: Deps,
 ): SharedArchive {
-  mesh.handle(method, async (_from, { ids, filter }) =>
-    firstPage(await own.read(ids, matcher(state, filter))),
+  mesh.handle(method, (from, { ids, filter }, { signal }) =>
+    requests.run(peerCaller(from), signal, async (pace) =>
+      runPaced(firstPage(await own.read(ids, matcher(state, filter, pace), pace)), pace),
+    ),
   );
 
   /** Who has been a member longest has most. */
@@ -72,18 +104,25 @@ export function shareArchive(
       .sort((a, b) => a - b)
       .slice(0, most_hosts);
 
-  async function ask(other: number, { ids, filter }: PeerParams<typeof method>): Promise<readonly Job[]> {
+  async function ask(
+    other: number,
+    { ids, filter }: PeerParams<typeof method>,
+    pace: Pace,
+  ): Promise<readonly Job[]> {
     const found: Job[] = [];
     try {
       for (let rest = ids; rest.length > 0; ) {
         const page = await mesh.call(other, method, { ids: rest, filter }, { timeout_ms });
         found.push(...page.jobs);
         rest = page.more;
+        await pace(sizeOf(page.jobs) / 2);
       }
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       if (error.code === 'invalid')
         throw new ApiFailure('invalid', error.message, "skein job list --archived 'id > NUMBER'");
+      // Unlike a node that is down, it will soon answer, so a list without its jobs would be needlessly incomplete.
+      if (error.code === 'remote-busy') throw new Overloaded('a node with archived jobs is too busy', false);
       env.log('warn', 'cannot read the job archive of another node', {
         member: other,
         error: error.message,
@@ -93,19 +132,16 @@ export function shareArchive(
   }
 
   return {
-    async read(ids, filter) {
-      const last = (state.get('meta', meta_key)?.next_job ?? 1) - 1;
-      const asked = ids ?? Array.from({ length: Math.min(last, most_ids) }, (_, back) => last - back);
-      const lacking = new Set(
-        asked.filter((id) => id <= last && state.get('jobs', jobKey(id)) === undefined),
-      );
-      const matches = matcher(state, filter);
-      let found = await own.read(ids, (job) => {
+    async read(ids, filter, pace = unpaced) {
+      const lacking = await runPaced(archivedIds(state, ids), pace);
+      const matches = matcher(state, filter, pace);
+      const isWanted = (job: Job): boolean | Promise<boolean> => {
         lacking.delete(job.id);
         return matches(job);
-      });
+      };
+      let found = await own.read(ids, isWanted, pace);
       for (const other of others()) {
-        const theirs = await ask(other, { ids: [...lacking], filter });
+        const theirs = await ask(other, { ids: [...lacking], filter }, pace);
         for (const { id } of theirs) lacking.delete(id);
         found = found.concat(theirs);
       }

@@ -7,6 +7,7 @@
  *     condition   FIELD | FIELD == VALUE | FIELD =~ m/PATTERN/flags | FIELD =* "GLOB" | VALUE [ "not" ] "in" FIELD
  */
 import { compilePattern, globPattern } from './pattern.ts';
+import { QueryBudget } from './query-limits.ts';
 import { QueryError, type QueryFilter } from './types.ts';
 
 const most_chars = 10_000;
@@ -30,6 +31,7 @@ export function parseFilter(text: string): QueryFilter {
     throw new QueryError(`the filter has ${text.length} characters: expected at most ${most_chars}`);
   let at = 0;
   let level = 0;
+  const budget = new QueryBudget();
 
   const skipSpace = (): number => {
     space.lastIndex = at;
@@ -92,7 +94,7 @@ export function parseFilter(text: string): QueryFilter {
     if (/[^is]/.test(flags)) fail('only the flags i and s after the regular expression', at - flags.length);
     const whole = `${flags === '' ? '' : `(?${flags})`}${inner.replaceAll(`\\${sign}`, sign)}`;
     try {
-      compilePattern(whole);
+      compilePattern(whole, budget);
     } catch (error) {
       fail(`a regular expression (${(error as Error).message})`, start);
     }

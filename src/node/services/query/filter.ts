@@ -6,16 +6,26 @@
  */
 import { canonical } from '../../../config/networks/addresses.ts';
 import { normalizeName } from '../../../config/validate.ts';
+import { runAtOnce, type Steps } from '../../base/api/paced.ts';
 import { type Field, offline } from './field.ts';
 import { compilePattern } from './pattern.ts';
+import { QueryBudget } from './query-limits.ts';
 import { QueryError, type QueryFilter } from './types.ts';
 
 type Predicate<Row> = (row: Row) => boolean;
+/** A compiled filter: one condition, or all or any of several parts. `negated` reverses its result. */
+type Part<Row> = { readonly negated: boolean } & (
+  | { readonly holds: Predicate<Row> }
+  | { readonly any: boolean; readonly parts: readonly Part<Row>[] }
+);
 /** Whether a value that is there passes. */
 type Test = (value: unknown) => boolean;
 
 const most_levels = 100;
 const most_parts = 10_000;
+/** What reading a field, and finding the spelling of an address, cost in comparisons. */
+const getter_cost = 64;
+const address_cost = 32;
 
 const orders: ReadonlyMap<unknown, (order: number) => boolean> = new Map([
   ['==', (order: number) => order === 0],
@@ -35,6 +45,7 @@ const shown = (value: unknown): string => {
 
 /** Ganeti's truth: of lists and objects, those that have something. */
 function isTrue(value: unknown): boolean {
+  if (Array.isArray(value)) return value.length > 0;
   return typeof value === 'object' && value !== null ? Object.keys(value).length > 0 : Boolean(value);
 }
 
@@ -53,14 +64,18 @@ function spelling<T>({ name, compared }: Field<never>, value: T): T | string {
   return address_field.test(name) ? canonical(value.toLowerCase()) : value;
 }
 
-function comparison(operator: unknown, field: Field<never>, typed: unknown): Test {
+const spellingCost = ({ name }: Field<never>): number => (address_field.test(name) ? address_cost : 1);
+
+function comparison(operator: unknown, field: Field<never>, typed: unknown, budget: QueryBudget): Test {
   const { name, compared } = field;
   const wanted = spelling(field, typed);
   if (typeof wanted !== 'string' && typeof wanted !== 'number')
     throw new QueryError(`filter: ${name} is compared with ${shown(wanted)}: expected a string or a number`);
   const holds = orders.get(operator)!;
   const by_hostname = compared === 'hostname' && ['==', '=', '!='].includes(operator as string);
+  const cost = spellingCost(field) - 1;
   return (found) => {
+    budget.spend(cost);
     const value =
       compared === 'moment'
         ? (found as readonly unknown[])[0]
@@ -76,27 +91,58 @@ function comparison(operator: unknown, field: Field<never>, typed: unknown): Tes
   };
 }
 
-function match({ name }: Field<never>, pattern: unknown): Test {
+function match({ name }: Field<never>, pattern: unknown, budget: QueryBudget): Test {
   if (typeof pattern !== 'string')
     throw new QueryError(`filter: ${name} is matched with ${shown(pattern)}: expected a regular expression`);
-  const matches = compilePattern(pattern);
+  const matches = compilePattern(pattern, budget);
   return (value) => {
     if (typeof value === 'string') return matches(value);
     throw new QueryError(`filter: ${name} is ${shown(value)}, but only a string can be matched`);
   };
 }
 
-function member(field: Field<never>, typed: unknown): Test {
+function member(field: Field<never>, typed: unknown, budget: QueryBudget): Test {
   const { name } = field;
+  const cost = spellingCost(field);
   const wanted = spelling(field, typed);
   return (value) => {
-    if (Array.isArray(value)) return value.some((each) => spelling(field, each) === wanted);
+    if (Array.isArray(value)) {
+      budget.spend(value.length * cost);
+      return value.some((each) => spelling(field, each) === wanted);
+    }
     throw new QueryError(`filter: ${name} is ${shown(value)}, but only a list can contain ${shown(wanted)}`);
   };
 }
 
+function* evaluate<Row>(part: Part<Row>, row: Row, budget: QueryBudget): Steps<boolean> {
+  if ('holds' in part) return part.holds(row) !== part.negated;
+  for (const inner of part.parts) {
+    // A generator for each condition would cost more than most conditions.
+    const holds = 'holds' in inner ? inner.holds(row) !== inner.negated : yield* evaluate(inner, row, budget);
+    budget.spend('holds' in inner ? 1 : 4);
+    if (budget.takePause()) yield 0;
+    if (holds === part.any) return holds !== part.negated;
+  }
+  return part.any === part.negated;
+}
+
+/** Reads the field once for a row, however many conditions name it. */
+function rememberingGetter<Row>(field: Field<Row>, budget: QueryBudget): (row: Row) => unknown {
+  let last: { readonly row: Row; readonly value: unknown } | undefined;
+  return (row) => {
+    if (last === undefined || last.row !== row) {
+      budget.spend(getter_cost);
+      last = { row, value: field.get(row) };
+    }
+    return last.value;
+  };
+}
+
 export interface CompiledFilter<Row> {
+  /** Tests a row in one piece. */
   readonly holds: Predicate<Row>;
+  /** Tests a row with pauses, which come after enough work for this row and earlier ones. */
+  test(row: Row): Steps<boolean>;
   /** Whether it looks at what the nodes reported last. */
   readonly live: boolean;
 }
@@ -108,7 +154,9 @@ export interface CompiledFilter<Row> {
 export function compileFilter<Row>(
   filter: QueryFilter,
   fields: ReadonlyMap<string, Field<Row>>,
+  budget: QueryBudget = new QueryBudget(),
 ): CompiledFilter<Row> {
+  const getters = new Map<Field<Row>, (row: Row) => unknown>();
   let parts = 0;
   let live = false;
   const fieldOf = (name: unknown): Field<Row> => {
@@ -116,7 +164,7 @@ export function compileFilter<Row>(
     if (found) return found;
     throw new QueryError(`filter: unknown field ${shown(name)}`);
   };
-  const compile = (part: unknown, level: number): Predicate<Row> => {
+  const compile = (part: unknown, level: number): Part<Row> => {
     if (!Array.isArray(part) || part.length === 0)
       throw new QueryError(
         `filter: invalid expression ${shown(part)}: expected a list such as ["==", FIELD, VALUE]`,
@@ -131,14 +179,12 @@ export function compileFilter<Row>(
     };
     if (operator === '&' || operator === '|') {
       const inner = operands.map((one) => compile(one, level + 1));
-      return operator === '&'
-        ? (row) => inner.every((holds) => holds(row))
-        : (row) => inner.some((holds) => holds(row));
+      return { negated: false, any: operator === '|', parts: inner };
     }
     if (operator === '!') {
       take(1);
-      const holds = compile(operands[0], level + 1);
-      return (row) => !holds(row);
+      const inner = compile(operands[0], level + 1);
+      return { ...inner, negated: !inner.negated };
     }
     if (!operators.includes(operator as string))
       throw new QueryError(
@@ -150,34 +196,42 @@ export function compileFilter<Row>(
     const [, wanted] = operands;
     const test = (): Test => {
       if (operator === '?') return isTrue;
-      if (operator === '=~') return match(field, wanted);
-      return operator === '=[]' ? member(field, wanted) : comparison(operator, field, wanted);
+      if (operator === '=~') return match(field, wanted, budget);
+      return operator === '=[]' ? member(field, wanted, budget) : comparison(operator, field, wanted, budget);
     };
     const passes = test();
-    const opposite = operator === '!=';
-    return (row) => {
-      const value = field.get(row);
-      const is_there = value !== undefined && value !== null && value !== offline;
-      return (is_there && passes(value)) !== opposite;
+    const get = getters.get(field) ?? rememberingGetter(field, budget);
+    getters.set(field, get);
+    const holds = (row: Row): boolean => {
+      const value = get(row);
+      return value !== undefined && value !== null && value !== offline && passes(value);
     };
+    return { negated: operator === '!=', holds };
   };
-  const holds = compile(filter, 0);
-  return { holds, live };
+  const whole: Part<Row> = { negated: false, any: true, parts: [compile(filter, 0)] };
+  const test = (row: Row): Steps<boolean> => evaluate(whole, row, budget);
+  return { holds: (row) => runAtOnce(test(row)), test, live };
 }
 
 /**
  * Rows among which are all that pass a filter, some perhaps twice; null: any may. The filter is one that compiles.
  * @param equal the same of one comparison with `==`
  */
-export function candidates<Row>(
+export function* candidates<Row>(
   filter: unknown,
   equal: (field: unknown, value: unknown) => readonly Row[] | null,
-): readonly Row[] | null {
+): Steps<readonly Row[] | null> {
   const [operator, ...operands] = filter as readonly unknown[];
   if (operator === '==' || operator === '=') return equal(operands[0], operands[1]);
   // The first alone: a part before the names sees all rows, and may refuse the query for one of them.
-  if (operator === '&' && operands.length > 0) return candidates(operands[0], equal);
+  if (operator === '&' && operands.length > 0) return yield* candidates(operands[0], equal);
   if (operator !== '|') return null;
-  const parts = operands.map((one) => candidates(one, equal));
-  return parts.every((part) => part !== null) ? parts.flat() : null;
+  const rows: Row[] = [];
+  for (const operand of operands) {
+    const found = yield* candidates(operand, equal);
+    if (found === null) return null;
+    for (const row of found) rows.push(row);
+    yield 0;
+  }
+  return rows;
 }

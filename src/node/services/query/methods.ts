@@ -1,13 +1,16 @@
 /** API methods that answer queries, for commands and for the remote API. */
 
 import * as z from 'zod';
+import type { PinnedState } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Present } from '../../../ganeti/trial.ts';
 import { resourceCommand } from '../../../text/terms.ts';
-import { ApiFailure } from '../../base/api/api-server.ts';
+import { type ApiContext, ApiFailure } from '../../base/api/api-server.ts';
 import { inspectsCluster, needs, readsCluster } from '../../base/api/bearer.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
+import { runPaced } from '../../base/api/paced.ts';
 import { readState } from '../../base/api/read-state.ts';
+import type { Pace } from '../../base/api/request-scheduler.ts';
 import { version } from '../../base/host/version.ts';
 import type { Member } from '../../base/member-types.ts';
 import { withArchived } from '../../base/store/archived-jobs.ts';
@@ -23,7 +26,8 @@ import { surveyProviders } from './fields/provider-fields.ts';
 import { parseFilter } from './filter-text.ts';
 import { surveyGuests } from './guest-details.ts';
 import { surveyOs } from './os-survey.ts';
-import { fieldsOf, plainRows, prepareQuery } from './query.ts';
+import { fieldsOf, plainRowsPaced, prepareQuery } from './query.ts';
+import type { PreparedQuery } from './resource.ts';
 import { type QueryAnswer, QueryError, type QueryWorld, UnknownNames } from './types.ts';
 
 const kind = z.enum(query_kinds);
@@ -67,8 +71,39 @@ interface Answer extends QueryAnswer {
   readonly unanswered?: readonly string[];
 }
 
-async function answer(member: Member, question: z.output<typeof cells_schema>): Promise<Answer> {
-  const { state, env } = member;
+type Question = z.output<typeof cells_schema>;
+
+/** Runs the query again if its first run shows that nodes must be asked about their guests. Usually none must. */
+async function runInSlices(
+  member: Member,
+  query: PreparedQuery,
+  world: QueryWorld,
+  pace: Pace,
+): Promise<QueryAnswer> {
+  const needed = new Set<string>();
+  let held_bytes = 0;
+  let found: QueryAnswer | null = await runPaced(
+    query.steps({ ...world, guestDetails: (node) => void needed.add(node) }),
+    (bytes = 0) => {
+      held_bytes += bytes;
+      return pace(bytes);
+    },
+  );
+  if (needed.size === 0 || world.stale) return found;
+  found = null;
+  await pace(-held_bytes);
+  return runPaced(query.steps({ ...world, guestDetails: await surveyGuests(member, needed) }), pace);
+}
+
+/** Adds what the nodes are asked for only in queries of that resource. */
+async function surveyed(member: Member, what: QueryKind, world: QueryWorld): Promise<QueryWorld> {
+  if (what === 'os' && !world.stale) return { ...world, definitions: await surveyOs(member, world) };
+  if (what === 'extstorage' && !world.stale)
+    return { ...world, providers: await surveyProviders(member, world) };
+  return world;
+}
+
+async function answer(member: Member, question: Question, { pace }: ApiContext): Promise<Answer> {
   const {
     what,
     fields,
@@ -78,19 +113,26 @@ async function answer(member: Member, question: z.output<typeof cells_schema>): 
     ganeti = false,
     archived = false,
   } = question;
-  const who = question.reader && asBearer(question.reader, state);
+  const { reader } = question;
   const scope = query_scopes.get(what);
+  let pinned: PinnedState | undefined;
   try {
     const wanted = typeof filter === 'string' ? parseFilter(filter) : filter;
+    if (filter !== null) await pace();
     const query = prepareQuery(
       what,
       fields ?? resources[what].whole,
       wanted,
       names,
       question.filter_redacted,
-      who && scope?.hidden?.(who),
+      reader && scope?.hidden?.(asBearer(reader, member.state)),
     );
     const { stale_ms } = await readState(member, stale, query.live);
+    await pace();
+    // Entries are applied between the slices, but the whole answer is of one index.
+    pinned = member.state.pin?.();
+    const state = pinned ?? member.state;
+    const who = reader && asBearer(reader, state);
     const jobs =
       what === 'job' && member.archive
         ? await withArchived(
@@ -98,42 +140,33 @@ async function answer(member: Member, question: z.output<typeof cells_schema>): 
             member.archive,
             { names, filter: wanted, all: archived },
             who && archiveFilter(who, wanted),
+            pace,
           )
         : null;
     const { leader, configuration } = member.replica.status();
-    const world = {
+    const world = await surveyed(member, what, {
       state: who && scope ? visibleState(who, scope.tables) : state,
-      live: member.liveNodes(),
+      live: new Map(member.liveNodes()),
       lags: member.lags(),
       stale,
       leader,
       voters: configuration.voters,
-      wall_s: env.wall_s(),
+      wall_s: member.env.wall_s(),
       ganeti,
       jobs: who && jobs ? jobs.filter(seesJob(who)) : jobs,
-    };
-    const more = what === 'os' && !stale ? { definitions: await surveyOs(member, world) } : {};
-    const providers = what === 'extstorage' && !stale && { providers: await surveyProviders(member, world) };
+    });
     const unanswered =
       what === 'export' || what === 'os' || what === 'extstorage' ? unreachableNodes(world) : [];
-    // The first run shows which nodes must be asked about their guests. Usually there are none.
-    const needed = new Set<string>();
-    let found = query.run({
-      ...world,
-      ...more,
-      ...providers,
-      guestDetails: (node) => void needed.add(node),
-    });
-    if (needed.size > 0 && !stale)
-      found = query.run({ ...world, guestDetails: await surveyGuests(member, needed) });
     return {
-      ...found,
+      ...(await runInSlices(member, query, world, pace)),
       stale_ms,
       index: state.index,
       ...(unanswered.length > 0 && { unanswered }),
     };
   } catch (error) {
     throw failure(error, what);
+  } finally {
+    pinned?.release();
   }
 }
 
@@ -154,9 +187,10 @@ export const query_methods = {
     async run(
       member,
       { resource, ...rest },
+      ctx,
     ): Promise<{ rows: readonly Record<string, unknown>[]; stale_ms: number | null; index: number }> {
-      const found = await answer(member, { what: resource, ...rest });
-      return { rows: plainRows(found), stale_ms: found.stale_ms, index: found.index };
+      const found = await answer(member, { what: resource, ...rest }, ctx);
+      return { rows: await plainRowsPaced(found, ctx.pace), stale_ms: found.stale_ms, index: found.index };
     },
   }),
   /**

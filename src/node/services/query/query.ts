@@ -2,10 +2,15 @@
  * Queries: what Ganeti's clients ask for with field names and a filter, and what Skein's own do with names.
  */
 
+import { mapPaced } from '../../base/api/paced.ts';
+import type { Pace } from '../../base/api/request-scheduler.ts';
 import type { QueryKind } from './fields/index.ts';
 import { resources } from './fields/index.ts';
 import { type HiddenCell, type PreparedQuery, unknownField } from './resource.ts';
-import type { FieldDefinition, QueryAnswer, QueryFilter, QueryWorld } from './types.ts';
+import type { Cell, FieldDefinition, QueryAnswer, QueryFilter, QueryWorld } from './types.ts';
+
+/** The memory of one property of a plain row. */
+const property_bytes = 24;
 
 /**
  * Checks a query, so that what is wrong with it is said before anybody is asked for data.
@@ -40,11 +45,26 @@ export function fieldsOf(what: QueryKind, names: readonly string[] | null): read
   return names.map((name) => fields.get(name) ?? unknownField(name));
 }
 
+function plainRow(fields: QueryAnswer['fields'], cells: readonly Cell[]): Record<string, unknown> {
+  const row: Record<string, unknown> = {};
+  for (const [at, [status, value]] of cells.entries()) if (status !== 1) row[fields[at]!.name] = value;
+  return row;
+}
+
 /** An answer as plain objects: null where there is no value, and nothing for a field that does not exist. */
 export function plainRows({ fields, data }: QueryAnswer): readonly Record<string, unknown>[] {
-  return data.map((cells) =>
-    Object.fromEntries(
-      cells.flatMap(([status, value], at) => (status === 1 ? [] : [[fields[at]!.name, value] as const])),
-    ),
+  return data.map((cells) => plainRow(fields, cells));
+}
+
+/** {@link plainRows} for an answer of any size. */
+export function plainRowsPaced(
+  { fields, data }: QueryAnswer,
+  pace: Pace,
+): Promise<Record<string, unknown>[]> {
+  return mapPaced(
+    data,
+    pace,
+    (cells) => plainRow(fields, cells),
+    () => property_bytes * fields.length,
   );
 }

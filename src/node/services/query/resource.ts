@@ -3,21 +3,16 @@
  * called for the fields that are asked for, and no other.
  */
 
-import { normalizeName } from '../../../config/validate.ts';
 import type { NamedKind } from '../../../ops/rights.ts';
 import { redactSecrets } from '../../../text/redact.ts';
+import { runAtOnce, type Steps } from '../../base/api/paced.ts';
 import { createContext, type QueryContext } from './context.ts';
-import { cellOf, type Field, naturalOrder } from './field.ts';
-import { candidates, compileFilter } from './filter.ts';
-import { compilePattern, globPattern, isGlob } from './pattern.ts';
-import {
-  type Cell,
-  type FieldDefinition,
-  type QueryAnswer,
-  type QueryFilter,
-  type QueryWorld,
-  UnknownNames,
-} from './types.ts';
+import { type Field, naturalOrder } from './field.ts';
+import { type CompiledFilter, candidates, compileFilter } from './filter.ts';
+import { QueryBudget } from './query-limits.ts';
+import { readCells } from './read-cells.ts';
+import { mapInSteps, type Naming, selector, sortedByName } from './select-rows.ts';
+import type { FieldDefinition, QueryAnswer, QueryFilter, QueryWorld } from './types.ts';
 
 /**
  * Who may read the rows. `cluster` needs `cluster:read`, and `everything` needs `*:read`. Otherwise a token sees the rows
@@ -25,13 +20,11 @@ import {
  */
 type RowAccess = 'cluster' | 'everything' | { readonly kind: NamedKind | 'job'; readonly field: string };
 
-interface ResourceTable<Row> {
-  readonly what: string;
+interface ResourceTable<Row> extends Naming<Row> {
   readonly access: RowAccess;
   readonly fields: readonly Field<Row>[];
-  readonly rows: (context: QueryContext) => readonly Row[];
-  /** What a row may be asked for by, its name first. */
-  readonly names: (row: Row) => readonly string[];
+  /** If rows are costly to make, return an iterator: the query can pause after each. */
+  readonly rows: (context: QueryContext) => Iterable<Row>;
   /** The row of that very name, without going through all. */
   readonly one?: (context: QueryContext, name: string) => Row | undefined;
   /** The rows for which a filter's `==` holds, without going through all; null: that cannot be done. */
@@ -47,7 +40,9 @@ export type HiddenCell = (field: string, row_name: string) => boolean;
 export interface PreparedQuery {
   /** Whether it needs what the nodes reported last. */
   readonly live: boolean;
-  /** @throws QueryError, UnknownNames */
+  /** The state of the world must not change between the steps. @throws QueryError, UnknownNames */
+  steps(world: QueryWorld): Steps<QueryAnswer>;
+  /** Runs all steps at once, which is only for resources with few rows. */
   run(world: QueryWorld): QueryAnswer;
 }
 
@@ -71,56 +66,44 @@ export interface Resource {
   ): PreparedQuery;
 }
 
-const unknown_cell: Cell = [1, null];
+/** About the memory of a row before its cells are read. */
+const row_bytes = 128;
 
 /** As Ganeti describes a field that is not there. */
 export function unknownField(name: string): FieldDefinition {
   return { name, title: name, kind: 'unknown', doc: `Unknown field '${name}'` };
 }
 
-/** Rows that one of the names fits. The first parts of a host name are enough where they fit one alone. */
-function selector<Row>(
-  table: ResourceTable<Row>,
-  wanted: readonly string[],
-): (rows: readonly Row[]) => readonly Row[] {
-  const { what, names } = table;
-  const short = table.fields.some(({ name, compared }) => name === 'name' && compared === 'hostname');
-  const spelt = short ? wanted.map(normalizeName) : wanted;
-  const plain = new Set(spelt.filter((name) => !isGlob(name)));
-  const globs = spelt.filter(isGlob).map((name) => compilePattern(globPattern(name)));
-  return (rows) => {
-    const missing = new Set(plain);
-    const picked = new Set<Row>();
-    for (const row of rows) {
-      const own = names(row);
-      for (const name of own) if (missing.has(name)) missing.delete(name);
-      if (own.some((name) => plain.has(name)) || globs.some((matches) => matches(own[0]!))) picked.add(row);
-    }
-    for (const name of short ? missing : []) {
-      const [found, ...others] = rows.filter((row) => names(row)[0]!.startsWith(`${name}.`));
-      if (found === undefined || others.length > 0) continue;
-      picked.add(found);
-      missing.delete(name);
-    }
-    if (missing.size > 0) throw new UnknownNames(what, [...missing]);
-    return [...picked];
-  };
-}
-
 /** The only rows that a query can be about, by name; null: all have to be looked at. */
-function namedRows<Row>(
+function* namedRows<Row>(
   table: ResourceTable<Row>,
   context: QueryContext,
   filter: QueryFilter | null,
   names: readonly string[],
-): readonly Row[] | null {
+): Steps<readonly Row[] | null> {
   const found =
     names.length > 0
-      ? names.map((name) => table.one?.(context, name))
-      : filter && candidates(filter, (field, value) => table.equal?.(context, field, value) ?? null);
+      ? yield* mapInSteps(names, (name) => table.one?.(context, name))
+      : filter && (yield* candidates(filter, (field, value) => table.equal?.(context, field, value) ?? null));
   if (!found?.every((row) => row !== undefined)) return null;
-  const distinct = new Map(found.map((row) => [table.names(row).join(' '), row]));
-  return naturalOrder([...distinct.values()], (row) => table.names(row)[0]!);
+  const distinct = new Map<string, Row>();
+  yield* mapInSteps(found, (row) => void distinct.set(table.names(row).join(' '), row));
+  return yield* sortedByName(table, [...distinct.values()]);
+}
+
+function* allRows<Row>(table: ResourceTable<Row>, context: QueryContext): Steps<readonly Row[]> {
+  const rows: Row[] = [];
+  for (const row of table.rows(context)) {
+    rows.push(row);
+    yield row_bytes;
+  }
+  return rows;
+}
+
+function* passingRows<Row>(rows: readonly Row[], { test }: CompiledFilter<Row>): Steps<readonly Row[]> {
+  const passed: Row[] = [];
+  for (const row of rows) if (yield* test(row)) passed.push(row);
+  return passed;
 }
 
 function redactedFields<Row>(fields: ReadonlyMap<string, Field<Row>>): ReadonlyMap<string, Field<Row>> {
@@ -150,6 +133,7 @@ export function createResource<Row>(table: ResourceTable<Row>): Resource {
   const fields = new Map(
     naturalOrder(table.fields, ({ name }) => name).map((field) => [field.name, field] as const),
   );
+  const has_host_names = fields.get('name')?.compared === 'hostname';
   let redacted_fields: ReadonlyMap<string, Field<Row>> | undefined;
   const redacted = (): ReadonlyMap<string, Field<Row>> => (redacted_fields ??= redactedFields(fields));
   const definition = (name: string): FieldDefinition => {
@@ -161,28 +145,29 @@ export function createResource<Row>(table: ResourceTable<Row>): Resource {
     fields: new Map([...fields.keys()].map((name) => [name, definition(name)])),
     whole: [...fields.values()].filter(({ part }) => part !== true).map(({ name }) => name),
     prepare(wanted, filter, names, filter_redacted, hidden) {
+      const budget = new QueryBudget();
       const compiled =
         filter === null
           ? null
-          : compileFilter(filter, maskedFields(table, filter_redacted ? redacted() : fields, hidden));
-      const select = names.length === 0 ? null : selector(table, names);
+          : compileFilter(filter, maskedFields(table, filter_redacted ? redacted() : fields, hidden), budget);
+      const select = names.length === 0 ? null : selector(table, names, has_host_names, budget);
       const shown = maskedFields(table, fields, hidden);
       const columns = wanted.map((name) => shown.get(name));
+      function* steps(world: QueryWorld): Steps<QueryAnswer> {
+        const context = createContext(world);
+        const all = (yield* namedRows(table, context, filter, names)) ?? (yield* allRows(table, context));
+        const selected = select === null ? all : yield* select(all);
+        const passed = compiled === null ? selected : yield* passingRows(selected, compiled);
+        const rows = table.ordered ? passed : yield* sortedByName(table, passed);
+        return {
+          fields: wanted.map((name) => (fields.has(name) ? definition(name) : unknownField(name))),
+          data: yield* readCells(rows, columns),
+        };
+      }
       return {
         live: compiled?.live === true || columns.some((column) => column?.live === true),
-        run(world) {
-          const context = createContext(world);
-          const all = namedRows(table, context, filter, names) ?? table.rows(context);
-          const selected = select === null ? all : select(all);
-          const passed = compiled === null ? selected : selected.filter(compiled.holds);
-          const rows = table.ordered ? passed : naturalOrder(passed, (row) => table.names(row)[0]!);
-          return {
-            fields: wanted.map((name) => (fields.has(name) ? definition(name) : unknownField(name))),
-            data: rows.map((row) =>
-              columns.map((column) => (column === undefined ? unknown_cell : cellOf(column.get(row)))),
-            ),
-          };
-        },
+        steps,
+        run: (world) => runAtOnce(steps(world)),
       };
     },
   };

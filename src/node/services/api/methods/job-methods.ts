@@ -38,7 +38,7 @@ const submit_schema = z.object({
     .array(
       z.object({
         ops: z
-          .array(z.looseObject({ OP_ID: z.string().regex(/^OP_[A-Z_]+$/) }))
+          .array(z.looseObject({ OP_ID: z.string().regex(/^OP_[A-Z_]+$/, { abort: true }) }))
           .min(1)
           .max(100),
         priority: z.number().int().min(-20).max(19).optional(),
@@ -86,7 +86,7 @@ export const job_methods = {
     async run(member, { job: id }, ctx): Promise<Job> {
       await readState(member, false);
       if (member.archive && member.state.get('jobs', jobKey(id)) === undefined) {
-        const [job] = redactUrls(await member.archive.read([id], null));
+        const [job] = redactUrls(await member.archive.read([id], null, ctx.pace));
         if (job) {
           ctx.event({ type: 'job', job } satisfies JobEvent);
           return job;

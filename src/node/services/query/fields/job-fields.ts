@@ -190,7 +190,7 @@ export const job_resource: Resource = createResource({
   what: 'job',
   access: { kind: 'job', field: 'reason' },
   fields: job_fields,
-  rows: ({ state, jobs }) => (jobs ?? state.list('jobs')).map((job) => withProjectName(state, job)),
+  rows: ({ state, jobs }) => (jobs ?? state.list('jobs')).values().map((job) => withProjectName(state, job)),
   names: ({ id }) => [String(id)],
   one: ({ state }, name) => jobOf(state, name),
   equal({ state, jobs }, field, value) {

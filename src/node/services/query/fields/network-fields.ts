@@ -90,7 +90,11 @@ export const network_resource: Resource = createResource({
   what: 'network',
   access: { kind: 'network', field: 'name' },
   fields: network_fields,
-  rows: ({ state }) => state.list('networks').map((network) => networkRow(state, network)),
+  rows: ({ state }) =>
+    state
+      .list('networks')
+      .values()
+      .map((network) => networkRow(state, network)),
   names: ({ name, uuid }) => [name, uuid],
 });
 

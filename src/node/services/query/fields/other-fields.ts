@@ -79,16 +79,16 @@ export interface TagRow {
   readonly tag: string;
 }
 
-function tagRows(state: StateView): readonly TagRow[] {
-  const of = (kind: string, name: string, tags: readonly string[]) =>
-    tags.map((tag) => ({ kind, name, tag }));
-  return [
-    ...of('cluster', 'cluster', state.get('cluster', 'cluster')?.tags ?? []),
-    ...state.list('groups').flatMap(({ name, tags }) => of('nodegroup', name, tags)),
-    ...state.list('nodes').flatMap(({ name, tags }) => of('node', name, tags)),
-    ...state.list('instances').flatMap(({ name, tags }) => of('instance', name, tags)),
-    ...state.list('networks').flatMap(({ name, tags }) => of('network', name, tags)),
-  ];
+function* tagRows(state: StateView): Iterable<TagRow> {
+  const tagged = {
+    cluster: [{ name: 'cluster', tags: state.get('cluster', 'cluster')?.tags ?? [] }],
+    nodegroup: state.list('groups'),
+    node: state.list('nodes'),
+    instance: state.list('instances'),
+    network: state.list('networks'),
+  };
+  for (const [kind, objects] of Object.entries(tagged))
+    for (const { name, tags } of objects) for (const tag of tags) yield { kind, name, tag };
 }
 
 const tag_fields: readonly Field<TagRow>[] = [

@@ -1,6 +1,7 @@
 /** Lists of objects, single objects and their tags: the same for every kind. */
 
 import { HttpError } from '../../../base/api/http-error.ts';
+import { mapPaced } from '../../../base/api/paced.ts';
 import type { QueryKind } from '../../query/fields/index.ts';
 import type { QueryFilter } from '../../query/types.ts';
 import { listOf, rowOf, shortOrBulk, text } from '../answer-schema.ts';
@@ -41,7 +42,8 @@ export function listing(path: string, kind: Kind, key: 'id' | 'name'): readonly 
       async (request, cluster) => {
         if (request.query.flag('bulk')) {
           const setting = await settingOf(request, cluster);
-          return (await cluster.rows(request, kind, fields)).map((row) => adapted(kind, row, setting));
+          const rows = await cluster.rows(request, kind, fields);
+          return mapPaced(rows, request.pace, (row) => adapted(kind, row, setting));
         }
         const rows = await cluster.rows(request, kind, ['name']);
         return rows
