@@ -3,7 +3,7 @@
  * ends of other systems give the same text as a clean UTF-8 file. No error repeats the content, which may be a secret.
  */
 import { fileFormatOf } from './file-format.ts';
-import { max_json_depth, tooLarge } from './input-limits.ts';
+import { max_json_depth, max_request_containers, tooLarge } from './input-limits.ts';
 
 /** Input that cannot be read. The message starts with "it", and follows the name of the input. */
 export class TextError extends Error {
@@ -113,17 +113,43 @@ export function cleanPem(text: string): string {
     .join('');
 }
 
-/** `JSON.parse` with a limit on nesting. @throws TextError if it is nested too deep, otherwise SyntaxError */
-export function parseJson(text: string, reviver?: (key: string, value: unknown) => unknown): unknown {
-  let depth = 0;
+/** Counts the objects and lists of a JSON text, and finds their deepest nesting. */
+function measureJson(text: string): { readonly containers: number; readonly deepest: number } {
+  let [containers, deepest, depth] = [0, 0, 0];
   let quoted = false;
   for (let at = 0; at < text.length; at += 1) {
     const char = text[at];
     if (char === '"') quoted = !quoted;
     else if (quoted) at += char === '\\' ? 1 : 0;
     else if (char === ']' || char === '}') depth -= 1;
-    else if ((char === '[' || char === '{') && ++depth > max_json_depth)
-      throw new TextError(`it is nested too deep: expected ${max_json_depth} levels at most`);
+    else if (char === '[' || char === '{') {
+      containers += 1;
+      depth += 1;
+      deepest = Math.max(deepest, depth);
+    }
   }
+  return { containers, deepest };
+}
+
+function checkDepth(deepest: number): void {
+  if (deepest > max_json_depth)
+    throw new TextError(`it is nested too deep: expected ${max_json_depth} levels at most`);
+}
+
+/** Refuses a request to an agent that would take long to parse. @throws TextError */
+export function checkRequestJson(text: string): void {
+  if (text.length <= max_request_containers) return;
+  const { containers, deepest } = measureJson(text);
+  if (containers <= max_request_containers) return;
+  checkDepth(deepest);
+  throw new TextError(
+    `it has ${containers} objects and lists: expected ${max_request_containers} at most`,
+    true,
+  );
+}
+
+/** `JSON.parse` with a limit on nesting. @throws TextError if it is nested too deep, otherwise SyntaxError */
+export function parseJson(text: string, reviver?: (key: string, value: unknown) => unknown): unknown {
+  checkDepth(measureJson(text).deepest);
   return JSON.parse(text, reviver);
 }

@@ -19,6 +19,9 @@ export const input_limits = {
 /** Levels of JSON. Code that walks through a value needs a stack frame for each. */
 export const max_json_depth = 128;
 
+/** Objects and lists in one request. Parsing cannot be interrupted, and they are what makes it slow. */
+export const max_request_containers = 50_000;
+
 /** The reason for a refusal. @param bytes null if the size is unknown, as with a pipe */
 export function tooLarge(bytes: number | null, max_bytes: number): string {
   const found = bytes === null ? 'it is too large' : `it is too large (${bytes} bytes)`;

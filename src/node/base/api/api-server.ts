@@ -8,10 +8,13 @@ import { dirname } from 'node:path';
 import { type FlowStream, pipeStreams } from '../../../mesh/flow.ts';
 import { socketStream } from '../../../mesh/socket-stream.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { checkRequestJson } from '../../../text/decode.ts';
 import { input_limits } from '../../../text/input-limits.ts';
 import type { ApiError } from './api-data.ts';
 import { JsonWriter, max_unread_bytes } from './json-writer.ts';
+import { piece_bytes } from './paced.ts';
 import {
+  Overloaded,
   type Pace,
   type RequestCaller,
   RequestScheduler,
@@ -42,6 +45,8 @@ export interface ApiContext {
   readonly signal: AbortSignal;
   /** Long work calls this in its loops (request-scheduler.ts). */
   readonly pace: Pace;
+  /** The same for all calls of one token, user, anonymous address or connection to the socket. */
+  readonly caller?: string;
   event(event: unknown): void;
   /** After the result has been sent, the connection becomes this stream. */
   upgrade(stream: FlowStream): void;
@@ -103,6 +108,7 @@ interface Request {
 }
 
 function parseRequest(line: string): Request {
+  checkRequestJson(line);
   const value: unknown = JSON.parse(line);
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw new Error('expected a JSON object');
@@ -126,6 +132,8 @@ function serveConnection(
   const calls = new Map<number | string, AbortController>();
   /** What came after the last whole line. Kept as bytes: a character may be cut in two on the way. */
   let rest: Buffer = Buffer.alloc(0);
+  const closed = new AbortController();
+  let is_waiting = false;
   let mode: 'lines' | 'raw' | 'closing' = 'lines';
 
   const writer = new JsonWriter(socket, env);
@@ -157,11 +165,12 @@ function serveConnection(
       scheduled = open(abort.signal);
       // Many methods wait for a job or for events, and the limits of the connections bound their number.
       scheduled.mayIdle();
-      const { pace } = scheduled;
+      const { pace, caller } = scheduled;
       await pace();
       const result = await handler(request.params, {
         signal: abort.signal,
         pace,
+        caller,
         event: (event) => send({ id: request.id, event }),
         upgrade: (upgrade) => {
           stream = upgrade;
@@ -205,25 +214,51 @@ function serveConnection(
     pipeStreams({ ...client, close: () => socket.end() }, stream);
   }
 
-  socket.on('data', (bytes: Buffer) => {
-    if (mode !== 'lines') return;
-    rest = rest.length === 0 ? bytes : Buffer.concat([rest, bytes]);
+  /** Stops reading until there is a slice in which to parse a long line. */
+  async function takeLinesInSlice(): Promise<void> {
+    is_waiting = true;
+    socket.pause();
+    let scheduled: ScheduledRequest | null = null;
+    try {
+      scheduled = open(closed.signal);
+      await scheduled.pace();
+    } catch (error) {
+      // If the scheduler is full, the request is still parsed, because its refusal needs its ID.
+      if (!(error instanceof Overloaded)) return;
+    } finally {
+      scheduled?.close();
+    }
+    is_waiting = false;
+    socket.resume();
+    takeLines(true);
+  }
+
+  function takeLines(in_slice: boolean): void {
     for (let end = rest.indexOf(10); end >= 0 && mode === 'lines'; end = rest.indexOf(10)) {
-      if (end > max_line_bytes) return hangUp(too_long);
+      if (end > max_line_bytes) break;
+      if (end > piece_bytes && !in_slice) {
+        void takeLinesInSlice();
+        return;
+      }
       const line = rest.toString('utf8', 0, end);
       rest = rest.subarray(end + 1);
       if (line.trim() === '') continue;
-      let request: Request;
       try {
-        request = parseRequest(line);
+        void serve(parseRequest(line));
       } catch (error) {
-        return hangUp(`invalid request: ${(error as Error).message}`);
+        hangUp(`invalid request: ${(error as Error).message}`);
       }
-      void serve(request);
     }
     if (mode === 'lines' && rest.length > max_line_bytes) hangUp(too_long);
+  }
+
+  socket.on('data', (bytes: Buffer) => {
+    if (mode !== 'lines') return;
+    rest = rest.length === 0 ? bytes : Buffer.concat([rest, bytes]);
+    if (!is_waiting) takeLines(false);
   });
   socket.on('close', () => {
+    closed.abort();
     for (const abort of calls.values()) abort.abort();
   });
   socket.on('error', (error) => env.log('debug', 'API connection error', { error: error.message }));

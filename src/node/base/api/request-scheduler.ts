@@ -42,6 +42,8 @@ export interface RequestCaller {
 export const peerCaller = (member: number): RequestCaller => ({ key: `peer ${member}`, is_admin: false });
 
 export interface ScheduledRequest {
+  /** The key of its caller. */
+  readonly caller: string;
   readonly pace: Pace;
   /** Says that the request may wait for long. From now on it counts only while it waits for a slice or holds much memory. */
   mayIdle(): void;
@@ -185,6 +187,7 @@ export class RequestScheduler {
     this.#count(request);
     let is_freed = false;
     return {
+      caller: key,
       pace: (bytes = 0) => this.#pace(request, bytes),
       mayIdle: () => {
         request.may_idle = true;
@@ -227,6 +230,10 @@ export class RequestScheduler {
     const slice = this.#slice;
     const has_time = slice?.request === request && now_ms - slice.since_ms < this.#limits.slice_ms;
     if (has_time && (!grows || this.#mayGrow(request))) return Promise.resolve();
+    const { caller, group } = request;
+    // Time that a caller has not used is not saved up.
+    group.used_ms = Math.max(group.used_ms, this.#floor_ms - this.#limits.slice_ms);
+    caller.used_ms = Math.max(caller.used_ms, group.floor_ms);
     return new Promise((resolve, reject) => {
       this.#waiters.add({ request, grows, since_ms: now_ms, resolve, reject });
       request.waiters += 1;
@@ -276,10 +283,6 @@ export class RequestScheduler {
     const now_ms = this.#env.now_ms();
     let best: Waiter | null = null;
     for (const waiter of this.#waiters) {
-      const { caller, group } = waiter.request;
-      // Time that a caller has not used is not saved up.
-      group.used_ms = Math.max(group.used_ms, this.#floor_ms - this.#limits.slice_ms);
-      caller.used_ms = Math.max(caller.used_ms, group.floor_ms);
       const may_run = !waiter.grows || this.#mayGrow(waiter.request);
       if (may_run && (best === null || order(waiter, best) < 0)) best = waiter;
       else if (now_ms - waiter.since_ms > this.#limits.wait_ms)

@@ -8,10 +8,10 @@ import { mayUseAlias, withOwnTemplates } from '../../../config/disks/template-al
 import type { OpInput, OpStatus } from '../../../config/model.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { ApiError } from '../../base/api/api-data.ts';
-import { ApiFailure, type ApiHandler, toApiError } from '../../base/api/api-server.ts';
+import { type ApiContext, ApiFailure, type ApiHandler, toApiError } from '../../base/api/api-server.ts';
 import { HttpError, shortened } from '../../base/api/http-error.ts';
 import { mapPaced } from '../../base/api/paced.ts';
-import { Overloaded, type Pace, unpaced } from '../../base/api/request-scheduler.ts';
+import { Overloaded, unpaced } from '../../base/api/request-scheduler.ts';
 import type { Guard } from '../access/token-guard.ts';
 import type { ApiMethods } from '../api/api-types.ts';
 import type { QueryKind } from '../query/fields/index.ts';
@@ -27,7 +27,7 @@ export interface ClusterApi {
   /** The same cluster, with secrets removed from all results and events. */
   redacted(): ClusterApi;
   /** The same cluster, whose methods work in the slices of one request. */
-  paced(pace: Pace): ClusterApi;
+  paced(request: Pick<ApiContext, 'pace' | 'caller'>): ClusterApi;
   /** Rejects as the guard would for `events`: a stream that has begun has no status to say it in. */
   mayFollow(): Promise<unknown>;
   readonly version: string;
@@ -87,7 +87,7 @@ export function createClusterApi(
   version: string,
   env: Pick<Env, 'after' | 'wall_s'>,
   guard: Guard = (_method, params, pass) => pass(params),
-  pace: Pace = unpaced,
+  scheduled: Pick<ApiContext, 'pace' | 'caller'> = { pace: unpaced },
 ): ClusterApi {
   const call: ClusterApi['call'] = async (method, params, signal, onEvent = () => undefined) => {
     const handler = methods.get(method);
@@ -96,11 +96,11 @@ export function createClusterApi(
       throw new Error(`${method} is not available through the remote API`);
     };
     const pass = async (given: object) =>
-      handler(given as Record<string, unknown>, { signal, pace, event: onEvent, upgrade });
+      handler(given as Record<string, unknown>, { ...scheduled, signal, event: onEvent, upgrade });
     return (await guard(method, params, pass)) as never;
   };
   const drbdSetting: ClusterApi['drbdSetting'] = async ({ signal }) => {
-    const unguarded = createClusterApi(methods, version, env, undefined, pace);
+    const unguarded = createClusterApi(methods, version, env, undefined, scheduled);
     const { rows } = await unguarded.call('query', { resource: 'cluster', names: [] }, signal);
     return { drbd_enabled: rows[0]?.['drbd_enabled'] === true };
   };
@@ -108,7 +108,7 @@ export function createClusterApi(
     drbdSetting,
     version,
     after: env.after,
-    behind: (other) => createClusterApi(methods, version, env, other, pace),
+    behind: (other) => createClusterApi(methods, version, env, other, scheduled),
     paced: (other) => createClusterApi(methods, version, env, guard, other),
     observed: (observer) =>
       createClusterApi(
@@ -116,9 +116,9 @@ export function createClusterApi(
         version,
         env,
         (method, params, pass) => observer(method, params, (given) => guard(method, given, pass)),
-        pace,
+        scheduled,
       ),
-    redacted: () => createClusterApi(redactedMethods(methods), version, env, guard, pace),
+    redacted: () => createClusterApi(redactedMethods(methods), version, env, guard, scheduled),
     call,
     mayFollow: () => guard('events', {}, async () => null),
     async rows({ signal }, what, fields, filter = null, names = []) {
@@ -127,7 +127,7 @@ export function createClusterApi(
         { what, fields, filter, names, ganeti: true },
         signal,
       );
-      return mapPaced(data, pace, (row) =>
+      return mapPaced(data, scheduled.pace, (row) =>
         Object.fromEntries(fields.map((name, at) => [name, row[at]?.[1] ?? null])),
       );
     },

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Env } from '../../../runtime/env.ts';
-import { checkSize, decodeStream, parseJson, TextError } from '../../../text/decode.ts';
+import { checkRequestJson, checkSize, decodeStream, parseJson, TextError } from '../../../text/decode.ts';
 import { input_limits } from '../../../text/input-limits.ts';
 import { errorBody, HttpError } from '../../base/api/http-error.ts';
 import type { RequestCaller, RequestScheduler, ScheduledRequest } from '../../base/api/request-scheduler.ts';
@@ -45,6 +45,7 @@ function parseBody(text: string, type: string | undefined): unknown {
   if (text === '') return undefined;
   if (type?.toLowerCase() !== 'application/json') throw new HttpError(415, 'Unsupported Media Type');
   try {
+    checkRequestJson(text);
     return parseJson(text);
   } catch (error) {
     throw error instanceof TextError ? bodyRefused(error) : new HttpError(400, 'Unable to parse JSON data');
@@ -102,8 +103,8 @@ export async function serve(
     const user = client.name;
     scheduled = deps.requests.open(schedulerCaller(client, message), gone.signal);
     onAdmitted();
-    const { pace } = scheduled;
-    const cluster = audit.admitted(client).paced(pace);
+    const { pace, caller } = scheduled;
+    const cluster = audit.admitted(client).paced({ pace, caller });
     streamed = resource.binary === true;
     const text = streamed ? '' : await readBody(message);
     await pace();
