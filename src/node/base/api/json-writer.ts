@@ -94,7 +94,11 @@ export class JsonWriter {
     if (out.destroyed || out.writableEnded) throw new Error('the client disconnected');
     if (out.write(text)) return;
     await new Promise<void>((resolve) => {
-      const cancel = this.#env.after(read_timeout_ms, () => out.destroy());
+      // A pipelined response that has not been given its socket yet reports no close.
+      const cancel = this.#env.after(read_timeout_ms, () => {
+        out.destroy();
+        done();
+      });
       const done = (): void => {
         cancel();
         out.off('drain', done).off('close', done);

@@ -409,6 +409,32 @@ test('a long list arrives whole', async (t) => {
   assert.deepEqual((body as unknown[]).at(-1), { id: 'i1233', uri: '/2/instances/i1233' });
 });
 
+test('a caller with too many requests is told to retry, and others are served', async (t) => {
+  const [full, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  let running = 0;
+  const { ask } = await start(t, {
+    async query2() {
+      if (++running === 64) full.resolve();
+      await end.promise;
+      return { fields: [], data: [] };
+    },
+  });
+  const held = Array.from({ length: 64 }, () => ask('/2/instances', { user: 'r', local: '127.0.0.2' }));
+  await full.promise;
+  const { status, headers } = await ask('/version', { user: 'r' });
+  assert.deepEqual([status, headers['retry-after']], [429, '2']);
+  assert.equal((await ask('/version')).status, 200);
+  end.resolve();
+  await Promise.all(held);
+  assert.equal((await ask('/version', { user: 'r' })).status, 200);
+});
+
+test('a body with very many objects is refused before it is parsed', async (t) => {
+  const { ask } = await start(t);
+  const body = { fields: ['name'], more: Array.from({ length: 50_000 }, () => ({})) };
+  assert.equal((await ask('/2/query/node', { method: 'PUT', body })).status, 413);
+});
+
 test('events are told as they come, from where the client was', async (t) => {
   const asked: unknown[] = [];
   const { ask, port } = await start(t, {
