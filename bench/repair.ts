@@ -4,7 +4,7 @@
  * records (test/long/record-guest.ts): away is from the fault to the first word of the next copy, and no record may be lost.
  * Each figure has a lab of its own, and mostly waits: they can be run side by side.
  */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { labPowerOff, labPowerOn } from '../cli/lab/faults.ts';
 import { logFile } from '../cli/lab/host.ts';
@@ -163,8 +163,9 @@ async function startAnew(lab: Lab, via: string, { begun }: Watched): Promise<voi
   await until('the guest to be back', limit_ms, 5, () => (begun.at_ms > down_ms ? true : null));
 }
 
-/** Each that the keeper starts, until the guest is elsewhere. */
+/** Each that the keeper starts, until the guest is elsewhere. Without its monitor, the guest cannot be drained and held. */
 async function hangAgents(lab: Lab, home: string, isBack: () => boolean): Promise<void> {
+  rmSync(join(lab.node(home).run_dir, 'kvm', guest, 'qmp.sock'));
   await until('the next copy', limit_ms, 100, () => {
     const agent = findAgent(lab, home);
     if (agent !== null) signalProcess(agent, isBack() ? 'SIGCONT' : 'SIGSTOP');
@@ -185,6 +186,8 @@ async function run(context: BenchContext, lab: Lab, what: Case): Promise<void> {
       '--node-parameters',
       `oob_program=${oobProgram(lab.dir)}`,
     ]);
+  if (what.evidence === 'released')
+    await cliOk(lab, leader.name, ['cluster', 'modify', '-H', 'kvm:disk_aio=native,disk_cache=none']);
   if (what.profile !== undefined)
     await cliOk(lab, leader.name, ['cluster', 'modify', '--ha', `profile=${what.profile}`]);
   const watched = watch(lab, guest);
@@ -226,7 +229,7 @@ const cases: readonly Case[] = [
   },
   {
     name: 'repair-released',
-    summary: 'all agents of its host hang, and the keeper signs its release',
+    summary: 'all agents of its host hang, it cannot be held, and the keeper signs its release',
     nodes: 3,
     goal_ms: 6_000,
     evidence: 'released',

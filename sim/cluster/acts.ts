@@ -10,6 +10,7 @@ import type { OpInput } from '../../src/config/model.ts';
 import { cluster_name, type SimCluster } from './cluster.ts';
 import { readd, renumber } from './faults/host-changes.ts';
 import type { CopyFault } from './host/mirror.ts';
+import type { AbsenceCause } from './host/missing-agent.ts';
 import { changeReplica, type ReplicaChange } from './host/replica-ages.ts';
 import type { SimHost } from './host/sim-host.ts';
 import type { SlowVerb } from './host/slow-steps.ts';
@@ -51,6 +52,10 @@ export type Act =
     }
   /** SIGHUP for the keeper. The new agent needs so much longer than usual to start. */
   | { readonly do: 'reload'; readonly host: string; readonly ms: number }
+  /** Its agent exits, and every new one fails for so long. */
+  | { readonly do: 'agent-away'; readonly host: string; readonly ms: number; readonly cause: AbsenceCause }
+  /** Its guests cannot be proven to be frozen for so long. */
+  | { readonly do: 'block-freezes'; readonly host: string; readonly ms: number }
   /** No signal ends its guests for so long. */
   | { readonly do: 'block-kills'; readonly host: string; readonly ms: number }
   /** Its writes to DRBD peers arrive only after so long, and its connections stay. */
@@ -229,6 +234,7 @@ export class Acts {
       host.journal.fault = null;
       host.board_stuck = false;
       host.ailing = '';
+      host.absence = null;
       host.wrong_years = 0;
       host.newest_level = known_levels.newest;
       host.powerOn();
@@ -352,6 +358,15 @@ export class Acts {
       case 'freeze-host':
         host.freezeHost(act.ms);
         return true;
+      case 'agent-away':
+        cluster.note(host.name, `agent away for ${act.ms} ms: ${act.cause}`);
+        host.absence = { cause: act.cause, until_ms: cluster.time.now_ms + act.ms };
+        host.failAgent();
+        return host.power;
+      case 'block-freezes':
+        cluster.note(host.name, `no guest freezes for ${act.ms} ms`);
+        host.kernel?.blockFreezes(act.ms);
+        return host.power;
       case 'block-kills':
         cluster.note(host.name, `no signal ends a guest for ${act.ms} ms`);
         host.kernel?.blockKills(act.ms);

@@ -279,14 +279,14 @@ export const agent_mutants: readonly Mutant[] = [
   {
     name: 'ending-agent-takes-its-guests-along',
     danger:
-      'An agent that ends again and again is started so late that guests of a host that is well are given up.',
+      'An agent that ends again and again is started so late that guests of a host that is well are paused.',
     simulator: 'scenarios',
     scenario: 'agent-ends-again-and-again',
     edits: [
       {
         file: 'src/runtime/restart-policy.ts',
-        find: 'guards ? Math.min(delay_ms, max_guarded_delay_ms) : delay_ms',
-        replace: 'delay_ms',
+        find: 'Math.min(usual_ms, max_guarded_delay_ms)',
+        replace: 'usual_ms',
       },
     ],
   },

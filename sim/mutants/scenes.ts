@@ -5,6 +5,7 @@
  */
 import type { Scenes } from './scene.ts';
 import { disk_scenes } from './scenes-disk.ts';
+import { hold_scenes } from './scenes-holds.ts';
 import { lead_scenes } from './scenes-lead.ts';
 import { log_scenes } from './scenes-log.ts';
 import { member_scenes } from './scenes-members.ts';
@@ -18,6 +19,7 @@ const all: Scenes = {
   ...member_scenes,
   ...scale_scenes,
   ...wait_scenes,
+  ...hold_scenes,
 };
 
 /** Plays every scene. @throws Error naming the one that went wrong */

@@ -10,6 +10,7 @@ import { drbd_mutants } from './drbd.ts';
 import { election_mutants } from './elections.ts';
 import { failed_primary_mutants } from './failed-primary.ts';
 import { generation_mutants } from './generations.ts';
+import { hold_mutants } from './holds.ts';
 import { host_change_mutants } from './host-changes.ts';
 import { latecomer_mutants } from './latecomers.ts';
 import { membership_mutants } from './membership.ts';
@@ -17,7 +18,6 @@ import { mirror_mutants } from './mirrors.ts';
 import type { Mutant } from './mutant.ts';
 import { quota_mutants } from './quotas.ts';
 import { relay_mutants } from './relays.ts';
-import { reload_mutants } from './reloads.ts';
 import { repair_first_mutants } from './repair-first.ts';
 import { repair_mutants } from './repairs.ts';
 import { replication_mutants } from './replication.ts';
@@ -52,7 +52,7 @@ export const mutants: readonly Mutant[] = [
   ...failed_primary_mutants,
   ...shutdown_mutants,
   ...watchdog_mutants,
-  ...reload_mutants,
+  ...hold_mutants,
   ...xen_mutants,
   ...balloon_mutants,
   ...quota_mutants,

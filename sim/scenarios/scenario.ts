@@ -4,6 +4,7 @@
  */
 
 import { z } from 'zod';
+import { absence_causes } from '../cluster/host/missing-agent.ts';
 import { replica_changes } from '../cluster/host/replica-ages.ts';
 import { storage_faults } from '../cluster/host/stalled-storage.ts';
 import { timed_kinds } from '../cluster/oracles/lifetimes.ts';
@@ -35,10 +36,19 @@ const act = z.discriminatedUnion('do', [
   }),
   z.strictObject({ do: z.enum(['isolate', 'rejoin']), host }),
   z.strictObject({
-    do: z.enum(['freeze-agent', 'freeze-keeper', 'freeze-host', 'block-kills', 'congest-drbd', 'reload']),
+    do: z.enum([
+      'freeze-agent',
+      'freeze-keeper',
+      'freeze-host',
+      'block-kills',
+      'block-freezes',
+      'congest-drbd',
+      'reload',
+    ]),
     host,
     ms,
   }),
+  z.strictObject({ do: z.literal('agent-away'), host, ms, cause: z.enum(absence_causes) }),
   z.strictObject({ do: z.enum(['cut', 'heal']), ways }),
   z.strictObject({ do: z.literal('slow-disk'), host, times: z.number().min(1) }),
   z.strictObject({

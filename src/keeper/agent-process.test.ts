@@ -5,6 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { max_delay_ms } from '../runtime/restart-policy.ts';
 import { AgentProcess, agent_start_timeout_ms } from './agent-process.ts';
 import { agent_timeout_ms } from './fence-action.ts';
 import { runQueueWaitMs } from './proc-stat.ts';
@@ -18,14 +19,13 @@ function setUp(script: string) {
     argv: [process.execPath, '-e', script],
     env: process.env,
     now_ms: () => clock.now_ms,
-    guards: () => false,
+    guests: () => 'none',
     patienceMs: () => agent_timeout_ms,
     waitedMs: () => clock.waited_ms,
     beforeInput: () => {
       seen.before += 1;
     },
     onLine: (line) => seen.lines.push(line),
-    onDown: () => undefined,
     onGone: () => {
       seen.gone += 1;
     },
@@ -42,6 +42,7 @@ test('silent past its time: ended and started again; forgiven when the keeper it
   try {
     assert.equal(agent.hungAtMs(), 1000 + agent_start_timeout_ms);
     await until('hello', () => seen.lines.length === 1);
+    agent.noteLease();
     assert.ok(seen.before >= 1, 'asked before the line was read');
     clock.now_ms += agent_timeout_ms + 1;
     agent.restartTimeout();
@@ -57,6 +58,33 @@ test('silent past its time: ended and started again; forgiven when the keeper it
   }
 });
 
+test('an agent that has greeted the keeper but has no lease yet gets the whole time for its start', async () => {
+  const { agent, clock, seen } = setUp(`${greet} s.on('data', () => {});`);
+  try {
+    await until('hello', () => seen.lines.length === 1);
+    clock.now_ms += agent_start_timeout_ms - 1;
+    agent.check();
+    assert.equal(seen.gone, 0);
+    clock.now_ms += 1;
+    agent.check();
+    assert.equal(seen.gone, 1);
+  } finally {
+    await agent.stop(2000);
+  }
+});
+
+test('a reload starts an agent at once, also during the delay after a fatal failure', async () => {
+  const { agent, seen } = setUp('process.exit(70)');
+  try {
+    await until('its exit', () => seen.logs.includes('agent ended'));
+    const timeout_ms = max_delay_ms / 2;
+    agent.renew();
+    await until('the exit of the next one', () => seen.gone === 2, timeout_ms);
+  } finally {
+    await agent.stop(2000);
+  }
+});
+
 for (const [name, waited_ms, excused_ms] of [
   ['time spent waiting for a processor is not silence', 7_000, 7_000],
   ['an agent that never gets a processor is replaced in the end', 10 * most_excused_ms, most_excused_ms],
@@ -67,6 +95,7 @@ for (const [name, waited_ms, excused_ms] of [
       // What it waited before it was last heard excuses nothing.
       clock.waited_ms = 5_000;
       await until('hello', () => seen.lines.length === 1);
+      agent.noteLease();
       clock.waited_ms += waited_ms;
       clock.now_ms += agent_timeout_ms + excused_ms - 1;
       agent.check();
@@ -106,11 +135,10 @@ test('a program that does not exist is tried again with a back-off, not at once'
     argv: ['/no/such/agent'],
     env: process.env,
     now_ms: () => 0,
-    guards: () => false,
+    guests: () => 'none',
     patienceMs: () => agent_timeout_ms,
     beforeInput: () => undefined,
     onLine: () => undefined,
-    onDown: () => undefined,
     onGone: () => undefined,
     log: (message, fields) => void seen.push(`${message} ${fields?.restart_in_ms ?? ''}`),
   });
@@ -132,11 +160,10 @@ test('a full disk is said once, however often the agent ends on it; what comes a
     env: process.env,
     now_ms: () => 0,
     most_restart_delay_ms: 20,
-    guards: () => false,
+    guests: () => 'none',
     patienceMs: () => agent_timeout_ms,
     beforeInput: () => undefined,
     onLine: () => undefined,
-    onDown: () => undefined,
     onGone: () => undefined,
     log: (message, fields) => void seen.push(`${message} ${fields?.code ?? ''}`),
   });

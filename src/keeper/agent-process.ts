@@ -1,13 +1,19 @@
 /**
- * Runs the agent as the keeper's child, with a duplex pipe on descriptor 3. The agent is restarted when it exits,
- * unless it keeps failing with the same fatal error. It is killed when it stops sending messages. At most one agent
+ * Runs the agent as the keeper's child, with a duplex pipe on descriptor 3. The agent is restarted whenever it
+ * exits. It is killed when it stops sending messages. At most one agent
  * runs at a time, and restart-policy.ts limits the rate of restarts. This code must never touch a guest, because guests
  * keep running when the agent dies.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
 import { encodeLine, LineReader } from '../runtime/json-lines.ts';
-import { fixable_exits, initial_restart, nextRestart, type RestartState } from '../runtime/restart-policy.ts';
+import {
+  fixable_exits,
+  type GuardedGuests,
+  initial_restart,
+  nextRestart,
+  type RestartState,
+} from '../runtime/restart-policy.ts';
 import type { KeeperOutput } from './keeper-protocol.ts';
 import { runQueueWaitMs } from './proc-stat.ts';
 import { ProcessorWait } from './processor-wait.ts';
@@ -15,16 +21,10 @@ import { ProcessorWait } from './processor-wait.ts';
 export interface AgentProcessOptions {
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Further variables for the agent that is about to start. */
-  readonly startEnv?: () => Readonly<Record<string, string>>;
   readonly now_ms: () => number;
   /** Longest delay before a restart after an ordinary end; default {@link max_delay_ms}. */
   readonly most_restart_delay_ms?: number;
-  /**
-   * Whether HA-managed guests exist and fencing is on. Those that run are killed unless an agent renews the host's
-   * lease in time.
-   */
-  readonly guards: () => boolean;
+  readonly guests: () => GuardedGuests;
   /** Returns how long the agent may go without sending a message, given the time of its last one. */
   readonly patienceMs: (heard_ms: number) => number;
   /** Returns how long a process has waited for a CPU. Only tests replace the default, {@link runQueueWaitMs}. */
@@ -32,11 +32,6 @@ export interface AgentProcessOptions {
   /** Called when bytes have arrived, before any of them is looked at. */
   readonly beforeInput: () => void;
   readonly onLine: (line: Record<string, unknown>) => void;
-  /**
-   * Called after the agent has exited, with the delay until its restart, or with null if it stays down. It is not
-   * called after `stop`.
-   */
-  readonly onDown: (wait_ms: number | null) => void;
   /** Called once for each agent process, when its pipe closes or it exits. */
   readonly onGone: () => void;
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
@@ -44,7 +39,10 @@ export interface AgentProcessOptions {
 
 /** After this time without a message, the agent's heartbeat is overdue. */
 export const quiet_ms = 2_000;
-/** A new agent gets this long for its first message, because it may have to read a large Raft log first. */
+/**
+ * A new agent that has no lease yet is not killed within this time. It may have to read a large Raft log first, and the
+ * next agent would be no faster.
+ */
 export const agent_start_timeout_ms = 60_000;
 /** An agent that leaves more than this unread is killed, so that the queue cannot fill the keeper's memory. */
 const max_queued_bytes = 8_388_608;
@@ -54,6 +52,7 @@ interface Running {
   readonly pipe: Duplex;
   readonly started_ms: number;
   heard_ms: number | null;
+  has_had_lease: boolean;
   readonly wait: ProcessorWait;
   gone: boolean;
 }
@@ -78,7 +77,7 @@ export class AgentProcess {
     this.#timer = null;
     const [program = '', ...rest] = this.#options.argv;
     const child = spawn(program, rest, {
-      env: { ...this.#options.env, ...this.#options.startEnv?.(), SKEIN_KEEPER_FD: '3' },
+      env: { ...this.#options.env, SKEIN_KEEPER_FD: '3' },
       stdio: ['ignore', 'inherit', 'inherit', 'pipe'],
     });
     const running: Running = {
@@ -86,6 +85,7 @@ export class AgentProcess {
       pipe: child.stdio[3] as Duplex,
       started_ms: this.#options.now_ms(),
       heard_ms: null,
+      has_had_lease: false,
       wait: new ProcessorWait(() => this.#waitedMs(child)),
       gone: false,
     };
@@ -142,10 +142,15 @@ export class AgentProcess {
   hungAtMs(): number | null {
     const running = this.#running;
     if (running === null || running.gone) return null;
-    const { started_ms, heard_ms, wait } = running;
-    const due_ms =
-      heard_ms === null ? started_ms + agent_start_timeout_ms : heard_ms + this.#options.patienceMs(heard_ms);
-    return due_ms + wait.excused_ms;
+    const { started_ms, heard_ms, has_had_lease, wait } = running;
+    const start_due_ms = has_had_lease ? 0 : started_ms + agent_start_timeout_ms;
+    const beat_due_ms = heard_ms === null ? 0 : heard_ms + this.#options.patienceMs(heard_ms);
+    return Math.max(start_due_ms, beat_due_ms) + wait.excused_ms;
+  }
+
+  /** The agent has reported a lease, so it has finished starting. */
+  noteLease(): void {
+    if (this.#running !== null) this.#running.has_had_lease = true;
   }
 
   /**
@@ -171,10 +176,16 @@ export class AgentProcess {
     this.#disconnect(this.#running);
   }
 
-  /** Asks the agent to exit. It is then restarted from the installed files, which may be a new version. */
+  /**
+   * Asks the agent to exit. It is then restarted from the installed files, which may be a new version. That version may
+   * fix what made the earlier agents fail, so their delays are forgotten.
+   */
   renew(): void {
     this.#options.log('restarting the agent', { pid: this.#running?.child.pid });
-    this.#running?.child.kill('SIGTERM');
+    this.#restart = initial_restart;
+    if (this.#timer === null) return void this.#running?.child.kill('SIGTERM');
+    clearTimeout(this.#timer);
+    this.start();
   }
 
   /** Stops the agent for good, with SIGTERM and, after the timeout, with SIGKILL. */
@@ -220,8 +231,8 @@ export class AgentProcess {
     this.#running = null;
     if (this.#stopping) return;
     const lived_ms = this.#options.now_ms() - running.started_ms;
-    const { guards, most_restart_delay_ms } = this.#options;
-    const decision = nextRestart(this.#restart, code, lived_ms, most_restart_delay_ms, guards());
+    const { guests, most_restart_delay_ms } = this.#options;
+    const decision = nextRestart(this.#restart, code, lived_ms, most_restart_delay_ms, guests());
     this.#restart = decision.state;
     const fixable_cause = fixable_exits.get(code) ?? null;
     if (fixable_cause === null || this.#fixable_cause !== fixable_cause) {
@@ -229,13 +240,10 @@ export class AgentProcess {
       if (fixable_cause !== null) this.#options.log(fixable_cause);
     }
     this.#fixable_cause = fixable_cause;
-    this.#options.onDown(decision.wait_ms);
-    if (decision.wait_ms === null) {
-      this.#options.log(
-        'agent stays down: it exited repeatedly with the same fatal error; see its log, then restart skeind',
-      );
-      return;
-    }
+    if (decision.allows_failover)
+      this.#options.log('the agent keeps failing; waiting longer, so that its guests can fail over', {
+        restart_in_ms: decision.wait_ms,
+      });
     this.#timer = setTimeout(() => this.start(), decision.wait_ms);
   }
 }

@@ -28,7 +28,7 @@ export interface FenceProcess {
   readonly paused_proven: boolean;
   readonly frozen: boolean;
   /**
-   * The process was frozen at the agent's request or during a reload of the agent, and may run as soon as it is thawed.
+   * The process was frozen at the agent's request or because the agent was missing, and may run as soon as it is thawed.
    * A valid lease is therefore not enough to thaw it: the agent must ask for that.
    */
   readonly held: boolean;
@@ -55,16 +55,19 @@ export function leaseIsLive(now_ms: number, lease: FenceLease): boolean {
   return now_ms < lease.deadline_ms;
 }
 
-/** A newly started agent needs at least this long to get its first lease. */
-const first_grant_ms = 1_000;
-
 /**
- * Whether an agent that starts in `wait_ms` (never, if that is null) cannot renew the lease before the fence time.
- * Guests that are not proven to be paused will then be killed anyway, and killing them now lets them fail over sooner.
+ * Applies the agent's word that a guest is paused, or that it is about to be resumed. If a frozen guest's proof is
+ * withdrawn, a resume command may be waiting in its monitor socket. It is then held, so that a lease alone does not thaw it.
+ * @param may_hold the agent thaws held guests; otherwise `fenceAction` kills such a guest
  */
-export function comesTooLate(now_ms: number, lease: FenceLease, wait_ms: number | null): boolean {
-  const fence_at_ms = fenceAtMs(lease);
-  return now_ms < fence_at_ms && (wait_ms === null || now_ms + wait_ms + first_grant_ms >= fence_at_ms);
+export function afterProof(
+  process: Pick<FenceProcess, 'paused_proven' | 'frozen' | 'held'>,
+  proven: boolean,
+  may_hold: boolean,
+): Pick<FenceProcess, 'paused_proven' | 'held'> {
+  if (!proven && may_hold && process.frozen && process.paused_proven)
+    return { paused_proven: true, held: true };
+  return { paused_proven: proven, held: process.held };
 }
 
 /**

@@ -32,6 +32,7 @@ test('a fresh lease that waits behind a passed deadline saves nobody; the master
   const keeper = new Keeper({
     agent_argv: [process.execPath, '-e', relay, join(dir, 'agent.sock')],
     env: process.env,
+    run_dir: dir,
     file_path: path,
     file,
     freezer: detectFreezer(dir, process.getuid?.() ?? -1),
@@ -88,6 +89,7 @@ test('an agent does not get the reply to a request of its predecessor', { timeou
   const keeper = new Keeper({
     agent_argv: [process.execPath, '-e', relay, join(dir, 'agent.sock')],
     env: process.env,
+    run_dir: dir,
     file_path: path,
     // Every `sync` waits until this address has been removed.
     file: { ...file, master: address },

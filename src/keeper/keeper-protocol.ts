@@ -20,9 +20,9 @@ export const keeper_protocol_version = 1;
 /**
  * Rises when keepers learn something that an older one, which outlives an upgrade, cannot do. 2: it moves kernel threads out
  * of a guest's cgroup, resets the OOM score of guests, keeps them in its unit, and can use an IPMI watchdog.
- * 3: it holds the guests during a slow reload.
+ * 3: it holds the guests during a slow reload. 4: it holds them whenever the agent is missing.
  */
-export const keeper_revision = 3;
+export const keeper_revision = 4;
 
 /** Agent to keeper. Requests carry `id` and are answered by `reply`. */
 export type ToKeeper =

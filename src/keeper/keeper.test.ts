@@ -1,16 +1,7 @@
 /** The keeper as a real process, with `sleep` for guests and this process for the agent. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -30,6 +21,8 @@ async function withKeeper(body: (harness: KeeperHarness) => Promise<void>): Prom
 }
 
 const long_ms = 60_000;
+/** Such a guest must be drained before it is held, and `sleep` has no monitor for that. */
+const unholdable = { needs_drain: true };
 const maySetUser = () =>
   process.getuid?.() === 0 && !execFileSync('findmnt', ['-no', 'OPTIONS', '-T', tmpdir()]).includes('nosuid');
 
@@ -92,15 +85,16 @@ test('nothing protected starts without a lease; unprotected may', () =>
     await assert.rejects(client.spawn(harness.spec('web')), /ran out/, 'a deadline days ahead is a fault');
   }));
 
-test('lease expiry kills what runs, freezes what is proven paused, thaws it under a fresh lease only', () =>
+test('lease expiry kills what cannot be held, freezes what is proven paused, thaws it under a fresh lease only', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
-    const deadline_ms = bootTimeMs() + 700;
-    client.setLease(deadline_ms, 400, false);
-    const running = await client.spawn(harness.spec('running'));
+    client.setLease(bootTimeMs() + long_ms, 400, false);
+    const running = await client.spawn(harness.spec('running', unholdable));
     const paused = await client.spawn(harness.spec('paused'));
     const plain = await client.spawn(harness.spec('plain', { protected: false }));
     await client.setPaused('guest/paused', true);
+    const deadline_ms = bootTimeMs() + 700;
+    client.setLease(deadline_ms, 400, true);
     const fenced = await new Promise<{ frozen: readonly string[]; killed: readonly string[] }>((resolve) =>
       client.onFenced(resolve),
     );
@@ -129,7 +123,7 @@ test('a guest that is held stands still past the fence, and goes on when it is a
     const { client } = await harness.agent();
     client.setLease(bootTimeMs() + 500, 200, false);
     const held = await client.spawn(harness.spec('held'));
-    const running = await client.spawn(harness.spec('running'));
+    const running = await client.spawn(harness.spec('running', unholdable));
     const isFrozen = async () => (await client.list()).find((p) => p.name === 'guest/held')?.frozen;
     await client.hold('guest/held');
     assert.equal(await isFrozen(), true);
@@ -146,16 +140,18 @@ test('a guest that is held stands still past the fence, and goes on when it is a
     await assert.rejects(client.hold('guest/none'), /is not running/);
   }));
 
-test('a proof taken back behind the fence kills: a resume may wait in the monitor', () =>
+test('a guest whose proof is withdrawn behind the fence is held, because a resume may wait in its monitor', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
-    client.setLease(bootTimeMs() + 300, 200, false);
-    const { pid } = await client.spawn(harness.spec('web'));
+    client.setLease(bootTimeMs() + long_ms, 200, false);
+    await client.spawn(harness.spec('web'));
     await client.setPaused('guest/web', true);
+    client.setLease(bootTimeMs(), 200, true);
     await new Promise<unknown>((resolve) => client.onFenced(resolve));
-    assert.equal(isDead(pid), false);
     await client.setPaused('guest/web', false);
-    await until('killed', () => isDead(pid));
+    client.setLease(bootTimeMs() + long_ms, 200, false);
+    assert.partialDeepStrictEqual(await client.list(), [{ frozen: true, held: true }]);
+    assert.equal(await client.letGo('guest/web'), true);
   }));
 
 test('a keeper stopped past the deadline acts before it serves a line', () =>
@@ -236,45 +232,37 @@ test('a disk that answers no write: the keeper goes on; the master IP is not tak
     const taken = client.setMaster(bootTimeMs() + long_ms, address);
     const refused = assert.rejects(taken, /its record could not be saved/);
     client.setLease(bootTimeMs() + 100, 200, false);
-    await client.spawn(harness.spec('web'));
+    await client.spawn(harness.spec('web', unholdable));
     await until('the fence falls all the same', async () => (await client.list()).length === 0);
     closeSync(openSync(pipe, 'r'));
     await refused;
   }));
 
-/** Kills the agent, whose successor comes too late for the lease, beside a guest that runs and one that is paused. */
-async function loseAgent(harness: KeeperHarness): Promise<{ running: number; paused: number }> {
-  // Each waits for twice as long as the one before: the next but one for 2 s, the longest while guests run.
-  for (let left = 5; left > 0; left -= 1) process.kill((await harness.agent()).pid, 'SIGKILL');
-  const { client, pid } = await harness.agent();
-  client.setPeers('node-2', ['http://127.0.0.1:9/released']);
-  client.setLease(bootTimeMs() + 2_500, 800, false);
-  const running = await client.spawn(harness.spec('running'));
-  const paused = await client.spawn(harness.spec('paused'));
-  await client.setPaused('guest/paused', true);
-  process.kill(pid, 'SIGKILL');
-  return { running: running.pid, paused: paused.pid };
-}
+for (const signal of ['SIGKILL', 'SIGSTOP'])
+  test(`after ${signal} for the agent, guests are held, and only one that cannot be held is killed`, () =>
+    withKeeper(async (harness) => {
+      const { client, pid: agent } = await harness.agent();
+      client.setLease(bootTimeMs() + long_ms, 1000, false);
+      const web = await client.spawn(harness.spec('web'));
+      const plain = await client.spawn(harness.spec('plain', { protected: false }));
+      const stuck = await client.spawn(harness.spec('stuck', unholdable));
+      client.setLease(bootTimeMs() + 2000, 1000, true);
+      await client.list();
+      process.kill(agent, signal);
+      await until('the fence', () => isDead(stuck.pid));
+      if (signal === 'SIGSTOP') process.kill(agent, 'SIGKILL');
 
-test('the agent cannot be back in time: what runs is given up at once, what is proven paused waits for the lease', () =>
-  withKeeper(async (harness) => {
-    const { running, paused } = await loseAgent(harness);
-    await until('ended', () => isDead(running));
-    const next = await harness.agent();
-    await until('frozen', async () => (await next.client.list()).some(({ frozen }) => frozen));
-    assert.match(harness.log, /stopping guests for failover.*"guests":\["guest\/running"\]/);
-    assert.equal(isDead(paused), false);
-  }));
-
-test('what cannot be promised is not given up before the fence', () =>
-  withKeeper(async (harness) => {
-    await until('its boot is begun', () => existsSync(join(harness.dir, 'data', 'keeper.json')));
-    mkdirSync(join(harness.dir, 'data', 'keeper.json.new'));
-    const { running } = await loseAgent(harness);
-    await until('ended by the fence', () => isDead(running));
-    assert.match(harness.log, /guests cannot be released early/);
-    assert.doesNotMatch(harness.log, /stopping guests for failover/);
-  }));
+      const next = (await harness.agent()).client;
+      const states = async () =>
+        (await next.list()).flatMap(({ pid, frozen }) => (pid === stuck.pid ? [] : [[pid, frozen]]));
+      next.setLease(bootTimeMs() + long_ms, 1000, false);
+      assert.deepEqual(await states(), [
+        [web.pid, true],
+        [plain.pid, false],
+      ]);
+      assert.equal(await next.letGo('guest/web'), true);
+      assert.deepEqual((await states())[0], [web.pid, false]);
+    }));
 
 test('SIGHUP starts the agent anew, and guests run on', () =>
   withKeeper(async (harness) => {
@@ -292,12 +280,12 @@ test('SIGHUP starts the agent anew, and guests run on', () =>
     assert.ok(!isDead(pid));
   }));
 
-test('after SIGHUP, guests are held until the new agent has a lease, unless their I/O must be drained first', () =>
+test('after SIGHUP, guests are held until the new agent has a lease, unless their I/O cannot be drained', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
     client.setLease(bootTimeMs() + long_ms, 1000, false);
     const web = await client.spawn(harness.spec('web'));
-    const native = await client.spawn(harness.spec('native', { needs_drain: true }));
+    const native = await client.spawn(harness.spec('native', unholdable));
     client.setLease(bootTimeMs() + 2000, 1000, true);
     await client.list();
     harness.keeper.kill('SIGHUP');
@@ -307,7 +295,8 @@ test('after SIGHUP, guests are held until the new agent has a lease, unless thei
     await assert.rejects(next.letGo('guest/web'), /stays frozen/);
     next.setLease(bootTimeMs() + 2000, 1000, false);
     assert.equal(await next.letGo('guest/web'), true);
-    await until('the usual rules apply again', () => isDead(web.pid));
+    await until('it is held again', async () => (await next.list()).some(({ frozen }) => frozen));
+    assert.ok(!isDead(web.pid));
   }));
 
 test('SIGTERM ends the agent, then the guests, and leaves nothing', () =>

@@ -1,6 +1,7 @@
 /**
  * The keeper supervises the agent and the guests, and enforces the deadlines of the host's lease and of the master IP.
- * Shortly after the lease expires, it fences (freezes or kills) every protected process, whatever the agent does,
+ * It holds (freezes) the protected guests that still run shortly before the lease expires, so that a missing agent does
+ * not kill them. Shortly after the lease expires, it fences (freezes or kills) every protected process, whatever the agent does,
  * unless HA is disarmed. It checks the lease before it handles any message, and must never wait for the agent.
  *
  * A guest's tag is `uuid:epoch`, which names one ownership of an instance. A release is the keeper's signed promise
@@ -10,11 +11,11 @@
 import { dirname } from 'node:path';
 import type { MasterIpDriver } from '../drivers/master-ip/types.ts';
 import type { KeptProcess, ProcessSpec } from '../drivers/process/types.ts';
+import type { GuardedGuests } from '../runtime/restart-policy.ts';
 import { sleep } from '../runtime/sleep.ts';
 import { AgentProcess } from './agent-process.ts';
 import {
   agentPatienceMs,
-  comesTooLate,
   type FenceLease,
   fenceAction,
   leaseIsLive,
@@ -23,6 +24,7 @@ import {
 } from './fence-action.ts';
 import { type FenceTest, runFenceTest } from './fence-test.ts';
 import { type Freezer, removeFreezer } from './freezer.ts';
+import { holdAction, holdAtMs } from './hold-action.ts';
 import { type KeeperFile, saveKeeperFile } from './keeper-file.ts';
 import type { KeeperInput } from './keeper-protocol.ts';
 import { keeper_protocol_version, keeper_revision } from './keeper-protocol.ts';
@@ -30,8 +32,7 @@ import { MasterGuard } from './master-guard.ts';
 import { parseKeeperInput } from './parse-input.ts';
 import { type ProcessExit, ProcessTable } from './process-table.ts';
 import { epochOf, flushDisks, isReleased, type Release, signRelease, tellRelease } from './release.ts';
-import { Reload } from './reload.ts';
-import { pause_variable, pauseTimeMs } from './start-guard/pause-time.ts';
+import { pause_variable } from './start-guard/pause-time.ts';
 import { timers } from './timers.ts';
 import { Watchdog } from './watchdog.ts';
 import type { WatchdogDevice } from './watchdog-device.ts';
@@ -40,6 +41,7 @@ import { DomainRecords, domainRefusal } from './xen-domain.ts';
 export interface KeeperOptions {
   readonly agent_argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
+  readonly run_dir: string;
   readonly file_path: string;
   readonly file: KeeperFile;
   readonly freezer: Freezer;
@@ -79,7 +81,8 @@ export class Keeper {
   readonly #agent: AgentProcess;
   readonly #master: MasterGuard;
   readonly #watchdog: Watchdog;
-  readonly #reload = new Reload();
+  /** It is false while an agent of release 0.1.0 is connected, which would never thaw a guest that is held from now on. */
+  #agent_thaws = true;
   /** When a lease message was last accepted. */
   #leased_ms = 0;
   /** The content of the keeper's state file, as last saved. */
@@ -95,8 +98,8 @@ export class Keeper {
   #timer: NodeJS.Timeout | null = null;
   #planned_ms: number | null = null;
   /**
-   * The names of protected processes that `#giveUp` has killed and that are not proven to be gone yet. That can precede
-   * the fence time, if no agent can return by then. Processes that the table kills after an error are not included.
+   * The names of protected processes that `#giveUp` has killed and that are not proven to be gone yet.
+   * Processes that the table kills after an error are not included.
    */
   readonly #given_up = new Set<string>();
   /**
@@ -116,6 +119,7 @@ export class Keeper {
     this.#table = new ProcessTable({
       freezer: options.freezer,
       domains: new DomainRecords(dirname(options.file_path), options.file.boot),
+      run_dir: options.run_dir,
       env: options.env,
       refusal: () => this.#refusal(),
       onExit: (exit) => this.#onExit(exit),
@@ -142,24 +146,19 @@ export class Keeper {
     );
     this.#agent = new AgentProcess({
       argv: options.agent_argv,
-      env: options.env,
-      startEnv: () => ({
-        [pause_variable]: this.#reload.is_under_way
-          ? String(pauseTimeMs(this.#leased_ms, this.#lease.deadline_ms))
-          : 'never',
-      }),
+      // The start guard of an agent is needed only under older keepers.
+      env: { ...options.env, [pause_variable]: 'never' },
       now_ms: options.now_ms,
       ...(options.most_restart_delay_ms === undefined
         ? {}
         : { most_restart_delay_ms: options.most_restart_delay_ms }),
-      guards: () => this.#guards(),
+      guests: () => this.#guestsAtRisk(),
       patienceMs: (heard_ms) => agentPatienceMs(heard_ms, this.#lease, this.#guards()),
       beforeInput: () => this.#poll(),
       onLine: (line) => this.#onLine(line),
-      onDown: (wait_ms) => void this.#agentDown(wait_ms),
       onGone: () => {
         this.#connected = false;
-        this.#reload.agentGone();
+        this.#agent_thaws = true;
         this.#table.killAdopted();
         this.#master.drop();
       },
@@ -178,7 +177,6 @@ export class Keeper {
    */
   renewAgent(): void {
     if (this.#ending) return;
-    this.#reload.begin(this.#connected);
     this.#agent.renew();
     this.#poll();
   }
@@ -224,6 +222,11 @@ export class Keeper {
     return this.#armed && this.#table.list().some(isGuardedGuest);
   }
 
+  #guestsAtRisk(): GuardedGuests {
+    if (!this.#guards()) return 'none';
+    return this.#options.now_ms() < holdAtMs(this.#lease, this.#leased_ms) ? 'running' : 'paused';
+  }
+
   #refusal(): string {
     if (this.#ending) return 'the keeper is shutting down';
     const now_ms = this.#options.now_ms();
@@ -254,7 +257,7 @@ export class Keeper {
       this.#options.log('lease renewed; guests unfrozen', { thawed });
       this.#agent.send({ type: 'thawed', names: thawed });
     }
-    const hold_ms = this.#holdForReload(now_ms);
+    const hold_ms = this.#holdGuests(now_ms);
     this.#watchdog.tend();
     this.#master.check();
     if (this.#planned_ms !== null && now_ms > this.#planned_ms + stalled_ms) {
@@ -266,18 +269,17 @@ export class Keeper {
   }
 
   /**
-   * Freezes the protected guests if a requested restart of the agent is about to outlast the lease, so that they are
-   * not killed. Guests whose I/O must be drained first are left to start-guard/thread.ts. Returns the time of the next
-   * check, which is before fencing is due, or null if none is needed.
+   * Freezes the protected guests that still run shortly before the lease expires, so that they are not killed. Returns
+   * the time of the next check, which is before fencing is due, or null if none is needed.
    */
-  #holdForReload(now_ms: number): number | null {
-    if (!this.#armed || !this.#reload.is_under_way) return null;
-    const { hold, next_ms } = this.#reload.actions(now_ms, this.#lease, this.#table.holdable());
-    if (hold.length > 0)
-      this.#options.log('the new agent has no lease yet; pausing guests', { guests: hold });
+  #holdGuests(now_ms: number): number | null {
+    if (!this.#armed || !this.#agent_thaws) return null;
+    const hold_at_ms = holdAtMs(this.#lease, this.#leased_ms);
+    const { hold, next_ms } = holdAction(now_ms, hold_at_ms, this.#table.guestView());
+    if (hold.length > 0) this.#options.log('the lease was not renewed; pausing guests', { guests: hold });
     for (const name of hold)
       this.#table
-        .hold(name)
+        .holdUnasked(name)
         .catch((error: Error) => this.#options.log('cannot pause a guest', { name, error: error.message }));
     return next_ms;
   }
@@ -292,41 +294,6 @@ export class Keeper {
   #giveUp(name: string): void {
     this.#given_up.add(name);
     this.#table.killNow(name);
-  }
-
-  /**
-   * If the agent cannot return in time to renew the lease, this kills the guests now, so that they fail over sooner.
-   */
-  async #agentDown(wait_ms: number | null): Promise<void> {
-    if (this.#reload.is_under_way) return;
-    const down_ms = this.#options.now_ms();
-    // Guests that are proven to be paused are spared: fencing only freezes them, and they can resume under a new lease.
-    const doomedNow = () => {
-      const now_ms = this.#options.now_ms();
-      const left_ms = wait_ms === null ? null : Math.max(0, down_ms + wait_ms - now_ms);
-      if (this.#ending || !this.#armed || this.#peers.urls.length === 0 || !this.#agent.isQuiet()) return [];
-      if (!comesTooLate(now_ms, this.#lease, left_ms)) return [];
-      return this.#table.fenceView().filter((process) => process.protected && !process.paused_proven);
-    };
-    if (doomedNow().length === 0) return;
-    try {
-      await this.#save((file) => file);
-    } catch (error) {
-      const fields = { error: (error as Error).message };
-      this.#options.log(
-        'cannot write to the data directory, so guests cannot be released early; they run until the lease expires',
-        fields,
-      );
-      return;
-    }
-    const doomed = doomedNow();
-    if (doomed.length === 0) return;
-    this.#options.log('the agent cannot restart before the lease expires; stopping guests for failover', {
-      guests: doomed.map(({ name }) => name),
-      wait_ms,
-    });
-    for (const { name } of doomed) this.#giveUp(name);
-    this.#poll();
   }
 
   /** Saves the release of these tags to disk and returns it. Tags that were started again meanwhile are left out. */
@@ -428,8 +395,7 @@ export class Keeper {
   #serve(input: KeeperInput): void {
     switch (input.type) {
       case 'hello':
-        // After a downgrade, the agent would never thaw a guest that is held from now on.
-        if (input.thaws !== true) this.#reload.agentTookOver();
+        this.#agent_thaws = input.thaws === true;
         this.#hello(input.v);
         return;
       case 'lease': {
@@ -440,10 +406,8 @@ export class Keeper {
             held_ms: this.#lease.deadline_ms,
           });
         }
-        if (next !== this.#lease) {
-          this.#leased_ms = this.#options.now_ms();
-          this.#reload.agentTookOver();
-        }
+        if (next !== this.#lease) this.#leased_ms = this.#options.now_ms();
+        this.#agent.noteLease();
         this.#lease = next;
         return;
       }
@@ -472,7 +436,7 @@ export class Keeper {
         );
         return;
       case 'paused':
-        this.#table.setPaused(input.name, input.proven);
+        this.#table.setPaused(input.name, input.proven, this.#agent_thaws);
         return;
       case 'hold':
         this.#reply(

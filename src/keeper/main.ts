@@ -114,6 +114,7 @@ async function run({ data_dir, run_dir, agent_argv }: Arguments): Promise<void> 
   const keeper = new Keeper({
     agent_argv,
     env: { ...process.env, SKEIN_DATA_DIR: data_dir, SKEIN_RUN_DIR: run_dir },
+    run_dir,
     file_path: boot.path,
     file: boot.file,
     freezer,

@@ -10,11 +10,12 @@
  */
 import { type ChildProcess, spawn as spawnChild } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { whenSafeToHold } from '../drivers/hypervisor/kvm/before-hold.ts';
 import type { KeptProcess, ProcessSpec } from '../drivers/process/types.ts';
 import { sleep } from '../runtime/sleep.ts';
 import { watchAdopted } from './adopted.ts';
 import { setCpuset } from './cpusets.ts';
-import type { FenceProcess } from './fence-action.ts';
+import { afterProof, type FenceProcess } from './fence-action.ts';
 import * as group from './freezer.ts';
 import { HeldSockets } from './held-sockets.ts';
 import { findSetpriv, isLaunched, isUntied, launchArguments } from './launch.ts';
@@ -50,6 +51,8 @@ interface Entry {
    * `hold` was called, although the freeze may be unconfirmed. Only `letGo` ends the hold; a renewed lease does not.
    */
   held: boolean;
+  /** The keeper is draining the guest's I/O. A thaw now could be followed by its `stop`. */
+  is_being_held?: boolean;
   /**
    * The held guest was seen to run no code, although some threads still wait for I/O in the kernel. This is accepted as
    * frozen only with `fenced_io`.
@@ -62,6 +65,7 @@ interface Entry {
 export interface ProcessTableOptions {
   readonly freezer: group.Freezer;
   readonly domains: DomainRecords;
+  readonly run_dir: string;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Returns why no protected process may start now, or an empty string. It is called at the moment of each start. */
   readonly refusal: () => string;
@@ -305,12 +309,9 @@ export class ProcessTable {
       }));
   }
 
-  /** Lists the guests that can be frozen safely without draining their I/O first. */
-  holdable(): readonly FenceProcess[] {
-    return this.fenceView().filter(({ name }) => {
-      const spec = this.#entries.get(name)?.spec;
-      return spec?.tag !== '' && spec?.needs_drain !== true;
-    });
+  /** Like {@link fenceView}, without the programs of job steps, which are never paused. */
+  guestView(): readonly FenceProcess[] {
+    return this.fenceView().filter(({ name }) => this.#entries.get(name)?.spec.tag !== '');
   }
 
   /** Counts protected processes for the watchdog. A killed one is unproven until the kernel shows that it is gone. */
@@ -322,9 +323,34 @@ export class ProcessTable {
     return { present: present.length, unproven: unproven.length };
   }
 
-  setPaused(name: string, proven: boolean): void {
+  /** @param may_hold the agent thaws held guests */
+  setPaused(name: string, proven: boolean, may_hold = false): void {
     const entry = this.#entries.get(name);
-    if (entry !== undefined) entry.paused_proven = proven;
+    if (entry !== undefined) Object.assign(entry, afterProof(entry, proven, may_hold));
+  }
+
+  /** Holds a guest without the agent's help. It counts as held at once, so that the agent later resumes it. */
+  async holdUnasked(name: string): Promise<void> {
+    const entry = this.#entries.get(name);
+    if (entry === undefined) return;
+    entry.held = true;
+    entry.is_being_held = true;
+    let is_drained = false;
+    try {
+      await whenSafeToHold(
+        this.#options.run_dir,
+        entry.spec,
+        entry.spec.needs_drain === true,
+        async (fenced_io) => {
+          is_drained = true;
+          entry.is_being_held = false;
+          // Its name may belong to a new process by now.
+          if (!entry.dying) await this.hold(name, fenced_io);
+        },
+      );
+    } finally {
+      if (!is_drained) entry.is_being_held = false;
+    }
   }
 
   /** Freezes a guest until `letGo`. Resolves, and marks it as paused, when the kernel shows that it runs no code. */
@@ -353,6 +379,7 @@ export class ProcessTable {
   letGo(name: string): boolean {
     const entry = this.#entries.get(name);
     if (entry === undefined || !entry.held) return false;
+    if (entry.is_being_held) throw new Error(`${name} is still being paused`);
     if (!this.thawNow(name)) throw new Error(`${name} could not be unfrozen`);
     entry.held = false;
     entry.paused_proven = false;

@@ -129,7 +129,8 @@ test('an agent that hangs: its keeper ends the guest, promises, tells; and never
     const peers = [`http://127.0.0.1:${(server.address() as AddressInfo).port}/released`];
     client.setPeers('node-2', peers);
     client.setLease(bootTimeMs() + 2_500, 1000, false);
-    await client.spawn(harness.spec('web', { tag: 'web:4' }));
+    // It has no monitor through which it could be drained, so it cannot be held.
+    await client.spawn(harness.spec('web', { tag: 'web:4', needs_drain: true }));
     process.kill(pid, 'SIGSTOP');
     await until('it is told', () => told.length > 0, 20_000);
     process.kill(pid, 'SIGKILL');

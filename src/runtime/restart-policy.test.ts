@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   disk_full_status,
+  failover_delay_ms,
   fatal_status,
   initial_restart,
   max_delay_ms,
@@ -9,10 +10,10 @@ import {
   nextRestart,
 } from './restart-policy.ts';
 
-function waits(ends: readonly (readonly [number | null, number])[]): (number | null)[] {
+function waits(ends, guests = 'none') {
   let state = initial_restart;
   return ends.map(([status, lived_ms]) => {
-    const decision = nextRestart(state, status, lived_ms);
+    const decision = nextRestart(state, status, lived_ms, max_delay_ms, guests);
     state = decision.state;
     return decision.wait_ms;
   });
@@ -34,35 +35,36 @@ test('0.1 s doubling to 10 s, from the start again after a minute of life', () =
   );
 });
 
-test('one that guests depend on is never waited with for so long that they are lost; a failure it calls fatal is another matter', () => {
-  const often = { delay_ms: max_delay_ms, fatal_in_a_row: 0 };
-  assert.equal(nextRestart(often, 1, 50, max_delay_ms, true).wait_ms, max_guarded_delay_ms);
-  assert.equal(nextRestart(initial_restart, 1, 50, max_delay_ms, true).wait_ms, 100);
+test('an agent that guests depend on is restarted within 2 s, unless it reports a fatal failure', () => {
+  const often = { delay_ms: max_delay_ms, failing_ms: 0 };
+  assert.equal(nextRestart(often, 1, 50, max_delay_ms, 'running').wait_ms, max_guarded_delay_ms);
+  assert.equal(nextRestart(initial_restart, 1, 50, max_delay_ms, 'running').wait_ms, 100);
   assert.deepEqual(
-    nextRestart(often, 1, 50, max_delay_ms, true).state,
+    nextRestart(often, 1, 50, max_delay_ms, 'running').state,
     often,
     'without guests it goes on as before',
   );
-  assert.equal(nextRestart(often, fatal_status, 50, max_delay_ms, true).wait_ms, max_delay_ms);
+  assert.equal(nextRestart(often, fatal_status, 50, max_delay_ms, 'running').wait_ms, max_delay_ms);
 });
 
-test('a fatal failure waits 10 s at once, and the fifth in a row stays down', () => {
-  const fatal = [fatal_status, 50] as const;
-  assert.deepEqual(waits([fatal, fatal, fatal, fatal, fatal]), [10_000, 10_000, 10_000, 10_000, null]);
-  assert.deepEqual(
-    waits([fatal, fatal, fatal, fatal, [1, 50], fatal]),
-    [10_000, 10_000, 10_000, 10_000, 10_000, 10_000],
-  );
-  assert.deepEqual(
-    waits([fatal, fatal, fatal, fatal, [fatal_status, 60_000], fatal]),
-    [10_000, 10_000, 10_000, 10_000, 10_000, 10_000],
-  );
+const times = (count, end) => Array.from({ length: count }, () => end);
+
+test('after a fatal failure or a full disk, the agent is tried every 10 s for as long as it takes', () => {
+  for (const status of [fatal_status, disk_full_status])
+    assert.deepEqual(new Set(waits(times(50, [status, 50]))), new Set([10_000]));
 });
 
-test('a full disk is tried every 10 s for as long as it takes, and makes no fatal failure of the next one', () => {
-  const full = [disk_full_status, 50] as const;
-  assert.deepEqual(new Set(waits(Array.from({ length: 50 }, () => full))), new Set([10_000]));
-  const fatal = [fatal_status, 50] as const;
-  assert.deepEqual(waits([fatal, fatal, fatal, fatal, full, fatal]).at(-1), 10_000);
-  assert.deepEqual(waits([full, fatal, fatal, fatal, fatal, fatal]).at(-1), null);
+test('failures that keep pausing guests are interrupted for a failover, but rarely', () => {
+  const fatal = waits(times(120, [fatal_status, 0]), 'running');
+  assert.deepEqual(
+    fatal.flatMap((wait_ms, at) => (wait_ms === failover_delay_ms ? at : [])),
+    [5, 96],
+  );
+  assert.equal(waits(times(30, [1, 0]), 'paused').filter((ms) => ms === failover_delay_ms).length, 1);
+  assert.ok(
+    !waits(times(100, [1, 3_000]), 'running').includes(failover_delay_ms),
+    'these guests keep running',
+  );
+  const stable = [...times(5, [fatal_status, 0]), [fatal_status, 60_000]];
+  assert.equal(waits(stable, 'running').at(-1), 10_000);
 });

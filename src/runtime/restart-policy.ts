@@ -1,7 +1,6 @@
 /**
- * Decides when the keeper restarts an agent that has exited. The delay doubles from 0.1 s to 10 s. After repeated fatal
- * errors the agent stays down. If an administrator can fix the cause (a full disk, or a version that is too old), the
- * keeper never stops trying.
+ * Decides when the keeper restarts an agent that has exited. The delay doubles from 0.1 s to 10 s. The keeper never
+ * stops trying, because only an agent can resume the guests that were paused for lack of one.
  */
 
 /** The agent's exit status for a broken invariant or a failed disk (EX_SOFTWARE of sysexits.h). */
@@ -31,45 +30,56 @@ export const max_delay_ms = 10_000;
 export const max_guarded_delay_ms = 2_000;
 /** An agent that lived this long starts afresh with the shortest delay. */
 export const stable_ms = 60_000;
-export const max_fatal_in_a_row = 5;
+/**
+ * An agent that keeps failing may reach the leader in each of its short lives. Its guests would then be paused again and
+ * again, and never fail over. After this long, the keeper therefore waits once for longer than the failover timeout.
+ */
+export const failing_limit_ms = 45_000;
+export const failover_delay_ms = 45_000;
+/** That wait is repeated this rarely. If all agents fail, it helps nobody and delays their return. */
+const failover_interval_ms = 900_000;
+
+/** The host's HA-managed guests. There are none while HA is disarmed, and they are paused if the lease is about to expire. */
+export type GuardedGuests = 'none' | 'running' | 'paused';
 
 export interface RestartState {
   /** The delay before the next restart after an ordinary exit. */
   readonly delay_ms: number;
-  readonly fatal_in_a_row: number;
+  /** For how long the failures have paused guests. The wait for a failover sets it back to below zero. */
+  readonly failing_ms: number;
 }
 
-export const initial_restart: RestartState = { delay_ms: first_delay_ms, fatal_in_a_row: 0 };
+export const initial_restart: RestartState = { delay_ms: first_delay_ms, failing_ms: 0 };
 
 export interface RestartDecision {
   readonly state: RestartState;
-  /** The delay before the restart, or null if the agent stays down until an administrator restarts the keeper. */
-  readonly wait_ms: number | null;
+  readonly wait_ms: number;
+  /** The delay is long enough for the guests to fail over. */
+  readonly allows_failover: boolean;
 }
 
 /**
  * @param status the exit status, or null if a signal ended the agent
  * @param most_ms the longest delay after an ordinary exit or a full disk
- * @param guards whether HA-managed guests are running
  */
 export function nextRestart(
   state: RestartState,
   status: number | null,
   lived_ms: number,
   most_ms: number = max_delay_ms,
-  guards = false,
+  guests: GuardedGuests = 'none',
 ): RestartDecision {
-  if (fixable_exits.has(status)) return { state: { delay_ms: most_ms, fatal_in_a_row: 0 }, wait_ms: most_ms };
-  if (status === fatal_status) {
-    const fatal_in_a_row = (lived_ms >= stable_ms ? 0 : state.fatal_in_a_row) + 1;
-    return {
-      state: { delay_ms: max_delay_ms, fatal_in_a_row },
-      wait_ms: fatal_in_a_row >= max_fatal_in_a_row ? null : max_delay_ms,
-    };
+  const before = lived_ms >= stable_ms ? initial_restart : state;
+  const slow_ms = fixable_exits.has(status) ? most_ms : status === fatal_status ? max_delay_ms : null;
+  const usual_ms = before.delay_ms;
+  const delay_ms = slow_ms ?? Math.min(usual_ms * 2, most_ms);
+  const wait_ms = slow_ms ?? (guests === 'none' ? usual_ms : Math.min(usual_ms, max_guarded_delay_ms));
+  const pauses_guests = guests === 'paused' || (guests === 'running' && slow_ms !== null);
+  if (pauses_guests && before.failing_ms >= failing_limit_ms) {
+    const next = { delay_ms, failing_ms: failing_limit_ms - failover_interval_ms };
+    return { state: next, wait_ms: failover_delay_ms, allows_failover: true };
   }
-  const delay_ms = lived_ms >= stable_ms ? first_delay_ms : state.delay_ms;
-  return {
-    state: { delay_ms: Math.min(delay_ms * 2, most_ms), fatal_in_a_row: 0 },
-    wait_ms: guards ? Math.min(delay_ms, max_guarded_delay_ms) : delay_ms,
-  };
+  const failing_ms =
+    before.failing_ms + (pauses_guests ? (lived_ms < stable_ms ? lived_ms : 0) + wait_ms : 0);
+  return { state: { delay_ms, failing_ms }, wait_ms, allows_failover: false };
 }

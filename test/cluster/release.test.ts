@@ -1,10 +1,10 @@
 /**
  * Agents that stand still while their keeper is well. One that hangs once is replaced before the lease is over, and its guest
- * runs on. Where every agent hangs, the keeper ends the guest when the lease is over and says so, and the next copy begins then,
- * long before T. With a long lease, so that no busy machine takes one for the other.
+ * runs on. Where every agent hangs and the guest cannot be held, the keeper kills and releases it when the lease is over, and the
+ * next copy begins long before T. With a long lease, so that no busy machine takes one for the other.
  */
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { logFile } from '../../cli/lab/host.ts';
@@ -24,6 +24,7 @@ describe('released', { timeout: 500_000 }, () => {
     const leader = await leaderOf(lab);
     const [host = ''] = othersThan(lab, leader);
     await cliOk(lab, leader, ['cluster', 'modify', '--ha', `lease_ms=${lease_ms}`]);
+    await cliOk(lab, leader, ['cluster', 'modify', '-H', 'kvm:disk_aio=native,disk_cache=none']);
     await addGuest(lab, leader, 'web', host);
     const { pid } = await runsOnce(lab, leader, 'web');
     // It takes seconds, and no guest of a lost host is to wait for it.
@@ -52,6 +53,8 @@ describe('released', { timeout: 500_000 }, () => {
       [[host, pid, false]],
     );
 
+    // Its asynchronous I/O must be drained before it is held, and that needs its monitor.
+    rmSync(join(lab.node(host).run_dir, 'kvm/web/qmp.sock'));
     hang();
     const again_ms = Date.now();
     await waitUntil(

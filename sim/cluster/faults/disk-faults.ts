@@ -9,7 +9,7 @@ import type { SimHost } from '../host/sim-host.ts';
 import type { FaultScene } from './fault-scene.ts';
 
 const most_room_bytes = 64 * 1024;
-/** An agent that calls its disk broken five times in a row, 10 s each, stays down for people to see to: so once a run. */
+/** A run fails if an agent reports a fatal error five times in a row, 10 s apart, so this happens once a run. */
 const most_errors_ms = 30_000;
 const stores = ['image', 'journal'] as const;
 

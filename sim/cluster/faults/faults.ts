@@ -18,6 +18,7 @@ import { FaultScene } from './fault-scene.ts';
 import { startHostChanges } from './host-change-faults.ts';
 import { cutOff, flap, loseLeaderAnd, oneWay, partition, swizzle } from './link-faults.ts';
 import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts';
+import { startMissingAgents } from './missing-agent-faults.ts';
 import { startReloads } from './reload-faults.ts';
 import { spoilReplica } from './replica-faults.ts';
 import { shutDownHosts } from './shutdown-faults.ts';
@@ -70,6 +71,7 @@ export class Faults {
       this.#repeat(stalls, calm * stalls.range(30_000, 100_000), () => stall(this.#scene, stalls));
     }
     startReloads(this.#scene, calm);
+    startMissingAgents(this.#scene, calm);
     const copies = new Knobs(seed ^ copy_salt);
     if (copies.chance(0.5))
       this.#repeat(copies, calm * copies.range(20_000, 100_000), () => this.#copies.strike(copies));

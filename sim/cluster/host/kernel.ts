@@ -69,6 +69,7 @@ export class Kernel {
   gate = new SimGate();
   #on = true;
   #unkillable_until_ms = 0;
+  #unfreezable_until_ms = 0;
   /** What is to happen when the host, which stands still, goes on. */
   #held: (() => void)[] = [];
   /** Told when a guest's process has ended. */
@@ -157,6 +158,15 @@ export class Kernel {
   /** For so long no signal ends a guest, as when it waits for a device; at worst, as here, it runs on meanwhile. */
   blockKills(duration_ms: number): void {
     this.#unkillable_until_ms = this.#world.time.now_ms + duration_ms;
+  }
+
+  /** For so long a guest that is to be held cannot be proven to be frozen. At worst, as here, it keeps running. */
+  blockFreezes(duration_ms: number): void {
+    this.#unfreezable_until_ms = this.#world.time.now_ms + duration_ms;
+  }
+
+  get blocks_freezes(): boolean {
+    return this.#world.time.now_ms < this.#unfreezable_until_ms;
   }
 
   /** A command arrives at a guest's monitor: it acts now, or when the guest is thawed. */

@@ -4,7 +4,9 @@
  * guests; a crash of the keeper takes agent and guests.
  */
 
+import { isFinal } from '../../../src/config/jobs/job-status.ts';
 import { known_levels } from '../../../src/config/levels.ts';
+import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import type { Release } from '../../../src/keeper/release.ts';
 import type { MeshCore } from '../../../src/mesh/mesh-core.ts';
 import { meshGeneration } from '../../../src/mesh/mesh-generation.ts';
@@ -17,6 +19,7 @@ import type { World } from '../world.ts';
 import { Kernel } from './kernel.ts';
 import { SimMasterIp } from './master-ip.ts';
 import { newMirrorStore, SimGate } from './mirror.ts';
+import { type Absence, late_failure_ms, statusOf } from './missing-agent.ts';
 import { sim_sealer } from './sealer.ts';
 import { type AgentHost, SimAgent } from './sim-agent.ts';
 import { SimDisk } from './sim-disk.ts';
@@ -73,6 +76,8 @@ export class SimHost {
   wrong_years = 0;
   /** The newest feature level that the software installed here knows. */
   newest_level = known_levels.newest;
+  /** Until then every agent fails; a fault. */
+  absence: Absence | null = null;
   /** Told when something of it is about to be written and synced. */
   onWrite: () => void = () => undefined;
   readonly #world: World;
@@ -298,8 +303,8 @@ export class SimHost {
     this.#note(`agent reloaded; the next needs ${slow_ms} ms longer`);
     life.proc.deliver(() => {
       this.#slow_start_ms = slow_ms;
-      life.keeper.reload();
       const agent = this.#agent;
+      life.keeper.reload();
       agent?.proc.deliver(() => agent.life.terminate());
     });
     return true;
@@ -426,9 +431,18 @@ export class SimHost {
       watchdog: this.#watchdog,
       startAgent: () => this.#startAgent(kernel, keeper),
       killAgent: () => this.#agentEnds(null),
+      isWanted: (guest) => this.#wants(guest),
     });
     this.#keeper = { proc, keeper };
     keeper.start();
+  }
+
+  #wants({ uuid, epoch }: GuestSpec): boolean {
+    const { member } = this;
+    if (member === null || this.#shuts_down !== null) return false;
+    const { admin_state, owner } = member.state.get('instances', uuid) ?? {};
+    if (admin_state !== 'up' || owner?.node !== member.node_uuid || owner.epoch !== epoch) return false;
+    return member.state.list('jobs').every(({ status }) => isFinal(status));
   }
 
   #endKeeper(): void {
@@ -478,8 +492,26 @@ export class SimHost {
     });
     this.#agent = { proc, life };
     // The program loads.
-    proc.after(this.#knobs.range(50, 400) + this.#slow_start_ms, () => void life.start());
+    proc.after(this.#knobs.range(50, 400) + this.#slow_start_ms, () => this.#loaded(proc, life));
     this.#slow_start_ms = 0;
+  }
+
+  #loaded(proc: SimProcess, life: SimAgent): void {
+    const { absence } = this;
+    if (absence === null || this.#world.time.now_ms >= absence.until_ms) void life.start();
+    else if (absence.cause === 'hang') proc.after(1_000, () => this.#loaded(proc, life));
+    else if (absence.cause !== 'late-fatal') this.failAgent();
+    else {
+      void life.start();
+      proc.after(late_failure_ms, () => this.failAgent());
+    }
+  }
+
+  /** The agent exits because of {@link absence}. */
+  failAgent(): void {
+    if (this.#agent === null || this.absence === null) return;
+    this.#endAgent(false);
+    this.#keeper?.keeper.agentEnded(statusOf(this.absence.cause), true);
   }
 
   /** The agent's process ends; the keeper, which lives on, is told. */

@@ -3,14 +3,15 @@
  * a pipe that has its own delays. It mirrors src/keeper/keeper.ts: the fence is looked at before every line is
  * served, guests and agent die with it, and the next keeper lets go of the master address first.
  */
+import { hasFencedIo } from '../../../src/drivers/hypervisor/kvm/disks/needs-drain.ts';
 import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import type { MasterIpParams } from '../../../src/drivers/master-ip/types.ts';
 import type { KeptProcess, ProcessSpec } from '../../../src/drivers/process/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import { agent_start_timeout_ms, quiet_ms } from '../../../src/keeper/agent-process.ts';
 import {
+  afterProof,
   agentPatienceMs,
-  comesTooLate,
   type FenceLease,
   type FenceProcess,
   fenceAction,
@@ -19,19 +20,22 @@ import {
   no_lease,
 } from '../../../src/keeper/fence-action.ts';
 import { asProof, type FenceTest, timeReset } from '../../../src/keeper/fence-test.ts';
+import { holdAction, holdAtMs } from '../../../src/keeper/hold-action.ts';
 import type { KeeperClient } from '../../../src/keeper/keeper-client.ts';
 import { MasterGuard } from '../../../src/keeper/master-guard.ts';
 import { epochOf, isReleased, type Release } from '../../../src/keeper/release.ts';
-import { Reload } from '../../../src/keeper/reload.ts';
 import { type Guarded, Watchdog } from '../../../src/keeper/watchdog.ts';
 import {
+  fatal_status,
+  type GuardedGuests,
   initial_restart,
   max_delay_ms,
   nextRestart,
   type RestartState,
+  stable_ms,
 } from '../../../src/runtime/restart-policy.ts';
 import type { Knobs } from '../../kit/knobs.ts';
-import { ReloadOracle } from '../oracles/reloads.ts';
+import { HoldOracle } from '../oracles/holds.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 import type { SimMasterIp } from './master-ip.ts';
@@ -58,6 +62,8 @@ export interface KeeperDeps {
   startAgent(): void;
   /** SIGKILL. */
   killAgent(): void;
+  /** Whether this host's state says that the guest should run here, and nothing is under way that may stop it. */
+  isWanted(guest: GuestSpec): boolean;
 }
 
 type ExitHandler = Parameters<KeeperClient['onExit']>[0];
@@ -80,14 +86,19 @@ const idle_look_ms = 5000;
 const stalled_ms = 2000;
 const beat_ms = 1000;
 const farewell_timeout_ms = 10_000;
+/** No fault lasts for this many fatal failures of an agent, unless it is meant to keep the agent away. */
+const most_fatal_in_a_row = 5;
 
 export class SimKeeper {
   readonly #deps: KeeperDeps;
   readonly #master: MasterGuard;
   readonly #watchdog: Watchdog;
   readonly #fence_test: FenceTest | null;
-  readonly #reload = new Reload();
-  readonly #reload_oracle = new ReloadOracle((what) => this.#deps.world.fail(what));
+  readonly #hold_oracle: HoldOracle;
+  #leased_ms = 0;
+  #agent_has_had_lease = false;
+  #fatal_in_a_row = 0;
+  #cancel_restart: (() => void) | null = null;
   #lease: FenceLease = no_lease;
   #restart: RestartState = initial_restart;
   #connection: Connection | null = null;
@@ -110,6 +121,7 @@ export class SimKeeper {
   constructor(deps: KeeperDeps) {
     this.#deps = deps;
     const { proc, kernel, file, world } = deps;
+    this.#hold_oracle = new HoldOracle(deps.host, (what) => world.fail(what));
     this.#master = new MasterGuard(
       {
         now_ms: () => proc.now_ms(),
@@ -152,17 +164,16 @@ export class SimKeeper {
 
   /** It is about to be killed or stopped: if it has something to guard, that is what a watchdog is for. */
   struck(): void {
-    this.#reload_oracle.keeperFrozen();
+    this.#hold_oracle.excuse();
     if (this.#armed && this.#guarded().present > 0) this.#deps.watchdog?.excuse();
   }
 
   /** As Keeper.renewAgent, without the signal for the agent. */
   reload(): void {
-    // What the fence has to do by now is no fault of the reload.
-    this.#look();
-    this.#reload_oracle.requested(this.#connection);
-    this.#reload.begin(this.#connection !== null);
-    this.#look();
+    this.#restart = initial_restart;
+    if (this.#cancel_restart === null) return;
+    this.#cancel_restart();
+    this.#spawnAgent();
   }
 
   /** Whatever lies in the pipe is lost with the keeper. */
@@ -192,24 +203,25 @@ export class SimKeeper {
     }
   }
 
-  /** The agent's process has ended. */
-  agentEnded(code: number | null): void {
+  /** The agent's process has ended. @param is_injected a fault has chosen its exit status */
+  agentEnded(code: number | null, is_injected = false): void {
     const { proc } = this.#deps;
     this.#connection = null;
     this.#agent_runs = false;
     proc.deliver(() => {
-      this.#reload.agentGone();
       this.#master.drop();
       this.#watchdog.tend();
       if (this.#ending) return;
       const lived_ms = proc.now_ms() - this.#started_ms;
-      const { state, wait_ms } = nextRestart(this.#restart, code, lived_ms, max_delay_ms, this.#guards());
-      this.#restart = state;
-      if (this.#armed && !this.#reload.is_under_way && comesTooLate(proc.now_ms(), this.#lease, wait_ms))
-        this.#giveUpAll();
-      if (wait_ms === null)
-        this.#deps.world.fail(`${this.#deps.host}: the agent stays down after fatal failures`);
-      else proc.after(wait_ms, () => this.#spawnAgent());
+      const decision = nextRestart(this.#restart, code, lived_ms, max_delay_ms, this.#guestsAtRisk());
+      this.#restart = decision.state;
+      if (decision.allows_failover) this.#deps.world.marks.hit('keeper waited for a failover');
+      if (!is_injected)
+        this.#fatal_in_a_row =
+          code !== fatal_status ? 0 : lived_ms >= stable_ms ? 1 : this.#fatal_in_a_row + 1;
+      if (this.#fatal_in_a_row >= most_fatal_in_a_row)
+        this.#deps.world.fail(`${this.#deps.host}: the agent keeps ending with fatal failures`);
+      this.#cancel_restart = proc.after(decision.wait_ms, () => this.#spawnAgent());
     });
   }
 
@@ -245,6 +257,7 @@ export class SimKeeper {
       setArmed: (armed) =>
         request(() => {
           if (armed && this.#guarded().present > 0) this.#watchdog.begin();
+          if (armed && !this.#armed) this.#hold_oracle.excuse();
           this.#armed = armed;
         }),
       // At once: it says nothing that a delay could matter for.
@@ -284,9 +297,11 @@ export class SimKeeper {
       setLease: (deadline_ms, guard_slack_ms, reset) =>
         send(() => {
           this.#deps.world.watcher.leases.leased(this.#deps.host, deadline_ms);
-          this.#lease = nextLease(keeper.now_ms(), this.#lease, { deadline_ms, guard_slack_ms, reset });
-          this.#reload.agentTookOver();
-          this.#reload_oracle.leased(connection);
+          const next = nextLease(keeper.now_ms(), this.#lease, { deadline_ms, guard_slack_ms, reset });
+          if (next !== this.#lease) this.#leased_ms = keeper.now_ms();
+          this.#lease = next;
+          this.#agent_has_had_lease = true;
+          this.#hold_oracle.leased();
         }),
       async setMaster(deadline_ms, params) {
         send(() => master.set(deadline_ms, params));
@@ -296,7 +311,7 @@ export class SimKeeper {
       setPaused: (name, proven) =>
         request(() => {
           const guest = kernel.guests.get(name);
-          if (guest !== undefined) guest.paused_proven = proven;
+          if (guest !== undefined) Object.assign(guest, afterProof(guest, proven, true));
         }),
       hold: (name, fenced_io) =>
         request(() => {
@@ -325,7 +340,11 @@ export class SimKeeper {
     };
     const keeper = this.#deps.proc;
     const master = this.#master;
-    const keeperKill = (guest: SimGuest) => this.#kill(guest);
+    const keeperKill = (guest: SimGuest) => {
+      if (!leaseIsLive(keeper.now_ms(), this.#lease) && this.#deps.isWanted(guest.guest))
+        this.#hold_oracle.killedByAgent(guest);
+      this.#kill(guest);
+    };
     return client;
   }
 
@@ -333,6 +352,8 @@ export class SimKeeper {
     const { proc } = this.#deps;
     this.#started_ms = proc.now_ms();
     this.#heard_ms = null;
+    this.#cancel_restart = null;
+    this.#agent_has_had_lease = false;
     this.#agent_runs = true;
     this.#deps.startAgent();
     this.#look();
@@ -431,9 +452,12 @@ export class SimKeeper {
   #hold(guest: SimGuest, fenced_io = false): boolean {
     const { kernel, world } = this.#deps;
     guest.held = true;
-    kernel.setFrozen(guest, true);
+    const resists = !guest.frozen && kernel.blocks_freezes;
+    if (!resists) kernel.setFrozen(guest, true);
     // A thread that waits for storage keeps its cgroup from reporting that it is frozen.
-    if (!fenced_io && (world.drbd.stalls(guest) || world.mirrors.stalled.hangs(guest))) return false;
+    const waits = !fenced_io && (world.drbd.stalls(guest) || world.mirrors.stalled.hangs(guest));
+    this.#hold_oracle.triedToHold(guest, !resists && !waits);
+    if (resists || waits) return false;
     guest.paused_proven = true;
     // A guest that is already dead cannot be harmed.
     if (guest.stuck && world.mirrors.stalled.hangs(guest)) return true;
@@ -442,12 +466,21 @@ export class SimKeeper {
     return true;
   }
 
-  /** As Keeper.#holdForReload. */
-  #holdForReload(now_ms: number): number | null {
-    if (!this.#armed || !this.#reload.is_under_way) return null;
-    const { hold, next_ms } = this.#reload.actions(now_ms, this.#lease, this.#fenceView());
-    for (const name of hold) this.#hold(this.#deps.kernel.guests.get(name)!);
+  /** As Keeper.#holdGuests. */
+  #holdGuests(now_ms: number): number | null {
+    if (!this.#armed) return null;
+    const { hold, next_ms } = holdAction(now_ms, holdAtMs(this.#lease, this.#leased_ms), this.#fenceView());
+    for (const name of hold) {
+      const guest = this.#deps.kernel.guests.get(name)!;
+      this.#hold(guest, hasFencedIo(guest.guest));
+    }
     return next_ms;
+  }
+
+  /** As Keeper.#guestsAtRisk. */
+  #guestsAtRisk(): GuardedGuests {
+    if (!this.#guards()) return 'none';
+    return this.#deps.proc.now_ms() < holdAtMs(this.#lease, this.#leased_ms) ? 'running' : 'paused';
   }
 
   #fenceView(): readonly FenceProcess[] {
@@ -463,20 +496,9 @@ export class SimKeeper {
   }
 
   #giveUp(guest: SimGuest): void {
-    // A guest that is held without proof was waiting for DRBD, and one that is frozen without proof may be about to run.
-    if (!guest.frozen) this.#reload_oracle.killed(this.#deps.host, guest.guest.name);
+    this.#hold_oracle.killedByKeeper(guest);
     this.#given_up.add(guest.spec.name);
     this.#kill(guest);
-  }
-
-  #giveUpAll(): void {
-    const doomed = [...this.#deps.kernel.guests.values()].filter(
-      ({ spec, dying, paused_proven }) => spec.protected && !dying && !paused_proven,
-    );
-    for (const guest of doomed) {
-      this.#deps.world.marks.hit('keeper gave a guest up');
-      this.#giveUp(guest);
-    }
   }
 
   /** As Keeper.#release. */
@@ -556,7 +578,7 @@ export class SimKeeper {
         for (const handler of to.handlers.thawed) handler(actions.thaw);
       });
     }
-    const hold_ms = this.#holdForReload(now_ms);
+    const hold_ms = this.#holdGuests(now_ms);
     this.#master.check();
     if (this.#planned_ms !== null && now_ms > this.#planned_ms + stalled_ms && this.#heard_ms !== null)
       this.#heard_ms = now_ms;
@@ -577,8 +599,12 @@ export class SimKeeper {
 
   #silentAtMs(): number | null {
     if (!this.#agent_runs) return null;
-    if (this.#heard_ms === null) return this.#started_ms + agent_start_timeout_ms;
-    return this.#heard_ms + agentPatienceMs(this.#heard_ms, this.#lease, this.#guards());
+    const start_due_ms = this.#agent_has_had_lease ? 0 : this.#started_ms + agent_start_timeout_ms;
+    if (this.#heard_ms === null) return start_due_ms;
+    return Math.max(
+      start_due_ms,
+      this.#heard_ms + agentPatienceMs(this.#heard_ms, this.#lease, this.#guards()),
+    );
   }
 
   #arm(now_ms: number, fence_ms: number | null): void {

@@ -65,7 +65,7 @@ const create = (cluster: SimCluster, tags: readonly string[]) =>
     tags,
   });
 
-/** Its host is cut off while its agent is not there to see: only the keeper can end the guest. */
+/** Its host is cut off while its agent is not there to see: only the keeper can stop the guest. */
 async function loseHost(cluster: SimCluster): Promise<(host: string) => boolean> {
   await cluster.run(20_000);
   const lost = cluster.hosts[1]!;
@@ -82,7 +82,8 @@ async function isFailedOver(cluster: SimCluster): Promise<void> {
   const runsOn = await loseHost(cluster);
   await cluster.until('the failover', 120_000, () => runsOn('n1') || runsOn('n3'));
   await cluster.run(1000);
-  assert.equal(cluster.marks.count('keeper killed'), 1);
+  assert.equal(cluster.marks.count('keeper held a guest'), 1);
+  assert.equal(cluster.marks.count('keeper killed'), 0);
 }
 
 /** Left where it is, and running: nobody there would have ended it. */
@@ -115,7 +116,7 @@ async function withThirdNodeLater(): Promise<SimCluster> {
   return cluster;
 }
 
-test('protected from its start: ended by the keeper, then started elsewhere', async () => {
+test('protected from its start: held by the keeper, then started elsewhere', async () => {
   const cluster = makeCluster();
   await cluster.found();
   await cluster.joinAll();

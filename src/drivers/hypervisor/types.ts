@@ -29,6 +29,8 @@ export interface GuestDisk {
   readonly pauses_on_error?: true;
   /** Other hosts can reach the disk, so no write may wait in this host's page cache and land after a successor's. */
   readonly shared?: boolean;
+  /** The storage replicates the disk, and a successor's replica accepts no write of this guest. */
+  readonly replicated?: true;
   /** Its place on the guest's bus, chosen by the hypervisor. Undefined if it has no fixed place. */
   readonly slot?: number;
   readonly limits?: DiskLimits;
@@ -620,6 +622,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   skippingSyncs?(): Promise<readonly string[]>;
   /** Whether a guest was started `paused` and has not run since. */
   isStartedPaused?(name: string): Promise<boolean>;
+  /** Whether an administrator has paused the guest through its monitor, or has started it paused. */
+  isPausedByAdministrator?(name: string): Promise<boolean>;
   /** Stops the guest if it is this helper, which has `timeout_ms` to power off. */
   endHelper?(name: string, id: string, timeout_ms: number): Promise<void>;
 }

@@ -55,7 +55,7 @@ export interface ProcessSpec {
   readonly cpuset?: Cpuset;
   /** It changes its user, and so outlives a keeper that is killed: refused if protected, or if the next one could not find it. */
   readonly untied?: boolean;
-  /** It may have writes in flight while it is frozen, so the keeper holds it only when the agent asks. */
+  /** It may have writes in flight while it is frozen, so it must be stopped through its monitor before it is held. */
   readonly needs_drain?: boolean;
   readonly domain?: KeptDomain;
 }

@@ -1,5 +1,6 @@
 /**
- * Keeps a slow start of the agent from killing guests (docs/internals/fencing.md, "Reloads"). It is a small bundle that
+ * Keeps a slow start of the agent from killing guests under an older keeper (docs/internals/fencing.md, "Older keepers").
+ * It is a small bundle that
  * dist/agent.mjs runs before its own code, and it uses only messages that every released keeper understands.
  */
 import { once } from 'node:events';
@@ -9,7 +10,7 @@ import { encodeLine } from '../../runtime/json-lines.ts';
 import { bootTimeMs } from '../boot-clock.ts';
 import type { Welcome } from '../keeper-client.ts';
 import { keeper_protocol_version } from '../keeper-protocol.ts';
-import { notePauseTime, pause_variable, pauseTimeMs, readPauseTime } from './pause-time.ts';
+import { notePauseTime, pauseTimeMs, readPauseTime } from './pause-time.ts';
 import type { GuardOrder } from './thread.ts';
 
 export interface StartGuard {
@@ -20,6 +21,8 @@ export interface StartGuard {
 }
 
 const keeper_fd = 3;
+/** From this revision, the keeper holds the guests itself and waits for a slow start. */
+const holding_revision = 4;
 
 /**
  * Greets the keeper, and leaves all messages except its welcome in the stream. The agent greets it again later, but the
@@ -66,9 +69,9 @@ async function startThread(order: GuardOrder): Promise<Worker> {
 async function begin(): Promise<StartGuard> {
   const { SKEIN_DATA_DIR: data_dir = '', SKEIN_RUN_DIR: run_dir = '' } = process.env;
   const stream = new Socket({ fd: keeper_fd, readable: true, writable: true });
-  const pause_at_ms = readPauseTime(process.env, run_dir);
-  if (pause_at_ms === null) return { stream, leased: () => undefined };
   const { armed, processes, revision = 1 } = await greet(stream);
+  if (revision >= holding_revision) return { stream, leased: () => undefined };
+  const pause_at_ms = readPauseTime(process.env, run_dir);
   const guests = armed
     ? processes.filter((guest) => guest.protected && guest.tag !== '' && !guest.frozen)
     : [];
@@ -85,8 +88,7 @@ async function begin(): Promise<StartGuard> {
     leased(deadline_ms) {
       thread?.postMessage('leased');
       thread = null;
-      if (process.env[pause_variable] === undefined)
-        notePauseTime(run_dir, pauseTimeMs(bootTimeMs(), deadline_ms));
+      notePauseTime(run_dir, pauseTimeMs(bootTimeMs(), deadline_ms));
     },
   };
 }

@@ -1,14 +1,12 @@
 /**
  * The time at which an agent that is still starting must pause the guests, so that they are not killed when the lease
- * expires. It is on the host's boot-time clock. The keeper passes it in the environment. Keepers before revision 3 pass
- * neither this time nor their deadline, so under them each agent writes it to a file for the next agent.
+ * expires. It is on the host's boot-time clock. Each agent under an older keeper writes it to a file for the next agent.
+ * A keeper of revision 3 passes it in the environment instead, but only during a reload.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/**
- * The variable holds the time in milliseconds, or `never` if no reload (a requested restart of the agent) is under way.
- */
+/** The variable holds the time in milliseconds, or `never`, which also keeps the agents of release 0.2.0 from pausing. */
 export const pause_variable = 'SKEIN_PAUSE_AT_MS';
 
 /** The package's postinst writes this file too, because the agents of earlier releases do not. */
@@ -29,15 +27,13 @@ export function notePauseTime(run_dir: string, pause_at_ms: number): void {
   }
 }
 
-/** Returns null if the guests need not be paused, and 0 if the lease may end at any moment. */
-export function readPauseTime(
-  env: Readonly<Record<string, string | undefined>>,
-  run_dir: string,
-): number | null {
+/** Returns 0 if the lease may end at any moment. */
+export function readPauseTime(env: Readonly<Record<string, string | undefined>>, run_dir: string): number {
   const told = env[pause_variable];
-  if (told === 'never') return null;
   try {
-    return Number(told ?? readFileSync(notePath(run_dir), 'latin1')) || 0;
+    return (
+      Number(told === undefined || told === 'never' ? readFileSync(notePath(run_dir), 'latin1') : told) || 0
+    );
   } catch {
     return 0;
   }

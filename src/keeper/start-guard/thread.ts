@@ -4,11 +4,8 @@
  * ignores the answers, and later thaws the guests.
  */
 import { writeSync } from 'node:fs';
-import { join } from 'node:path';
 import { parentPort, workerData } from 'node:worker_threads';
-import { needsDrain } from '../../drivers/hypervisor/kvm/disks/needs-drain.ts';
-import { guestFiles, readGuestRecord } from '../../drivers/hypervisor/kvm/guest-directory.ts';
-import { command_timeout_ms, withMonitor } from '../../drivers/hypervisor/kvm/guest-monitor.ts';
+import { whenSafeToHold } from '../../drivers/hypervisor/kvm/before-hold.ts';
 import { guestName } from '../../drivers/hypervisor/kvm/guest-processes.ts';
 import type { KeptProcess } from '../../drivers/process/types.ts';
 import { encodeLine } from '../../runtime/json-lines.ts';
@@ -50,15 +47,10 @@ function log(message: string, fields: Record<string, unknown>): void {
 async function pause(guest: KeptProcess): Promise<void> {
   const name = guestName(guest);
   try {
-    const files = guestFiles(join(order.run_dir, 'kvm'), name);
-    const record = guest.domain ? null : await readGuestRecord(files);
-    if (record !== null && needsDrain(record.guest))
-      await withMonitor(files, command_timeout_ms, (client) =>
-        client.execute('stop', undefined, command_timeout_ms),
-      );
-    if (order.revision === 1) prepareFreeze(order.data_dir, guest.name);
-    const fenced_io = record?.guest.disks.some(({ mirror }) => mirror !== undefined);
-    send({ type: 'hold', id: unused_id, name: guest.name, ...(fenced_io && { fenced_io }) });
+    await whenSafeToHold(order.run_dir, guest, false, (fenced_io) => {
+      if (order.revision === 1) prepareFreeze(order.data_dir, guest.name);
+      send({ type: 'hold', id: unused_id, name: guest.name, ...(fenced_io && { fenced_io }) });
+    });
     log('paused a guest: the agent has no lease yet', { guest: name });
   } catch (error) {
     log('cannot pause a guest while the agent starts', { guest: name, error: (error as Error).message });

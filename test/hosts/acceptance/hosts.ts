@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { addRepositoryScript, buildRepository, dependenciesOf } from '../support/apt-repository.ts';
 import { debianRoot } from '../support/systemd-container.ts';
 import { type Switch, SystemdHost, startSwitch } from '../support/systemd-hosts.ts';
@@ -52,6 +53,25 @@ export async function withoutPower(host: SystemdHost, meanwhile: () => Promise<u
   await host.boot();
   const left = await host.sh('touch /srv/canary; cat /srv/canary; rm /srv/canary');
   assert.equal(left, '', `the power cut of ${host.name} did not lose its page cache`);
+}
+
+const agent_bundle = '/usr/lib/skein/dist/agent.mjs';
+
+/** The agents die, and every new one exits with `status` until `away_ms` have passed. Nobody reloads the service. */
+export async function withoutAgents(
+  hosts: readonly SystemdHost[],
+  status: number,
+  away_ms: number,
+): Promise<void> {
+  const onAll = (script: string) => Promise.all(hosts.map((host) => host.sh(script)));
+  await onAll(`mv ${agent_bundle} /root/agent.mjs; echo 'process.exit(${status})' >${agent_bundle}`);
+  await onAll(
+    'kill -KILL $(grep --files-with-matches "dist/agent[.]mjs.--data" /proc/[0-9]*/cmdline | cut -d/ -f3 |' +
+      ' grep --invert-match --line-regexp "$(systemctl show --value --property MainPID skeind)")',
+  );
+  for (const host of hosts) await assert.rejects(host.run(['skein', 'node', 'list']));
+  await sleep(away_ms);
+  await onAll(`mv /root/agent.mjs ${agent_bundle}`);
 }
 
 /** Another program's file takes all free space of the host's storage until `meanwhile` has ended. */

@@ -10,6 +10,7 @@ import { syncDirectory } from '../../process/durable-file.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestDisk, GuestSpec } from '../types.ts';
 import { tpmFiles } from './firmware/tpm-files.ts';
+import { forgetLeftRunning } from './resumed-marker.ts';
 import { followRecord, removeSandbox } from './sandbox/sandbox.ts';
 
 export interface GuestFiles {
@@ -144,6 +145,7 @@ export async function readGuestRecord(files: Pick<GuestFiles, 'record'>): Promis
 /** Sockets of a process that is gone would make the next one fail to listen. Its sandbox goes with them. */
 export async function removeSockets(files: GuestFiles): Promise<void> {
   await removeSandbox(files);
+  forgetLeftRunning(files.qmp);
   // It also has a working copy of the TPM's keys.
   await rm(tpmFiles(files.directory).directory, { recursive: true, force: true });
   await Promise.all(

@@ -7,6 +7,7 @@ import { DriverError } from '../../types.ts';
 import type { GuestInfo } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
 import { connectQmp, type QmpClient } from './qmp.ts';
+import { wasLeftRunning } from './resumed-marker.ts';
 
 const retry_ms = 20;
 
@@ -57,6 +58,25 @@ export async function queryStatus(client: QmpClient, timeout_ms: number): Promis
     | undefined;
   if (typeof answer?.status === 'string') return answer.status;
   throw new DriverError('failed', `QMP query-status answered ${JSON.stringify(answer)}`);
+}
+
+/** Whether somebody other than Skein has paused the guest through its monitor. */
+export async function isPausedByOthers(
+  client: QmpClient,
+  files: GuestFiles,
+  timeout_ms: number,
+): Promise<boolean> {
+  return wasLeftRunning(files.qmp) && (await queryStatus(client, timeout_ms)) === 'paused';
+}
+
+/** Stops the CPUs and drains the I/O. An administrator's pause has done both already, and must remain theirs. */
+export async function stopForFencing(
+  client: QmpClient,
+  files: GuestFiles,
+  timeout_ms: number,
+): Promise<void> {
+  if (!(await isPausedByOthers(client, files, timeout_ms)))
+    await client.execute('stop', undefined, timeout_ms);
 }
 
 export async function qemuSaid(files: GuestFiles): Promise<string> {

@@ -16,7 +16,8 @@ const kill_timeout_ms = 10_000;
 /** A killed process ends only when its memory is freed, which can take minutes for hundreds of GiB. */
 const most_kill_waits = 27;
 
-export const guestName = (process: KeptProcess): string => process.name.slice(name_prefix.length);
+export const guestName = (process: Pick<KeptProcess, 'name'>): string =>
+  process.name.slice(name_prefix.length);
 
 export function guestIdentity({ tag }: KeptProcess): { readonly uuid: string; readonly epoch: number } {
   const at = tag.lastIndexOf(':');

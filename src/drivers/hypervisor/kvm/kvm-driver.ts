@@ -24,7 +24,7 @@ import { exportTpmDisk } from './firmware/tpm.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
 import { isStartedPaused, readConsoleLog } from './guest-console.ts';
 import { type GuestFiles, needGuestRecord } from './guest-directory.ts';
-import { command_timeout_ms, withMonitor } from './guest-monitor.ts';
+import { command_timeout_ms, isPausedByOthers, withMonitor } from './guest-monitor.ts';
 import { GuestProcesses, guestName } from './guest-processes.ts';
 import { ejectCdrom } from './hardware/eject.ts';
 import { attachedNics, type Networks, nicsDown } from './hardware/guest-nics.ts';
@@ -313,6 +313,13 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     consoleLog: (name, most_bytes) => readConsoleLog(guests.files(name), most_bytes),
     eject: (name) => guests.monitor(name, ejectCdrom),
     isStartedPaused: (name) => guests.monitor(name, isStartedPaused),
+    isPausedByAdministrator: (name) =>
+      guests.monitor(
+        name,
+        async (client, files) =>
+          (await isStartedPaused(client, files)) ||
+          (await isPausedByOthers(client, files, command_timeout_ms)),
+      ),
     migration: createMigration(migrating),
     postcopy: createPostcopy(migrating),
     hotplug,

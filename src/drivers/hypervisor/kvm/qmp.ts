@@ -7,6 +7,7 @@
 import { connect } from 'node:net';
 import { steadyMs } from '../../process/steady-clock.ts';
 import { DriverError } from '../../types.ts';
+import { forgetLeftRunning, noteLeftRunning } from './resumed-marker.ts';
 
 export interface QmpEvent {
   readonly event: string;
@@ -116,8 +117,13 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
   socket.on('error', (error) => end(error.message));
   socket.on('close', () => end('connection closed'));
 
-  const execute = (command: string, args?: Message, timeout_ms?: number) =>
-    send('execute', command, args, timeout_ms);
+  /** Every pause and resume by Skein passes through here, so none can be mistaken for an administrator's. */
+  async function execute(command: string, args?: Message, timeout_ms?: number): Promise<unknown> {
+    if (command === 'stop') forgetLeftRunning(path);
+    const answer = await send('execute', command, args, timeout_ms);
+    if (command === 'cont') noteLeftRunning(path);
+    return answer;
+  }
 
   function send(
     how: 'execute' | 'exec-oob',

@@ -8,12 +8,20 @@ import { fullDisks, io_error } from './disks/full-disks.ts';
 import { failedDisks } from './disks/replica-disks.ts';
 import { exportTpmDisk, hasTpm } from './firmware/tpm.ts';
 import { boundConsoleLog, type GuestFiles, type GuestRecord } from './guest-directory.ts';
-import { command_timeout_ms, goesOnByItself, guestState, queryStatus, withMonitor } from './guest-monitor.ts';
+import {
+  command_timeout_ms,
+  goesOnByItself,
+  guestState,
+  queryStatus,
+  stopForFencing,
+  withMonitor,
+} from './guest-monitor.ts';
 import { type GuestProcesses, guestIdentity, guestName } from './guest-processes.ts';
 import { screenPort } from './hardware/screen.ts';
 import type { QmpClient } from './qmp.ts';
 import { memoryOf } from './resources/balloon.ts';
 import { assignmentOf } from './resources/cpu-binding.ts';
+import { noteLeftRunning, wasLeftRunning } from './resumed-marker.ts';
 
 const console_check_interval_ms = 60_000;
 
@@ -84,6 +92,9 @@ export class GuestStatus {
     if (this.#observed.get(name)?.resume_owed) await this.endOwnPause(name, client);
     const status = await queryStatus(client, timeout_ms);
     if (status === 'running') this.noteRunning(name);
+    // An older release may have resumed it, or QEMU itself after a failed migration.
+    const { qmp } = this.#guests.files(name);
+    if (status === 'running' && !wasLeftRunning(qmp)) noteLeftRunning(qmp);
     const pausing = await pausingDisks(client, disks, status);
     const is_full = status === io_error && pausing.length === 0;
     this.#note(name, {
@@ -174,7 +185,7 @@ export class GuestStatus {
   pause(name: string, timeout_ms: number): Promise<boolean> {
     const stop = async (client: QmpClient, files: GuestFiles): Promise<boolean> => {
       this.#note(name, { may_run: false, own_pause: false });
-      await client.execute('stop', undefined, timeout_ms);
+      await stopForFencing(client, files, timeout_ms);
       const status = await queryStatus(client, timeout_ms);
       if (status === 'running')
         throw new DriverError(

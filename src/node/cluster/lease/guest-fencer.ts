@@ -4,7 +4,7 @@
  *
  * The keeper is the supervisor process. When the lease expires while HA is armed, it freezes the HA-managed guests that
  * are proven to be paused or held, and kills the other HA-managed ones. A guest is "held" if the keeper has frozen its
- * process at the agent's request or during a reload of the agent. A process is "needed" if it is the source of a
+ * process at the agent's request or because the agent was missing. A process is "needed" if it is the source of a
  * post-copy migration, and still has part of the guest's memory.
  */
 
@@ -71,6 +71,10 @@ const pause_least_ms = 50;
 /** The timeout for a kill, a resume or a request to the keeper. The next pass retries whatever has timed out. */
 const driver_timeout_ms = 10_000;
 
+async function isPausedByAdministrator({ driver, guest }: Found): Promise<boolean> {
+  return (await (driver.isPausedByAdministrator ?? driver.isStartedPaused)?.(guest.name)) === true;
+}
+
 export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFencer {
   const { env, state } = deps;
   const { forEach } = sweep;
@@ -91,11 +95,13 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   let unproven = false;
   let unresumed = false;
 
-  async function end({ driver, guest }: Found, why: string): Promise<void> {
+  /** @param spares_held the keeper may have held the guest since the list was made, which fences it too */
+  async function end({ driver, guest }: Found, why: string, spares_held = false): Promise<void> {
     // A guest of this name may have ended and another begun since the list was made.
     const now = await limited(driver.list(), list_timeout_ms, 'listing guests');
     const same = now.find((one) => one.name === guest.name);
     if (!same || same.uuid !== guest.uuid || same.epoch !== guest.epoch) return;
+    if (spares_held && same.held) return;
     env.log('warn', 'killing a guest', { guest: guest.name, epoch: guest.epoch, why });
     await limited(driver.stop(guest.name, 0), driver_timeout_ms, 'killing the guest');
     paused.delete(guest.name);
@@ -163,7 +169,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
       // Only the state that the hypervisor reports now counts as proof. An earlier request to pause does not.
       if (paused.has(one.guest.name) && one.guest.state === 'paused') return;
       unproven = true;
-      if (kill) await end(one, 'the lease expired before the guest was confirmed paused');
+      if (kill) await end(one, 'the lease expired before the guest was confirmed paused', true);
       else await pause(one);
     });
   }
@@ -186,6 +192,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     const jobs = usesDiskGate(instance?.disk_template ?? '')
       ? await limited(mirrorJobs(driver, guest.name), list_timeout_ms, 'querying the disk mirrors')
       : null;
+    const stays_paused = await limited(isPausedByAdministrator(one), list_timeout_ms, 'querying the guest');
     // The keeper is told first, because it must never take a running guest for one that is proven to be paused.
     await limited(deps.setPaused(guest.name, false), driver_timeout_ms, 'notifying the keeper');
     // The conditions are checked again, because the lease or the ownership may have ended during the wait.
@@ -194,8 +201,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
       await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'notifying the keeper');
       return;
     }
-    if (instance && jobs !== null && !writesAllCopies(state, instance, jobs)) {
-      // The guest has just migrated here, and its disks are not mirrored yet. The migration resumes it once they are.
+    // If the disks are not mirrored yet, the guest has just migrated here. The migration resumes it once they are.
+    if (stays_paused || (instance && jobs !== null && !writesAllCopies(state, instance, jobs))) {
       paused.delete(guest.name);
       return;
     }
@@ -210,12 +217,13 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   }
 
   /**
-   * Thaws the source of a post-copy migration that was held during a reload of the agent. The guest on the target is
-   * waiting for its memory.
+   * Thaws a held process that runs no guest code, because its migration waits for it. It is the target of a migration,
+   * or the source of a post-copy migration.
    */
-  async function thawNeeded({ guest }: Found): Promise<void> {
+  async function thawForMigration({ guest }: Found): Promise<void> {
     await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest');
-    await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'notifying the keeper');
+    if (isNeeded(guest))
+      await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'notifying the keeper');
   }
 
   async function resumeOurs(found: readonly Found[]): Promise<void> {
@@ -227,8 +235,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     );
     if (!sweep.failed) for (const name of maybe_stopped) if (!assumed.has(name)) maybe_stopped.delete(name);
     await forEach(
-      found.filter(({ guest }) => guest.held && isNeeded(guest)),
-      thawNeeded,
+      found.filter(({ guest }) => guest.held && (isNeeded(guest) || isAwaited(guest))),
+      thawForMigration,
     );
     if (paused.size === 0) return;
     // The lease may have ended during that wait, and the guests may have been reassigned.
@@ -247,8 +255,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
 
   /**
    * Takes over all paused guests in the first complete list, because an earlier agent of this boot may have paused
-   * them. Held guests are taken over in every pass, because the keeper and the start guard can hold them at any time
-   * during a reload.
+   * them. Held guests are taken over in every pass, because the keeper and the start guard can hold them at any time.
    */
   function adoptPaused(found: readonly Found[]): void {
     for (const { guest } of found) if (guest.held) paused.add(guest.name);

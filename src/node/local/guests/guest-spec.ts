@@ -104,8 +104,8 @@ export function guestSpec(
         uuid: disk.uuid,
         ...(role ? { role } : limits && { limits }),
       };
-      if (isShared(instance.disk_template) || usesDrbd(instance.disk_template))
-        return { ...own, shared: true };
+      if (usesDrbd(instance.disk_template)) return { ...own, shared: true, replicated: true };
+      if (isShared(instance.disk_template)) return { ...own, shared: true };
       return mirror === undefined ? own : { ...own, mirror, ...(pauses_on_error && { pauses_on_error }) };
     }),
     nics: nicSpecs(state, instance, instance.owner.node),

@@ -1,0 +1,42 @@
+/**
+ * O31: no guest is killed for its host's lease if it could have been held. That is so whatever has happened to the agent.
+ * Only a keeper that was stalled, or a guest that does not freeze, excuses a kill.
+ */
+import type { SimGuest } from '../host/kernel.ts';
+
+export class HoldOracle {
+  readonly #host: string;
+  readonly #fail: (what: string) => void;
+  readonly #unprovable = new WeakSet<SimGuest>();
+  #had_no_chance = false;
+
+  constructor(host: string, fail: (what: string) => void) {
+    this.#host = host;
+    this.#fail = fail;
+  }
+
+  leased(): void {
+    this.#had_no_chance = false;
+  }
+
+  /** The keeper is stalled, or was armed too late, so it may miss the time to hold the guests under this lease. */
+  excuse(): void {
+    this.#had_no_chance = true;
+  }
+
+  triedToHold(guest: SimGuest, is_proven: boolean): void {
+    if (is_proven) this.#unprovable.delete(guest);
+    else this.#unprovable.add(guest);
+  }
+
+  killedByKeeper(guest: SimGuest): void {
+    if (!this.#had_no_chance && !this.#unprovable.has(guest))
+      this.#fail(`O31: the keeper of ${this.#host} kills ${guest.guest.name}, which it could have held`);
+  }
+
+  /** The agent kills a guest without a lease, although it still owns it and nobody has asked for a stop. */
+  killedByAgent(guest: SimGuest): void {
+    if (guest.held && guest.paused_proven && !guest.stuck && !guest.dying)
+      this.#fail(`O31: the agent of ${this.#host} kills ${guest.guest.name}, which is held`);
+  }
+}

@@ -1,0 +1,32 @@
+/** Prepares a guest for being held (frozen) while no agent can pause it. The keeper and the start guard use it. */
+import { join } from 'node:path';
+import type { KeptProcess } from '../../process/types.ts';
+import { DriverError } from '../../types.ts';
+import { hasFencedIo, needsDrain } from './disks/needs-drain.ts';
+import { guestFiles, readGuestRecord } from './guest-directory.ts';
+import { command_timeout_ms, stopForFencing, withMonitor } from './guest-monitor.ts';
+import { guestName } from './guest-processes.ts';
+
+/**
+ * Calls `hold` when freezing the guest leaves no write in flight that could reach its successor's disks. The guest's
+ * record decides that, because its disks may have changed since it started.
+ * @param started_with_drain the guest needed draining when it started; it counts if the record is missing
+ * @throws if the guest's I/O must be drained and cannot be
+ */
+export async function whenSafeToHold(
+  run_dir: string,
+  process: Pick<KeptProcess, 'name' | 'domain'>,
+  started_with_drain: boolean,
+  hold: (fenced_io: boolean) => Promise<void> | void,
+): Promise<void> {
+  const files = guestFiles(join(run_dir, 'kvm'), guestName(process));
+  const guest = process.domain ? undefined : (await readGuestRecord(files))?.guest;
+  if (guest === undefined && started_with_drain)
+    throw new DriverError('not-found', `its I/O cannot be drained, because ${files.record} is missing`);
+  if (guest === undefined || !needsDrain(guest)) return await hold(guest !== undefined && hasFencedIo(guest));
+  // The monitor serves one client at a time, so nobody can resume the guest before it is frozen.
+  await withMonitor(files, command_timeout_ms, async (client) => {
+    await stopForFencing(client, files, command_timeout_ms);
+    await hold(false);
+  });
+}

@@ -1,0 +1,34 @@
+/**
+ * Decides when the keeper holds (freezes) guests on its own (docs/internals/fencing.md, "A missing agent"). Protected
+ * guests that still run at the fence time are killed, and an agent that has crashed, hangs or is still starting pauses
+ * none. The keeper does not try to find out why a guest still runs, and holds every one shortly before the lease expires.
+ */
+import type { FenceLease, FenceProcess } from './fence-action.ts';
+
+export interface HoldActions {
+  readonly hold: readonly string[];
+  /** The latest time for the next call of `holdAction`, or null if none is needed until something changes. */
+  readonly next_ms: number | null;
+}
+
+/** A working agent pauses its guests at 0.65 of the lease, and gets some time to do so. */
+const earliest_share = 0.75;
+
+/**
+ * Guests are held one grace period before the lease expires. They would be killed half a period after it, so the kernel
+ * has one and a half periods to freeze them. A grace period that is long beside the lease must not pause guests between
+ * two renewals, so they are held later then.
+ * @param leased_ms when the keeper accepted this lease
+ */
+export function holdAtMs(lease: FenceLease, leased_ms: number): number {
+  const earliest_ms = leased_ms + earliest_share * (lease.deadline_ms - leased_ms);
+  return Math.max(lease.deadline_ms - lease.guard_slack_ms, Math.min(earliest_ms, lease.deadline_ms));
+}
+
+/** @param guests the processes of guests, without the programs of job steps */
+export function holdAction(now_ms: number, hold_at_ms: number, guests: readonly FenceProcess[]): HoldActions {
+  const running = guests.filter((guest) => guest.protected && !guest.paused_proven && !guest.held);
+  if (running.length === 0) return { hold: [], next_ms: null };
+  if (now_ms < hold_at_ms) return { hold: [], next_ms: hold_at_ms };
+  return { hold: running.map(({ name }) => name), next_ms: null };
+}
