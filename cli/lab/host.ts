@@ -32,6 +32,7 @@ import {
   rebootProgram,
 } from './layout.ts';
 import { isAlive, type ProcessId, processesOfEach, signalProcess, statOf } from './proc.ts';
+import { ensureMachineId, machineIdFile } from './record.ts';
 
 /** For a host that boots while this machine has ten times as much to do as it can. */
 const start_timeout_ms = 120_000;
@@ -94,6 +95,7 @@ export function hostEnvironment(node: NodeLayout): NodeJS.ProcessEnv {
   return {
     ...env,
     SKEIN_BOOT_ID_FILE: node.boot_id_file,
+    SKEIN_MACHINE_ID_FILE: machineIdFile(node),
     SKEIN_REBOOT_PROGRAM: rebootProgram(node),
     SKEIN_POWEROFF_PROGRAM: poweroffProgram(node),
     SKEIN_HEALTH_PROGRAM: healthProgram(node),
@@ -122,6 +124,7 @@ function makeRunDir(path: string): void {
 
 /** Starts keeper and agent; resolves with the keeper once it is running. `daemon`: bin/skeind, or a stand-in in tests. */
 export async function startHost(node: NodeLayout, daemon: readonly string[]): Promise<ProcessId> {
+  ensureMachineId(node);
   const own_dirs = [node.data_dir, node.log_dir, ...(node.disk_dir ? [node.disk_dir] : [])];
   for (const dir of own_dirs) mkdirSync(dir, { recursive: true, mode: 0o700 });
   makeRunDir(node.run_dir);

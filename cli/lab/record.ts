@@ -82,6 +82,13 @@ export function loadState(node: NodeLayout): HostState {
   return existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as HostState) : fresh_state;
 }
 
+/** It stands for the host's firmware, so it is outside the data directory. */
+export const machineIdFile = (node: NodeLayout): string => join(node.dir, 'machine_id');
+
+export function ensureMachineId(node: NodeLayout): void {
+  if (!existsSync(machineIdFile(node))) writeWhole(machineIdFile(node), `${randomUUID()}\n`);
+}
+
 /** The host's next boot is a new one. */
 export function newBootId(node: NodeLayout): void {
   writeWhole(node.boot_id_file, `${randomUUID()}\n`);

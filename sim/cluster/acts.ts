@@ -134,6 +134,11 @@ export type Act =
   | { readonly do: 'join'; readonly again?: string }
   /** The host has another IP address from now on. Its connections end, and its guests keep running. */
   | { readonly do: 'readdress'; readonly host: string; readonly ip: string }
+  /** A copy of its data directory boots as `HOST-copy`. That machine has an identity of its own, unless one is given. */
+  | { readonly do: 'clone'; readonly host: string; readonly machine_id?: string }
+  | { readonly do: 'remove-clone'; readonly host: string }
+  /** Its power goes, and its disks are in another machine when it is back. */
+  | { readonly do: 'replace-machine'; readonly host: string }
   /** An operator records the hosts' new addresses. */
   | { readonly do: 'renumber' }
   /** As `wipe`. With `blank`, its replicas of mirrored disks lose their content too. */
@@ -219,6 +224,7 @@ export class Acts {
   /** Links whole and quick, disks quick, everything powered. What stands still goes on by itself. */
   healAll(): void {
     const { hosts, links, options } = this.#cluster;
+    for (const clone of this.#cluster.clones.values()) clone.powerOff();
     links.healAll();
     this.#cluster.failing_copies.clear();
     this.#cluster.stalled_storage.healAll();
@@ -322,6 +328,16 @@ export class Acts {
         return true;
       case 'wipe':
         host.wipe();
+        return true;
+      case 'clone':
+        cluster.clone(host, act.machine_id);
+        return true;
+      case 'remove-clone':
+        cluster.clones.get(host.name)?.powerOff();
+        return true;
+      case 'replace-machine':
+        host.powerOff();
+        host.machine_id = `${host.machine_id}-new`;
         return true;
       case 'readdress':
         host.readdress(act.ip);

@@ -47,6 +47,8 @@ const templates = ['diskless', 'file', 'sharedfile', 'mirror'];
 /** Larger clusters than this join in batches. */
 const most_joined_singly = 12;
 const join_batch = 10;
+/** The addresses of clones begin here. */
+const first_clone_index = 60_000;
 /** O5 compares at every 64th index. */
 const hash_every = 64;
 
@@ -89,6 +91,8 @@ export class SimCluster {
   readonly mirrors: MirrorOracle;
   readonly drbd: DrbdOracle;
   readonly hosts: SimHost[] = [];
+  /** By the name of the original. They are not among `hosts`, because nobody expects anything of them. */
+  readonly clones = new Map<string, SimHost>();
   readonly repairs: RepairOracle = new RepairOracle(this);
   readonly shutdowns: PlannedShutdowns = new PlannedShutdowns(this);
   readonly slow_steps = new SlowSteps(() => this.marks.hit('fault: slow step'));
@@ -195,6 +199,10 @@ export class SimCluster {
     this.drbd = new DrbdOracle(this, (name) => drbd.hosts.get(name));
     const drbd: DrbdNet = new DrbdNet(this.#world, this.drbd);
     for (let index = 1; index <= options.nodes; index += 1) this.addHost();
+    this.oracles.leases.rivalOf = (name) =>
+      this.hosts.find(
+        (host) => this.clones.get(host.name)?.name === name && (host.member?.lease.left_ms() ?? 0) > 0,
+      )?.name;
     this.weather.start();
   }
 
@@ -248,6 +256,25 @@ export class SimCluster {
     });
     this.hosts.push(host);
     return host;
+  }
+
+  /** Boots a copy of the host's data directory on the machine `NAME-copy`, which has its own address. */
+  clone(original: SimHost, machine_id: string | undefined): void {
+    const ignore = (): void => undefined;
+    const told = {
+      applied: ignore,
+      reboot: ignore,
+      switchOff: ignore,
+      hasPower: () => true,
+      setPower: ignore,
+    };
+    const clone =
+      this.clones.get(original.name) ??
+      new SimHost(this.#world, first_clone_index + this.clones.size, 1, told, `${original.name}-copy`);
+    this.clones.set(original.name, clone);
+    clone.cloneFrom(original);
+    clone.machine_id = machine_id ?? clone.machine_id;
+    clone.powerOn();
   }
 
   /** Goes down a moment later, and comes up again, unless somebody has pulled its plug meanwhile. */

@@ -39,6 +39,7 @@ export const mark_names = [
   'fault: new address',
   'fault: all hosts renumbered',
   'fault: host reinstalled',
+  'fault: host cloned',
   'renumbered without a quorum',
   'reinstalled host took its place',
   'fault: stuck board',

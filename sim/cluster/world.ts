@@ -83,6 +83,8 @@ export interface HostHabits {
   readonly late_writes?: number;
   /** W of each host's hardware watchdog; absent: they have none. */
   readonly watchdog_ms?: number;
+  /** The hosts' firmware has no identity. */
+  readonly no_machine_ids?: boolean;
   /** DRBD has a network of its own, which no cut affects. */
   readonly drbd_own_network?: boolean;
 }

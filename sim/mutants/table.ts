@@ -4,6 +4,7 @@ import { agent_mutants } from './agents.ts';
 import { balloon_mutants } from './balloons.ts';
 import { ceph_mutants } from './ceph.ts';
 import { clock_mutants } from './clocks.ts';
+import { clone_mutants } from './clones.ts';
 import { damage_mutants } from './damage.ts';
 import { deletion_mutants } from './deletions.ts';
 import { drbd_mutants } from './drbd.ts';
@@ -59,4 +60,5 @@ export const mutants: readonly Mutant[] = [
   ...clock_mutants,
   ...site_mutants,
   ...host_change_mutants,
+  ...clone_mutants,
 ];

@@ -16,9 +16,11 @@
  *   node n2 is proven                               its label is `watchdog`, not `time only`
  *   n2 votes | n2 holds the address | n2 has power | n2 is in | n2 stands down
  *   n2 has a lease                                  by its own agent, which may start guests
+ *   n2-copy has a lease | n2-copy knows the leader  the conditions of a host also apply to its clone
  *   n2 is heard in an old boot                      the leader goes by a report of a boot that the log says is over
  *   job make is running | ended | success | error | canceled | held   by request
  *   request make is taken                           a client was told of its job
+ *   a copy is reported: TEXT                        the leader's health check finds a copy of a node, and says this
  *   all addresses are known                         no host's state has an outdated address of a host
  *   all is well                                     everything is as it should be
  *
@@ -31,6 +33,8 @@ import { keptReplicas } from '../../src/config/disks/kept-replicas.ts';
 import { switchedTo } from '../../src/config/disks/switched.ts';
 import { timeOnlyReason } from '../../src/config/ha/fencing.ts';
 import type { Job } from '../../src/config/model.ts';
+import { createFactCollector } from '../../src/node/services/health/collect-facts.ts';
+import { copyProblems } from '../../src/node/services/health/copy-problems.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import { hasOldAddress } from '../cluster/faults/host-changes.ts';
 import { sizeOf } from '../cluster/host/balloon.ts';
@@ -56,6 +60,7 @@ export function condition(cluster: SimCluster, words: string): Condition {
 
 function meaning(cluster: SimCluster, words: string): Look | null {
   const rules: readonly (readonly [RegExp, (...parts: string[]) => Look])[] = [
+    [/^a copy is reported: (.+)$/, (text) => reportsCopy(cluster, text)],
     [/^all is well$/, () => () => notConverged(cluster) === null],
     [/^connections are bounded$/, () => () => tooManyConnections(cluster) === null],
     [
@@ -185,6 +190,15 @@ function meaning(cluster: SimCluster, words: string): Look | null {
   return null;
 }
 
+function reportsCopy(cluster: SimCluster, text: string): Look {
+  return () => {
+    const member = cluster.leader()?.member;
+    return member
+      ? JSON.stringify(copyProblems(createFactCollector(member).basic(true))).includes(text)
+      : null;
+  };
+}
+
 function inState(cluster: SimCluster, judge: (state: StateView) => boolean): Look {
   return () => {
     const state = cluster.leader()?.member.state;
@@ -270,7 +284,7 @@ function votes(cluster: SimCluster, name: string): Look {
 
 function ofHost(cluster: SimCluster, name: string, judge: (host: SimHost) => boolean): Look {
   return () => {
-    const host = cluster.hosts.find((one) => one.name === name);
+    const host = [...cluster.hosts, ...cluster.clones.values()].find((one) => one.name === name);
     return host !== undefined && judge(host);
   };
 }

@@ -85,6 +85,8 @@ const act = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('join'), again: z.exactOptional(host) }),
   z.strictObject({ do: z.literal('readdress'), host, ip: z.ipv4() }),
   z.strictObject({ do: z.literal('renumber') }),
+  z.strictObject({ do: z.literal('clone'), host, machine_id: z.exactOptional(z.string()) }),
+  z.strictObject({ do: z.enum(['remove-clone', 'replace-machine']), host }),
   z.strictObject({ do: z.literal('reinstall'), host, blank: z.exactOptional(z.boolean()) }),
   z.strictObject({ do: z.literal('readd'), host, unconfirmed: z.exactOptional(z.boolean()) }),
   z.strictObject({ do: z.literal('mend') }),
@@ -157,6 +159,7 @@ const cluster = z.strictObject({
       oob_fails: chance.default(0),
       late_writes: z.exactOptional(z.number()),
       watchdog_ms: z.exactOptional(ms),
+      no_machine_ids: z.exactOptional(z.boolean()),
       drbd_own_network: z.exactOptional(z.boolean()),
       raft_limits: z.exactOptional(
         z.strictObject({

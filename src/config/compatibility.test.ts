@@ -160,6 +160,7 @@ test('the backup schedules and backup limits of projects block a downgrade', () 
 });
 
 const forgotten: readonly Row[] = [
+  [6, 'nodes', { machine: { id: '', boot_id: 'b' } }],
   [5, 'snapshots', { log_index: 7 }],
   [4, 'snapshots', { one_instant: true }],
   [4, 'disks', { mirror: { ...mirror, activated: true } }],

@@ -76,6 +76,7 @@ const since = {
   'a failover to a replica that is out of sync': 5,
   'new disk space without a resync': 6,
   'a snapshot of a removed disk': 6,
+  'the machine of a node': 6,
 };
 
 type Feature = keyof typeof since;

@@ -12,7 +12,7 @@
 import type { CarrierConnection, CarrierStream, MeshEnv } from './carrier.ts';
 import { FrameChannel } from './frame-channel.ts';
 import { mesh_limits, mesh_version } from './limits.ts';
-import type { ClusterGeneration, MeshCluster, RpcHandler } from './mesh-types.ts';
+import type { ClusterGeneration, HostGreeting, MeshCluster, RpcHandler } from './mesh-types.ts';
 import { encodeRpcFrame } from './rpc/rpc-frame.ts';
 import { RpcSession } from './rpc/rpc-session.ts';
 import type { LinkKind } from './standing-links.ts';
@@ -23,6 +23,8 @@ export interface LinkSessionParts {
   readonly peer_id: string;
   readonly generation: number;
   readonly cluster: MeshCluster;
+  /** What this side says about its host. */
+  readonly host: HostGreeting | undefined;
   readonly handlers: ReadonlyMap<string, RpcHandler>;
   readonly kind: () => LinkKind;
   readonly timeoutFactor: () => number;
@@ -56,6 +58,7 @@ export class LinkSession {
   /** When the raft stream last took something or had nothing to take, and what it had taken by then. */
   #raft_moved = { at_ms: 0, writes: 0 };
   #peer_generation = 0;
+  #peer_host: HostGreeting | undefined;
   #cancelHello: () => void;
 
   constructor(
@@ -84,7 +87,7 @@ export class LinkSession {
         const sent = this.#rpc_channel.send(frame, mesh_limits.rpc_hard_queue_bytes);
         if (!sent && this.#state !== 'ended') this.end('the peer does not read its answers');
       },
-      onHello: (version, generation, cluster) => this.#greeted(version, generation, cluster),
+      onHello: (...hello) => this.#greeted(...hello),
       onBad,
     });
     this.#raft_channel = new FrameChannel(raft, {
@@ -113,7 +116,7 @@ export class LinkSession {
     this.#cancelHello = parts.env.after(mesh_limits.hello_timeout_ms * parts.timeoutFactor(), () =>
       this.end('no hello in time'),
     );
-    this.rpc.hello(mesh_version, parts.generation, parts.cluster.own());
+    this.rpc.hello(mesh_version, parts.generation, parts.cluster.own(), parts.host);
   }
 
   get state(): 'greeting' | 'open' | 'refused' | 'ended' {
@@ -127,6 +130,11 @@ export class LinkSession {
 
   get peer_generation(): number {
     return this.#peer_generation;
+  }
+
+  /** Undefined before the greeting, and for a peer of release 0.2.0. */
+  get peer_host(): HostGreeting | undefined {
+    return this.#peer_host;
   }
 
   get heard_ms(): number {
@@ -166,6 +174,12 @@ export class LinkSession {
         member: this.#parts.member,
         dropped,
       });
+  }
+
+  /** Asks for a sign of life now. The session ends within seconds if none comes. */
+  challenge(): void {
+    this.#sending();
+    this.rpc.ping();
   }
 
   /** Sets the timer again after the kind of the link has changed. */
@@ -284,7 +298,7 @@ export class LinkSession {
     return now_ms + mesh_limits.tick_ms * factor;
   }
 
-  #greeted(version: number, generation: number, cluster: ClusterGeneration): void {
+  #greeted(version: number, generation: number, cluster: ClusterGeneration, host?: HostGreeting): void {
     if (version !== mesh_version) {
       this.end(`the peer uses mesh version ${version}, expected ${mesh_version}`);
       return;
@@ -303,6 +317,7 @@ export class LinkSession {
     this.#opened_ms = this.#parts.env.now_ms();
     this.#raft_moved = { at_ms: this.#opened_ms, writes: this.#raft_channel.writes };
     this.#peer_generation = generation;
+    this.#peer_host = host;
     this.#used_ms = this.#opened_ms;
     this.#idle_ping_ms *= 1 + this.#parts.env.random() / 4;
     this.#checkBy(this.#opened_ms + mesh_limits.ping_after_ms);

@@ -19,11 +19,49 @@ export interface ClusterGeneration {
   readonly recovered_by: string;
 }
 
+/** What a host says about itself in each greeting, because a copy of its disks has the same key. */
+export interface HostClaim {
+  readonly machine: { readonly id: string; readonly boot_id: string };
+  readonly name: string;
+  /** The boot of its node that the host's own state entitles it to; 0 if there is none. */
+  readonly rightful_boot: number;
+}
+
+export interface HostGreeting {
+  readonly claim: HostClaim;
+  /** The boot ID of the host with the receiver's key to which the sender is already connected; '' if there is none. */
+  readonly connected_to: string;
+}
+
+/** A peer has greeted on a new connection. */
+export interface Arrival extends HostGreeting {
+  readonly peer_id: string;
+  readonly address: string;
+  readonly is_dialled: boolean;
+  /** The open connection to a host with the same key. */
+  readonly connected: {
+    readonly claim: HostClaim;
+    readonly address: string;
+    readonly heard_ms: number;
+  } | null;
+}
+
+/** After `admit`, the connection of the agent that started last is kept. After `replace`, the new one is. */
+export type Verdict = 'admit' | 'replace' | 'refuse';
+
+export interface MeshHosts {
+  own(): HostClaim;
+  /** It is not asked about peers of release 0.2.0, which make no claim. */
+  admit(arrival: Arrival): Verdict;
+}
+
 /** What a mesh says of its cluster in every greeting, and whom it tells of a peer that says something else. */
 export interface MeshCluster {
   own(): ClusterGeneration;
   /** `member` greeted from another generation: nothing else passes between the two. */
   other(member: number, theirs: ClusterGeneration): void;
+  /** Without it, every host that has a member's key is admitted. */
+  readonly hosts?: MeshHosts;
 }
 
 export interface CallOptions<Note = unknown> {

@@ -4,7 +4,8 @@
  * In a full mesh only the lower peer ID dials. The other side may *knock*: an authenticated connection that carries
  * nothing and means "dial me now", so that a restarted host does not wait for the end of a back-off. Otherwise either
  * side dials. If both do, the lower peer ID greets on only one of the connections, so only one ever carries a call.
- * A newer connection replaces the one in use, unless it is from before the peer restarted.
+ * A newer connection replaces the one in use, unless it is from before the peer restarted, or from a host that is not
+ * admitted although it has the peer's key (`MeshHosts`).
  */
 
 import { Backoff } from '../runtime/backoff.ts';
@@ -20,7 +21,7 @@ import type { DialQueue } from './dial-queue.ts';
 import { mesh_limits, raft_protocol, rpc_protocol } from './limits.ts';
 import { LinkBacklog, notConnected, type SessionUse } from './link-backlog.ts';
 import { LinkSession } from './link-session.ts';
-import type { CallOptions, MeshCluster, MeshPeer, RpcHandler } from './mesh-types.ts';
+import type { CallOptions, MeshCluster, MeshPeer, RpcHandler, Verdict } from './mesh-types.ts';
 import type { LinkKind } from './standing-links.ts';
 import { errorText } from './wire.ts';
 
@@ -223,7 +224,7 @@ export class PeerLink {
       }
       this.#dialing?.abort();
     }
-    this.#begin(connection, half.raft, half.rpc);
+    this.#begin(connection, half.raft, half.rpc, false);
   }
 
   close(reason: string): void {
@@ -251,19 +252,26 @@ export class PeerLink {
     return half;
   }
 
-  #begin(connection: CarrierConnection, raft: CarrierStream, rpc: CarrierStream): LinkSession {
+  #begin(
+    connection: CarrierConnection,
+    raft: CarrierStream,
+    rpc: CarrierStream,
+    is_dialled: boolean,
+  ): LinkSession {
     const { env, generation, cluster, handlers } = this.#parts;
+    const connected_to = this.#current?.peer_host?.claim.machine.boot_id ?? '';
     const session = new LinkSession(connection, raft, rpc, {
       env,
       member: this.member,
       peer_id: this.peer_id,
       generation,
       cluster,
+      host: cluster.hosts && { claim: cluster.hosts.own(), connected_to },
       handlers,
       kind: () => this.#kind,
       timeoutFactor: this.#parts.timeoutFactor,
       onKept: (kept) => this.#backlog.sendOn(kept),
-      onOpen: (opened) => this.#opened(opened),
+      onOpen: (opened) => this.#opened(opened, is_dialled),
       onRaft: (frame) => this.#parts.onRaft(this.member, frame),
       onEnd: (ended, reason) => this.#ended(ended, reason),
     });
@@ -271,9 +279,37 @@ export class PeerLink {
     return session;
   }
 
-  #opened(session: LinkSession): void {
+  #judge({ peer_host, connection }: LinkSession, is_dialled: boolean): Verdict {
+    const { hosts } = this.#parts.cluster;
+    if (hosts === undefined || peer_host === undefined) return 'admit';
+    const current = this.#current;
+    const connected = current?.peer_host
+      ? {
+          claim: current.peer_host.claim,
+          address: current.connection.remote_address,
+          heard_ms: current.heard_ms,
+        }
+      : null;
+    return hosts.admit({
+      ...peer_host,
+      peer_id: this.peer_id,
+      address: connection.remote_address,
+      is_dialled,
+      connected,
+    });
+  }
+
+  #opened(session: LinkSession, is_dialled: boolean): void {
     const former = this.#current;
-    if (former !== null && session.peer_generation < former.peer_generation) {
+    const verdict = this.#judge(session, is_dialled);
+    if (verdict === 'refuse') {
+      session.end('another host has the place of this member');
+      // Either finds out whether the original still answers.
+      if (former !== null) former.challenge();
+      else if (!is_dialled) this.want();
+      return;
+    }
+    if (verdict === 'admit' && former !== null && session.peer_generation < former.peer_generation) {
       session.end(
         `a connection from before the peer restarted (generation ${session.peer_generation}, now ${former.peer_generation})`,
       );
@@ -397,7 +433,7 @@ export class PeerLink {
       (made) => {
         finish();
         this.#outbound = {
-          session: this.#begin(made.connection, made.raft, made.rpc),
+          session: this.#begin(made.connection, made.raft, made.rpc, true),
           since_ms: env.now_ms(),
         };
       },

@@ -138,6 +138,18 @@ export type BalloonState =
   | 'no-driver'
   | 'not-following';
 
+/** A host that has the key of a node, and is refused because it is not that node's machine. */
+export interface NodeCopy {
+  /** The UUID of the node. */
+  readonly node: string;
+  /** The name that the host gives itself. */
+  readonly name: string;
+  /** Where it connects from; '' if the host reports itself. */
+  readonly ip: string;
+  /** '' if the machine has no identity. */
+  readonly machine_id: string;
+}
+
 export interface LiveNode extends DiskSpace {
   readonly boot: number;
   readonly total_memory_mib: number;
@@ -221,6 +233,8 @@ export interface LiveNode extends DiskSpace {
   readonly storage_problems?: readonly string[];
   /** Filters and network services that fail, or were just repaired. Absent: none. */
   readonly network_problems?: readonly string[];
+  /** The copies of other nodes that it has refused. Absent: none. */
+  readonly copies?: readonly NodeCopy[];
   /** Earlier releases have no probes. */
   readonly probes?: ProbeReport;
   /** Guests that shut themselves down here, and the epoch that they had. Absent: none. */

@@ -19,6 +19,11 @@ export const runbooks = {
     kinds: ['quorum-lost', 'no-quorum'],
     texts: [/no leader answered/, /no quorum confirmed/, /cluster has no leader/, /there is no leader:/],
   },
+  'copied-host': {
+    title: 'A host was copied, or has new hardware',
+    kinds: ['node-copied'],
+    texts: [/has a copy of the data directory of node/, /was on another machine/],
+  },
   'change-address': {
     title: 'Change addresses or names',
     kinds: [],

@@ -1,12 +1,12 @@
 /** Hosts lose their system disk or all their disks (docs/runbooks/replace-host.md), with real agents and files. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { imageNames } from './image-names.ts';
-import { cli, cliOk, rowOf, statusOf, suiteLab, waitForVoters, waitUntil } from './support.ts';
+import { cli, cliOk, rowOf, statusOf, suiteLab, waitForVoters, waitUntil, withLab } from './support.ts';
 
 const started = suiteLab({ hypervisor: 'kvm' });
 
@@ -106,4 +106,38 @@ test('a reinstalled host takes its former place', { timeout: 600_000 }, async (t
     assert.deepEqual([pnode, kept_replicas, hasData('n3', 'only')], ['n3', ['n2'], true]);
     await skein('instance startup only');
   });
+});
+
+test('a copy of a data directory is refused on another machine', { timeout: 300_000 }, async (t) => {
+  const lab = await withLab(t, { nodes: 4 });
+  const skein = (line: string) => cliOk(lab, 'n1', line.split(' '));
+  const [original, other] = [lab.node('n3'), lab.node('n4')];
+  await skein('node remove --force n4');
+  await labPowerOff(lab, 'n4');
+  rmSync(other.data_dir, { recursive: true });
+  // The hosts of a lab share their process IDs, so the copy would see the original's keeper.
+  cpSync(original.data_dir, other.data_dir, {
+    recursive: true,
+    filter: (path) => !path.endsWith('keeper.pid'),
+  });
+  const { boot } = await rowOf(lab, 'n1', 'node', 'n3');
+  await labPowerOn(lab, 'n4');
+
+  const alerts = async () => (await cli(lab, 'n1', ['alert', 'list'])).stdout.replace(/\s+/g, ' ');
+  await waitUntil(async () => /Another machine claims to be node n3/.test(await alerts()), 'the alert');
+  assert.match(await alerts(), /n4 \(.*\) has the data directory of n3 \(/);
+  assert.doesNotMatch(await alerts(), /--primary-ip/);
+  const copy = (await statusOf(lab, 'n4'))!;
+  assert.deepEqual([copy.lease_valid, (await statusOf(lab, 'n3'))!.lease_valid], [false, true]);
+  assert.doesNotMatch(copy.warnings.join(), /--primary-ip|renumber/);
+  assert.equal((await rowOf(lab, 'n1', 'node', 'n3')).boot, boot);
+
+  await labPowerOff(lab, 'n3');
+  await waitUntil(async () => (await rowOf(lab, 'n1', 'node', 'n3')).health === 'lost', 'n3 to be lost');
+  assert.equal((await statusOf(lab, 'n4'))!.lease_valid, false);
+  await skein('node confirm-off --yes n3');
+  await waitUntil(
+    async () => (await statusOf(lab, 'n4'))?.lease_valid === true,
+    'the new machine to get a lease',
+  );
 });

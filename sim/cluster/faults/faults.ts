@@ -10,6 +10,7 @@ import type { SimCluster } from '../cluster.ts';
 import type { SimHost } from '../host/sim-host.ts';
 import { Ambushes } from './ambushes.ts';
 import { startClockFaults } from './clock-faults.ts';
+import { startCloneFaults } from './clone-faults.ts';
 import { CopyFaults } from './copy-faults.ts';
 import { Disaster } from './disaster.ts';
 import { DiskFaults } from './disk-faults.ts';
@@ -91,6 +92,7 @@ export class Faults {
       );
     startClockFaults(this.#scene, (own, mean_ms, strike) => this.#repeat(own, calm * mean_ms, strike));
     startHostChanges(this.#scene, this.#settings);
+    startCloneFaults(this.#scene, this.#settings);
     if (disaster !== null)
       acts.after(disaster * duration_ms, () => {
         if (this.#scene.on) this.#disaster.strike(this.#disks.damaged);

@@ -186,7 +186,12 @@ export class SimAgent {
   }
 
   #parts() {
-    return { options: this.#options(), env: this.#env, boot: this.#keeper!.boot };
+    return {
+      options: this.#options(),
+      env: this.#env,
+      boot: this.#keeper!.boot,
+      boot_id: this.#keeper!.boot_id,
+    };
   }
 
   #asClient<T>(act: () => Promise<T>): Promise<T> {

@@ -75,6 +75,14 @@ class Inode {
     this.pages.set(page, next);
   }
 
+  /** A file with the same bytes, all of them durable. */
+  copy(): Inode {
+    const copy = new Inode();
+    copy.size = this.size;
+    for (const [page, bytes] of this.pages) copy.pages.set(page, bytes.slice());
+    return copy;
+  }
+
   read(): Uint8Array {
     const all = new Uint8Array(this.size);
     for (const [page, bytes] of this.pages) {
@@ -159,6 +167,12 @@ export class SimDisk {
   wipe(): void {
     this.#names = new Map();
     this.#durable_names = new Map();
+  }
+
+  /** Takes the files of another disk as they are now, like a snapshot of a file system. */
+  copyFrom(other: SimDisk): void {
+    this.#names = new Map([...other.#names].map(([name, inode]) => [name, inode.copy()]));
+    this.#durable_names = new Map(this.#names);
   }
 
   /** @param keep from 0 to 1: how much of a change that was not synced reached the disk. */

@@ -16,6 +16,7 @@ import { direct_placement_service } from '../../../src/node/cluster/leader/place
 import type { Env } from '../../../src/runtime/env.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { World } from '../world.ts';
+import { DataBackup } from './data-backup.ts';
 import { Kernel } from './kernel.ts';
 import { SimMasterIp } from './master-ip.ts';
 import { newMirrorStore, SimGate } from './mirror.ts';
@@ -54,8 +55,11 @@ export interface HostTold {
 
 export class SimHost {
   readonly name: string;
+  /** Its name in the network, and its key unless it is a clone. */
   readonly peer_id: string;
   ip: string;
+  /** The identity in its firmware; '' if it has none. */
+  machine_id: string;
   was_readdressed = false;
   readonly log_disk = new SimDisk();
   readonly image = new SimImage();
@@ -85,7 +89,7 @@ export class SimHost {
   readonly #clock: HostClock & { rate: number };
   /** What the clock showed when its rate was set, and when that was. */
   #clock_from = { shown_ms: 1_000, at_ms: 0 };
-  readonly #keeper_file: KeeperFile = { boot: 0, master: null, released: {}, fence_test: null };
+  readonly #keeper_file: KeeperFile = { boot: 0, boot_id: '', master: null, released: {}, fence_test: null };
   readonly #told: HostTold;
   readonly #former_rates: { readonly rate: number; readonly until_ms: number }[] = [];
   #booted_ms = 0;
@@ -96,6 +100,7 @@ export class SimHost {
   #agents = 0;
   #slow_start_ms = 0;
   #boots = 0;
+  #key: string;
   #frozen = false;
   #on_network = false;
   #mesh: MeshCore | null = null;
@@ -104,12 +109,14 @@ export class SimHost {
   #shuts_down: 'off' | 'on' | null = null;
   #slow_until_ms = 0;
 
-  constructor(world: World, index: number, rate: number, told: HostTold) {
+  constructor(world: World, index: number, rate: number, told: HostTold, name = `n${index}`) {
     this.#world = world;
     this.#told = told;
     this.#knobs = world.fork();
-    this.name = `n${index}`;
+    this.name = name;
     this.peer_id = `peer-${index}`;
+    this.#key = this.peer_id;
+    this.machine_id = world.habits.no_machine_ids ? '' : `machine-${index}`;
     this.ip = `10.0.${index >> 8}.${index & 255}`;
     this.#clock = {
       rate,
@@ -267,7 +274,7 @@ export class SimHost {
   wipe(): void {
     this.powerOff();
     for (const store of [this.log_disk, this.image, this.journal, this.membership]) store.wipe();
-    this.#boots = 0;
+    this.#keeper_file.boot = 0;
     this.#keeper_file.fence_test = null;
     this.#note('is wiped');
   }
@@ -280,6 +287,14 @@ export class SimHost {
     if (this.#agent === null) return;
     this.#endAgent(true);
     this.#keeper?.keeper.agentEnded(null);
+  }
+
+  /** Its data directory becomes a copy of another host's, including the key. */
+  cloneFrom(original: SimHost): void {
+    this.powerOff();
+    new DataBackup(original, original.#keeper_file).restoreTo(this, this.#keeper_file);
+    this.#key = original.#key;
+    this.#note(`is a clone of ${original.name}`);
   }
 
   /** It burns down. */
@@ -417,9 +432,9 @@ export class SimHost {
   #startKeeper(kernel: Kernel): void {
     const proc = new SimProcess(`${this.name} keeper`, this.#world.time, this.#clock);
     if (this.#frozen) proc.freeze();
-    // Rises exactly when the boot id changed.
-    if (this.#keeper_file.boot !== this.#boots) this.#keeper_file.released = {};
-    this.#keeper_file.boot = this.#boots;
+    const file = this.#keeper_file;
+    const boot_id = `${this.name}-${this.#boots}`;
+    if (file.boot_id !== boot_id) Object.assign(file, { boot: file.boot + 1, boot_id, released: {} });
     const keeper = new SimKeeper({
       world: this.#world,
       host: this.name,
@@ -545,7 +560,8 @@ export class SimHost {
       return proc.sleep(takes_ms);
     };
     return {
-      peer_id: this.peer_id,
+      peer_id: this.#key,
+      machine_id: this.machine_id,
       sealer: sim_sealer,
       measures: {
         disk: () =>
@@ -577,7 +593,8 @@ export class SimHost {
       openMesh: async (self_member, cluster) => {
         const addresses = self_member === 0 ? [] : [`/ip4/${this.ip}/tcp/1820`];
         const mesh = this.#world.links.network.createMesh({
-          peer_id: this.peer_id,
+          peer_id: this.#key,
+          name: this.peer_id,
           self_member,
           addresses,
           generation: meshGeneration(env),

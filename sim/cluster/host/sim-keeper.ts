@@ -44,6 +44,7 @@ import type { SimWatchdog } from './sim-watchdog.ts';
 
 export interface KeeperFile {
   boot: number;
+  boot_id: string;
   /** Of this boot. */
   released: Record<string, number>;
   master: MasterIpParams | null;
@@ -248,7 +249,7 @@ export class SimKeeper {
     beat();
     const client: KeeperClient = {
       boot: welcome.boot,
-      boot_id: `boot-${welcome.boot}`,
+      boot_id: file.boot_id,
       watchdog: this.#watchdog.facts,
       fence_test: this.#fence_test,
       // Its line comes at once: it only ever says more.

@@ -68,6 +68,13 @@ export class SimImage {
     this.#read = new Map();
   }
 
+  /** Takes the durable content of another image. */
+  copyFrom(other: SimImage): void {
+    this.wipe();
+    this.#meta = other.#meta;
+    this.#objects = new Map(other.#objects);
+  }
+
   /** Most of an image is as it was when the agent started last. */
   #changes(): readonly Change[] {
     const read = new Map<string, ReadObject>();
@@ -149,6 +156,11 @@ export class SimRecords {
 
   wipe(): void {
     this.#texts = new Map();
+  }
+
+  /** Takes the durable content of other records. */
+  copyFrom(other: SimRecords): void {
+    this.#texts = new Map(other.#texts);
   }
 
   /** @param lands whether the next write that is under way reaches the disk */

@@ -28,6 +28,9 @@ export class LeaseOracles {
   /** Host and boot by instance and epoch. */
   readonly #started = new Map<string, string>();
 
+  /** Of a clone, returns its original while that has a lease. Set by the cluster. */
+  rivalOf: (host: string) => string | undefined = () => undefined;
+
   constructor(fail: (what: string) => void) {
     this.#fail = fail;
   }
@@ -61,6 +64,8 @@ export class LeaseOracles {
   /** The answer is to the host's own renewal, so its keeper may rely on it. */
   granted(host: string, grant: Grant, latest_term: number): void {
     this.checkTerm(host, grant, latest_term);
+    const original = this.rivalOf(host);
+    if (original !== undefined) this.#fail(`O1: ${host} is granted a lease while ${original} has one`);
     const ends = this.#granted.get(host) ?? [];
     ends.push(grant.sent_at_ms + grant.lease_ms);
     if (ends.length > grants_kept) ends.shift();

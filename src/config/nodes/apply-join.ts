@@ -20,6 +20,7 @@ import { forgetUnseen, unseenNodes } from '../cluster/apply-recover.ts';
 import * as is from '../field-schemas.ts';
 import { horizonMs } from '../ha/failover-timeout.ts';
 import { meta_key } from '../keys.ts';
+import { checkLevel } from '../levels.ts';
 import { lifetimeKey, validityOf } from '../lifetimes/lifetime.ts';
 import type { JoinToken, Node } from '../model.ts';
 import { type CommandWith, command } from '../store/declare-command.ts';
@@ -51,6 +52,7 @@ const node_join_fields = {
   boot: is.count,
   /** Identifies the run of the joining agent, which started as a non-member. Absent in entries of early versions. */
   life: z.exactOptional(is.id),
+  machine: z.exactOptional(schemas.machine),
 };
 
 export const join_commands = {
@@ -64,7 +66,8 @@ export const join_commands = {
 
 /** Uses up a join token. The token stays, bound to the peer that used it: this peer may ask again, and no other. */
 function applyNodeJoin(draft: Draft, asked: NodeJoin): NodeJoined {
-  draft.cluster();
+  const { feature_level } = draft.cluster();
+  if (asked.machine) checkLevel('the machine of a node', feature_level);
   const token = tokenFor(draft, asked);
   const present = nodeOf(draft, asked.peer_id);
   const replaced = replacedNode(draft, token);
@@ -123,6 +126,7 @@ function applyNodeJoin(draft: Draft, asked: NodeJoin): NodeJoined {
     master_capable: token.master_capable,
     vm_capable: token.vm_capable,
     boot: command.boot,
+    ...(command.machine && { machine: command.machine }),
     health: 'member',
     health_since: command.time,
     health_reason: '',

@@ -13,7 +13,7 @@ import { recordHealth } from '../ha/apply-failovers.ts';
 import { isLostTooOften, withLoss } from '../ha/losses.ts';
 import { isPlannedDown } from '../ha/planned-shutdown.ts';
 import { meta_key } from '../keys.ts';
-import { levelHas } from '../levels.ts';
+import { checkLevel, levelHas } from '../levels.ts';
 import type { Node, PowerOff } from '../model.ts';
 import { refuseUnreached } from '../networks/apply-network.ts';
 import { forgetSnapshotCopies } from '../snapshots/apply-snapshot.ts';
@@ -139,16 +139,22 @@ export const node_commands = {
   }),
   /**
    * Records a higher boot number, seen in a lease renewal. The node then counts as powered, and a fence confirmation of
-   * the earlier boot ends, as does a planned shutdown. Does nothing for a lower or equal number. Result: the boot number in force.
+   * the earlier boot ends, as does a planned shutdown. A lower or equal number changes nothing, except that the
+   * machine of the present boot is recorded if it is not known yet. Result: the boot number in force.
    */
   'node-boot': command({
     level: 1,
-    fields: { uuid: is.id, boot: is.count },
+    fields: { uuid: is.id, boot: is.count, machine: z.exactOptional(schemas.machine) },
     apply(draft, command): number {
       const node = draft.node(command.uuid);
+      const { machine } = command;
+      if (machine) checkLevel('the machine of a node', draft.cluster().feature_level);
+      // Nobody has modified the node, so its serial number stays.
+      if (machine && command.boot === node.boot && !node.machine)
+        draft.put('nodes', node.uuid, { ...node, machine });
       if (command.boot <= node.boot) return node.boot;
-      const { powered: _, word: __, ...rest } = node;
-      const booted = { ...rest, boot: command.boot };
+      const { powered: _, word: __, machine: ___, ...rest } = node;
+      const booted = { ...rest, boot: command.boot, ...(machine && { machine }) };
       const is_back =
         isPlannedDown(node) && levelHas(draft.cluster().feature_level, 'a shutdown that ends with a boot');
       draft.put(

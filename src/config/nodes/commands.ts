@@ -30,6 +30,8 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
 }
 
 export function forgetAbove(draft: Draft, level: number): void {
+  for (const { machine, ...node } of [...draft.values('nodes')])
+    if (level < 6 && machine) draft.put('nodes', node.uuid, node);
   for (const { planned_restart, awaits_instances, ...node } of [...draft.values('nodes')])
     if (level < 5 && (planned_restart || awaits_instances)) draft.put('nodes', node.uuid, node);
   for (const { cpu_support, ballooned, ...node } of [...draft.values('nodes')])

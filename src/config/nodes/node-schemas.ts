@@ -50,6 +50,13 @@ export const cpuSupport = z.strictObject({
   flags: cpuWords,
 });
 
+/** The machine that a host runs on, and the boot of its kernel. */
+export const machine = z.strictObject({
+  /** From its firmware; '' if it has no identity. */
+  id: z.string().max(64),
+  boot_id: z.string().min(1).max(128),
+});
+
 /** A successful test: the watchdog was no longer fed, and the host ran for `lived_ms` and came back in a later boot. */
 export const watchdogTest = z.strictObject({
   identity: is.text,
@@ -193,6 +200,8 @@ export const node = z.strictObject({
   secrets_key: z.exactOptional(is.text),
   /** The highest boot number that it was seen with. Ownership of an instance is valid for one boot. */
   boot: is.count,
+  /** Where that boot runs. It is recorded from feature level 6. */
+  machine: z.exactOptional(machine),
   health: nodeHealth,
   health_since: is.time,
   health_reason: is.text,

@@ -2,7 +2,7 @@
  * The frames of `/skein/rpc/1`: arrays, the kind first. Parsing checks every field; what does not parse is the
  * peer's breach of protocol and ends its connection.
  */
-import type { ClusterGeneration } from '../mesh-types.ts';
+import type { ClusterGeneration, HostGreeting } from '../mesh-types.ts';
 import { decodeWire, encodeWire, errorText } from '../wire.ts';
 
 export type RpcFrame =
@@ -11,6 +11,7 @@ export type RpcFrame =
       readonly version: number;
       readonly generation: number;
       readonly cluster: ClusterGeneration;
+      readonly host?: HostGreeting;
     }
   | { readonly kind: 'request'; readonly id: number; readonly method: string; readonly params: unknown }
   | { readonly kind: 'answer'; readonly id: number; readonly result: unknown }
@@ -59,6 +60,7 @@ export function encodeRpcFrame(frame: RpcFrame): Uint8Array {
         frame.cluster.generation,
         frame.cluster.recovered_s,
         frame.cluster.recovered_by,
+        ...(frame.host ? hostElements(frame.host) : []),
       ]);
     case 'request':
       return encodeWire([tag.request, frame.id, frame.method, frame.params]);
@@ -92,7 +94,13 @@ export function decodeRpcFrame(bytes: Uint8Array): RpcFrame {
   const at: readonly unknown[] = value;
   switch (at[0]) {
     case tag.hello:
-      return { kind: 'hello', version: number(at, 1), generation: number(at, 2), cluster: clusterIn(at) };
+      return {
+        kind: 'hello',
+        version: number(at, 1),
+        generation: number(at, 2),
+        cluster: clusterIn(at),
+        ...hostIn(at),
+      };
     case tag.request:
       return { kind: 'request', id: number(at, 1), method: text(at, 2), params: at[3] };
     case tag.answer:
@@ -120,6 +128,18 @@ export function decodeRpcFrame(bytes: Uint8Array): RpcFrame {
 function clusterIn(at: readonly unknown[]): ClusterGeneration {
   if (at.length <= 3) return first_generation;
   return { generation: number(at, 3), recovered_s: number(at, 4), recovered_by: text(at, 5).slice(0, 255) };
+}
+
+function hostElements({ claim, connected_to }: HostGreeting): readonly unknown[] {
+  return [claim.machine.id, claim.machine.boot_id, claim.name, claim.rightful_boot, connected_to];
+}
+
+/** Release 0.2.0 says nothing about its host. */
+function hostIn(at: readonly unknown[]): { readonly host?: HostGreeting } {
+  if (at.length < 11) return {};
+  const machine = { id: text(at, 6).slice(0, 64), boot_id: text(at, 7).slice(0, 128) };
+  const claim = { machine, name: text(at, 8).slice(0, 255), rightful_boot: number(at, 9) };
+  return { host: { claim, connected_to: text(at, 10) } };
 }
 
 function number(at: readonly unknown[], index: number): number {

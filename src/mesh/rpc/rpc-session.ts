@@ -4,7 +4,7 @@
  */
 
 import type { MeshEnv } from '../carrier.ts';
-import type { CallOptions, ClusterGeneration, RpcHandler } from '../mesh-types.ts';
+import type { CallOptions, ClusterGeneration, HostGreeting, RpcHandler } from '../mesh-types.ts';
 import { RpcCalls } from './rpc-calls.ts';
 import { decodeRpcFrame, encodeRpcFrame, first_generation, RpcFrameError } from './rpc-frame.ts';
 import { RpcServe } from './rpc-serve.ts';
@@ -23,7 +23,12 @@ export interface RpcSessionParts {
   readonly control: (frame: Uint8Array) => void;
   /** A request, `release` or `keep` has arrived. */
   readonly onSignal: (kind: 'request' | 'release' | 'keep') => void;
-  readonly onHello: (version: number, generation: number, cluster: ClusterGeneration) => void;
+  readonly onHello: (
+    version: number,
+    generation: number,
+    cluster: ClusterGeneration,
+    host?: HostGreeting,
+  ) => void;
   /** The peer broke the protocol; the owner ends the connection. */
   readonly onBad: (reason: string) => void;
 }
@@ -51,8 +56,10 @@ export class RpcSession {
   }
 
   /** Always the first frame of each side. */
-  hello(version: number, generation: number, cluster: ClusterGeneration): void {
-    this.#parts.control(encodeRpcFrame({ kind: 'hello', version, generation, cluster }));
+  hello(version: number, generation: number, cluster: ClusterGeneration, host?: HostGreeting): void {
+    this.#parts.control(
+      encodeRpcFrame({ kind: 'hello', version, generation, cluster, ...(host && { host }) }),
+    );
   }
 
   call(method: string, params: unknown, options: CallOptions): Promise<unknown> {
@@ -85,7 +92,7 @@ export class RpcSession {
     switch (frame.kind) {
       case 'hello':
         this.#greeted = true;
-        this.#parts.onHello(frame.version, frame.generation, frame.cluster);
+        this.#parts.onHello(frame.version, frame.generation, frame.cluster, frame.host);
         return;
       case 'request':
         this.#serve.onRequest(frame.id, frame.method, frame.params);

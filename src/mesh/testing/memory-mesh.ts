@@ -1,7 +1,7 @@
 /**
  * An in-memory network of meshes for simulation and tests: the same mesh code as in production over connections that
  * exist only here, in the time that is handed in. Deterministic: it has no clock, timer or chance of its own.
- * Hosts are named by their peer ids.
+ * Hosts are named by their peer ids, except for a copy of a host, which has a name of its own.
  */
 
 import {
@@ -20,6 +20,8 @@ export type CutDirection = 'both' | 'a-to-b' | 'b-to-a';
 
 export interface MemoryMeshOptions {
   readonly peer_id: string;
+  /** Its name in cuts and kills; its peer id if not given. */
+  readonly name?: string;
   readonly self_member: number;
   /** Where others dial it; `/memory/PEER` if not given. */
   readonly addresses?: readonly string[];
@@ -47,6 +49,7 @@ export interface MemoryNetwork {
 type IsStall = (from: string, to: string) => boolean;
 
 interface Host {
+  readonly name: string;
   readonly peer_id: string;
   readonly addresses: readonly string[];
   /** Of a host that is dead: {@link nobody}, so that connections that others still have do not keep all of its life. */
@@ -85,17 +88,17 @@ class Network implements MemoryNetwork {
   }
 
   createMesh(options: MemoryMeshOptions): MeshCore {
-    const { peer_id } = options;
-    if (this.#hosts.get(peer_id)?.state === 'alive') throw new Error(`a host ${peer_id} is alive already`);
+    const { peer_id, name = peer_id } = options;
+    if (this.#hosts.get(name)?.state === 'alive') throw new Error(`a host ${name} is alive already`);
     const core = new MeshCore({ ...options, env: options.env ?? this.#env });
     const addresses = options.addresses ?? [`/memory/${peer_id}`];
-    const host: Host = { peer_id, addresses, events: core, connections: new Set(), state: 'alive' };
+    const host: Host = { name, peer_id, addresses, events: core, connections: new Set(), state: 'alive' };
     this.#listen(host);
     const carrier: Carrier = {
       peer_id,
       addresses,
       dial: (to, address, signal) => this.#dial(host, to, address, signal),
-      probe: (address, timeout_ms) => this.#probe(peer_id, address, timeout_ms),
+      probe: (address, timeout_ms) => this.#probe(name, address, timeout_ms),
       disconnect: (to, reason) => {
         for (const connection of [...host.connections])
           if (connection.peer_id === to) connection.abort(reason);
@@ -114,9 +117,9 @@ class Network implements MemoryNetwork {
    * hold the former life, which holds the one before.
    */
   #listen(host: Host): void {
-    const { peer_id, addresses } = host;
-    const former = this.#hosts.get(peer_id);
-    this.#hosts.set(peer_id, host);
+    const { name, addresses } = host;
+    const former = this.#hosts.get(name);
+    this.#hosts.set(name, host);
     for (const address of former?.addresses ?? []) {
       const left = this.#listening.get(address)!.filter((one) => one !== former);
       this.#listening.set(address, left);
@@ -174,11 +177,11 @@ class Network implements MemoryNetwork {
       if (from.state !== 'alive') return fail('unreachable', 'this host is dead');
       const target = this.#hostAt(address);
       if (target === undefined) return fail('unreachable', `nothing at ${address}`);
-      const there = this.#pipe(from.peer_id, target.peer_id);
-      const back = this.#pipe(target.peer_id, from.peer_id);
+      const there = this.#pipe(from.name, target.name);
+      const back = this.#pipe(target.name, from.name);
       const drop = () => {
-        this.#drop(from.peer_id, target.peer_id, there);
-        this.#drop(target.peer_id, from.peer_id, back);
+        this.#drop(from.name, target.name, there);
+        this.#drop(target.name, from.name, back);
       };
       there.send(() => {
         if (signal.aborted) return drop();
@@ -224,9 +227,9 @@ class Network implements MemoryNetwork {
   #probe(from: string, address: string, timeout_ms: number): Promise<boolean> {
     const target = this.#hostAt(address);
     const passes = (a: string, b: string) => !this.#cuts.has(pairKey(a, b)) || this.#isStall(a, b);
-    const answers = target?.state === 'alive' && passes(from, target.peer_id) && passes(target.peer_id, from);
+    const answers = target?.state === 'alive' && passes(from, target.name) && passes(target.name, from);
     const delay_ms = answers
-      ? 2 * (this.#delays.get(pairKey(from, target.peer_id)) ?? this.#default_delay_ms)()
+      ? 2 * (this.#delays.get(pairKey(from, target.name)) ?? this.#default_delay_ms)()
       : timeout_ms;
     return new Promise(
       (resolve) => void this.#env.after(Math.min(delay_ms, timeout_ms), () => resolve(delay_ms < timeout_ms)),

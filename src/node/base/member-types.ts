@@ -4,7 +4,7 @@ import type { Change, StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { ProbeReport } from '../../ops/host-problems.ts';
-import type { LiveNode } from '../../ops/types.ts';
+import type { LiveNode, NodeCopy } from '../../ops/types.ts';
 import type { AddressProblem } from '../../ops/verbs/host-verbs.ts';
 import type { Env } from '../../runtime/env.ts';
 import type { LeaderClient } from '../cluster/leader/leader-client.ts';
@@ -65,6 +65,10 @@ export interface Member {
   /** Whether an instance of this node would start once its disks are here. */
   checkArrival(instance: Instance): Promise<DryStart>;
   addressProblems(): Promise<readonly AddressProblem[]>;
+  /** The copies of nodes that this host has refused, and this host itself if it is one. */
+  copies(): readonly NodeCopy[];
+  /** Whether other nodes are connected to another host with this host's key. */
+  hasRival(): boolean;
   /** What holds repair back in the whole cluster, as the leader said with a read just now; '': nothing, or not known. */
   repairHeld(): string;
   /** How many committed entries each member lacked when the leader last heard of it; by member number. */

@@ -80,6 +80,8 @@ export interface LeaderDutiesDeps {
   readonly mesh_since_ms: number;
   /** A member was taken out of the Raft group: tell it while it may still hear. */
   memberRemoved(member: number): Promise<void>;
+  /** {@link HaLoopDeps.onUnconfirmed} */
+  onUnconfirmed(node_uuid: string): void;
   /** Of another host, by an out-of-band program. */
   isPowered(program: string, node: string): Promise<boolean>;
   powerOff(program: string, node: string): Promise<void>;
@@ -120,6 +122,8 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     applied: () => replica.status().applied,
     ha: () => state.get('cluster', 'cluster')?.ha ?? default_ha,
     loggedBoot: (uuid) => state.get('nodes', uuid)?.boot ?? null,
+    loggedMachine: (uuid) => state.get('nodes', uuid)?.machine,
+    successionRefusal: (uuid, earlier, later) => ha.successionRefusal(uuid, earlier, later),
     hold: () => {
       if (awaitsPeer()) return true;
       const { ha } = state.get('cluster', 'cluster') ?? { ha: default_ha };
@@ -162,6 +166,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     isPowered: deps.isPowered,
     powerOff: deps.powerOff,
     onSilence: nodesChanged,
+    onUnconfirmed: deps.onUnconfirmed,
     cold_start: {
       is_cold: deps.is_cold,
       live: () => granter.live(),

@@ -7,6 +7,7 @@ import type { Drivers } from '../base/host/drivers.ts';
 import { isDestroyed } from '../base/store/destroyed.ts';
 import type { MasterRole } from '../cluster/leader/master-role.ts';
 import { createMasterRole } from '../cluster/leader/master-role.ts';
+import type { HostAdmission } from '../cluster/membership/host-admission.ts';
 import type { MemberFile } from '../cluster/membership/member-file.ts';
 import { tellRemoved } from '../cluster/membership/tell-removed.ts';
 import type { EventHooks } from '../local/hooks/event-hooks.ts';
@@ -49,6 +50,7 @@ export interface LeadershipDeps
   readonly drivers: Pick<Drivers, 'master_ip' | 'power'>;
   readonly events: Pick<EventLog, 'note'>;
   readonly event_hooks: EventHooks;
+  readonly admission: Pick<HostAdmission, 'isOnOtherMachine' | 'noteUnconfirmed'>;
 }
 
 export interface Leadership {
@@ -80,6 +82,8 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
       const status = replica.status();
       if (closing || status.role !== 'leader' || !status.established) return null;
       if (duties?.awaitsPeer() ?? status.configuration.voters.length === 1) return null;
+      // A copy of the only voter elects itself.
+      if (deps.admission.isOnOtherMachine()) return null;
       const now_ms = env.now_ms();
       if (now_ms < address_free_ms) return null;
       const deadline_ms = status.quorum_at_ms + options.timing.tick_ms * options.timing.election_ticks;
@@ -166,6 +170,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
           placement: deps.placement,
           mesh_since_ms: deps.mesh_since_ms,
           memberRemoved: (member) => tellRemoved({ env, mesh, state }, member),
+          onUnconfirmed: (uuid) => deps.admission.noteUnconfirmed(uuid),
           isPowered: (program, node) => drivers.power.isPowered(program, node),
           async powerOff(program, node) {
             await drivers.power.outOfBand(program, 'power-off', node, power_off_timeout_ms);

@@ -17,6 +17,7 @@ import { createLeaderClient } from '../cluster/leader/leader-client.ts';
 import { createLeaderReads } from '../cluster/leader/leader-reads.ts';
 import { timeoutFactor } from '../cluster/lease/timeout-factor.ts';
 import { watchAddresses } from '../cluster/membership/address-watch.ts';
+import { createHostAdmission } from '../cluster/membership/host-admission.ts';
 import type { MemberFile } from '../cluster/membership/member-file.ts';
 import type { PeerDirectory } from '../cluster/membership/peer-directory.ts';
 import { finishRejoin, watchOwnNumber } from '../cluster/membership/rejoin.ts';
@@ -62,10 +63,18 @@ export async function openMember(deps: MemberDeps) {
   const { log, last } = watchLog(opened.log);
   const { state } = machine;
   const journal = await openJournal(await host.openJournalRecords());
-  const mesh = await host.openMesh(
-    file.member,
-    meshCluster({ env, state, file, superseded: deps.superseded }),
-  );
+  const own_machine = { id: host.machine_id, boot_id: deps.keeper.boot_id };
+  const admission = createHostAdmission({
+    env,
+    state,
+    node_uuid: file.node_uuid,
+    host_name: deps.options.name,
+    machine: own_machine,
+  });
+  const mesh = await host.openMesh(file.member, {
+    ...meshCluster({ env, state, file, superseded: deps.superseded }),
+    hosts: admission,
+  });
   const mesh_since_ms = env.now_ms();
   const placement = host.openPlacement();
   return {
@@ -80,6 +89,8 @@ export async function openMember(deps: MemberDeps) {
     journal,
     mesh,
     mesh_since_ms,
+    own_machine,
+    admission,
     placement,
   };
 }

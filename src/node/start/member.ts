@@ -53,6 +53,8 @@ function viewOf(
       ),
     ],
     addressProblems: addresses.problems,
+    copies: parts.admission.copies,
+    hasRival: parts.admission.hasRival,
     probeNow: node.probeNow,
     checkArrival: (instance) => checkArrival(node.world, instance),
     repairHeld: () => duties()?.held() ?? reads.repairHeld(),

@@ -2,6 +2,7 @@
 
 import type { Command } from '../../config/commands.ts';
 import { haParams, timeScale } from '../../config/ha/ha-settings.ts';
+import type { Machine as NodeMachine } from '../../config/nodes/tables.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { KeeperClient } from '../../keeper/keeper-client.ts';
 import type { Env } from '../../runtime/env.ts';
@@ -15,6 +16,7 @@ import type { Machine } from '../base/store/machine.ts';
 import type { Mesh } from '../base/typed-mesh.ts';
 import type { LeaderClient } from '../cluster/leader/leader-client.ts';
 import { type NodeLease, startNodeLease } from '../cluster/lease/start.ts';
+import type { HostAdmission } from '../cluster/membership/host-admission.ts';
 import type { MemberFile } from '../cluster/membership/member-file.ts';
 import type { ShutdownActivity } from '../cluster/shutdown/deps.ts';
 import type { ShutdownServerDeps } from '../cluster/shutdown/peer-methods.ts';
@@ -56,6 +58,8 @@ export interface NodeServicesDeps {
   readonly drivers: HostDrivers;
   readonly file: Pick<MemberFile, 'node_uuid' | 'member'>;
   readonly version: string;
+  readonly own_machine: NodeMachine;
+  readonly admission: Pick<HostAdmission, 'copies'>;
   readonly certificate?: ActionWorld['certificate'];
   readonly machine: Pick<Machine, 'state' | 'onChanges'>;
   readonly state: Machine['state'];
@@ -140,12 +144,14 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     mayStart: leaseRefusal,
     isShuttingDown: () => activity.running > 0,
     probes: () => probes?.report(),
+    copies: deps.admission.copies,
     storageChanged: () => probes?.hostChanged(),
     pacer,
     mirrorProgress: () => [...mirrors, drbd].flatMap((loop) => loop.progress()),
   });
   const { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard } = startNodeLease({
     ...{ ...node, keeper, replica, mesh, propose },
+    machine: deps.own_machine,
     self_member: member,
     peers: deps.peers,
     facts: report.collect,

@@ -8,6 +8,7 @@ import { hasAddress, hostAddresses } from '../../drivers/host/addresses.ts';
 import { checkHost } from '../../drivers/host/host-check.ts';
 import { host_facts } from '../../drivers/host/host-facts.ts';
 import { readLog } from '../../drivers/host/log-file.ts';
+import { readMachineId } from '../../drivers/host/machine-id.ts';
 import { lookUpName } from '../../drivers/network/name-lookup.ts';
 import { readJson, removeDurable, writeDurableJson } from '../../drivers/process/durable-file.ts';
 import { requireProgram } from '../../drivers/process/program-path.ts';
@@ -33,6 +34,7 @@ export function createRealHost(options: AgentOptions, identity: Identity, env: E
   const at = (name: (typeof stores)[number]) => join(options.data_dir, name);
   return {
     peer_id: identity.peer_id,
+    machine_id: readMachineId(process.env),
     // The first half of it is the key, the second one its public half.
     sealer: createSealer(identity.private_key.raw.subarray(0, 32)),
     measures: createRealMeasures((message, fields) => env.log('warn', message, fields)),

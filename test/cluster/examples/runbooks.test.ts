@@ -1,6 +1,8 @@
 /** The steps of the runbooks work under a real cluster's defaults, including its leases. */
+import { rmSync } from 'node:fs';
 import { test } from 'node:test';
-import { labPowerOff } from '../../../cli/lab/faults.ts';
+import { labPowerOff, labPowerOn } from '../../../cli/lab/faults.ts';
+import { machineIdFile } from '../../../cli/lab/record.ts';
 import { guides } from '../../../scripts/docs/examples.ts';
 import { type Lab, statusOf, waitUntil } from '../support.ts';
 import { followPages, type Situations } from './follow-pages.ts';
@@ -25,6 +27,13 @@ const situations: Situations = {
       ...['instance stop web1', addInstance('files2', '-t file -n n2')],
       ...[addTarget(lab, 'vault'), 'backup create files1'],
     ),
+  async 'copied-host.md'(lab) {
+    await labPowerOff(lab, 'n2');
+    // The lab gives a host without this file a new identity.
+    rmSync(machineIdFile(lab.node('n2')));
+    await labPowerOn(lab, 'n2');
+    await awaitHealth(lab, 'n2', 'lost');
+  },
   async 'quorum-lost.md'(lab) {
     await prepare(lab, addInstance('web1', '-t mirror -n n2:n1'));
     for (const node of ['n2', 'n3']) await labPowerOff(lab, node);

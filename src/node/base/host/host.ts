@@ -64,6 +64,8 @@ export interface Sealer {
 
 export interface Host {
   readonly peer_id: string;
+  /** The identity of the machine, which a copy of its disks does not carry; '' if it has none. */
+  readonly machine_id: string;
   /** Absent: it keeps no secrets. */
   readonly sealer?: Sealer;
   readonly measures: Measures;

@@ -26,13 +26,14 @@ export type EvidenceView = Pick<
   | 'heard'
   | 'unseen'
   | 'no_power'
+  | 'waiting_boots_ms'
 >;
 
 /**
  * Returns evidence that the guests which the node ran in `boot` have stopped, or null. `boot` defaults to the boot
  * number in the Raft log. `horizon` covers only HA-managed guests, which the caller must check. The kinds are:
  *
- * - `boot`: The node has reported a higher boot number.
+ * - `boot`: The leader has accepted a higher boot number of the node. See {@link successionRefusal}.
  * - `horizon`: The failover timeout has passed since the last renewal that may have been granted, by an earlier leader
  *   if this one has received none.
  * - `word`: An administrator confirmed that the node is off, and the failover timeout has passed.
@@ -68,7 +69,9 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
   }
   // While HA is disarmed, the node may keep its guests running without a lease, so the timeout proves nothing.
   if (node.disarmed !== undefined) return null;
-  const silent_ms = silentMs(view, node_uuid) + silentBeforeElectionMs(view, node_uuid);
+  // The next renewal of the waiting boot ends the matter, so the rebooted host need not be declared lost.
+  if (hasWaitingBoot(view, node_uuid)) return null;
+  const silent_ms = withoutGrantMs(view, node_uuid);
   const horizon_ms = waitFor(view, node);
   if (silent_ms < horizon_ms) return null;
   const since = heard?.heard_at_ms == null ? ' since the previous leader was last heard' : '';
@@ -76,6 +79,33 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
     kind: 'horizon',
     text: `${node.name} is down: no heartbeat for ${durationText(silent_ms)}${since} (failover timeout: ${durationText(horizon_ms)})`,
   };
+}
+
+/**
+ * Returns why a higher boot number may not count yet, or null. It proves that the earlier boot has ended only if it
+ * comes from the same machine, because a copy of the host's disks reports one too.
+ */
+export function successionRefusal(
+  view: EvidenceView,
+  node: Node,
+  match: 'unproven' | 'other-machine',
+): string | null {
+  if (match === 'other-machine')
+    return confirmedOff(view, node, node.boot) === null
+      ? `${node.name} was on another machine, which is not confirmed to be powered off`
+      : null;
+  // The only node of a cluster would never hear from its original.
+  if (view.nodes.length === 1 || withoutGrantMs(view, node.uuid) >= waitFor(view, node)) return null;
+  return `the machine of ${node.name} has no identity, so its earlier boot may still hold a lease`;
+}
+
+/** Whether the node is back in a new boot that only has to wait for the failover timeout. */
+export function hasWaitingBoot(
+  view: Pick<EvidenceView, 'now_ms' | 'ha' | 'waiting_boots_ms'>,
+  node_uuid: string,
+): boolean {
+  const asked_ms = view.waiting_boots_ms?.get(node_uuid);
+  return asked_ms !== undefined && view.now_ms - asked_ms <= suspect_at * view.ha.lease_ms;
 }
 
 /**
@@ -127,6 +157,11 @@ export function isSuspect(view: EvidenceView, node_uuid: string): boolean {
 /** Returns the time since the node's last heartbeat. Without one, it counts from the election or the node's joining. */
 export function silentMs(view: EvidenceView, node_uuid: string): number {
   return view.now_ms - heardSinceMs(view, node_uuid);
+}
+
+/** The time for which the node has got no lease from any leader. */
+function withoutGrantMs(view: EvidenceView, node_uuid: string): number {
+  return silentMs(view, node_uuid) + silentBeforeElectionMs(view, node_uuid);
 }
 
 /**

@@ -8,6 +8,8 @@ import type { Command } from '../../../config/commands.ts';
 import { endsQuorum } from '../../../config/ha/planned-shutdown.ts';
 import { meta_key } from '../../../config/keys.ts';
 import type { Cluster, Evidence, Node } from '../../../config/model.ts';
+import { matchMachines } from '../../../config/nodes/machine.ts';
+import type { Machine as NodeMachine } from '../../../config/nodes/tables.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { Machine } from '../../base/store/machine.ts';
@@ -24,6 +26,7 @@ import {
   no_memory,
   observe,
 } from './decide.ts';
+import { successionRefusal } from './evidence.ts';
 import { confirmationRefusal } from './fence-confirmation.ts';
 import { attempt, attemptCommand, type HaPorts, nodeName } from './ha-ports.ts';
 import type { HaAction } from './ha-types.ts';
@@ -67,6 +70,8 @@ export interface HaLoop {
    * @throws CommandRefused if too many unreachable nodes may still be running guests.
    */
   liftBrake(): Promise<readonly string[] | null>;
+  /** Returns why a later boot of the node may not take the place of the earlier one yet, or null. */
+  successionRefusal(node_uuid: string, earlier: NodeMachine, later: NodeMachine): string | null;
   /** Records that a host is about to switch off. Resolves with the index of the entry. */
   leave(node_uuid: string, boot: number): Promise<number>;
   stop(): void;
@@ -98,6 +103,8 @@ export interface HaLoopDeps {
    * Is called in each pass while a node is unreachable, because its failover timeout can pass without any other event.
    */
   onSilence?(): void;
+  /** Is called for each renewal that is refused until the node's former machine is confirmed to be off. */
+  onUnconfirmed?(node_uuid: string): void;
   /** Whether many nodes lack CPU time. Without this function, the cluster is never considered overloaded. */
   isOverloaded?(): boolean;
   /** Orders the starts of guests after the whole cluster was down. If it is absent, no guest waits. */
@@ -117,7 +124,9 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
   const admit = createRepairWaves();
   const { act, holdEnded } = createActions(ports, granter, jobs);
   const power = createPowerWatch({ now_ms: env.now_ms, log: env.log, isPowered: deps.isPowered });
+  const waiting_boots_ms = new Map<string, number>();
   const view = createLeaderView({
+    waiting_boots_ms,
     env,
     state,
     granter,
@@ -258,6 +267,15 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       return instance?.owner.node === node_uuid
         ? evidenceOn(view.nodes(cluster), instance)
         : evidenceFor(view.nodes(cluster), node_uuid);
+    },
+    successionRefusal(uuid, earlier, later) {
+      const match = matchMachines(() => state.list('nodes'), uuid, earlier, later);
+      if (match === 'same-boot' || match === 'same-machine') return null;
+      const refusal = successionRefusal(view.nodes(clusterOf(state)), state.get('nodes', uuid)!, match);
+      if (match === 'unproven' && refusal !== null) waiting_boots_ms.set(uuid, env.now_ms());
+      else waiting_boots_ms.delete(uuid);
+      if (match === 'other-machine' && refusal !== null) deps.onUnconfirmed?.(uuid);
+      return refusal;
     },
     awaitsPeer,
     leave,

@@ -6,6 +6,7 @@
  * grant. If the lease expires, the keeper (the host's supervisor process) stops those guests, unless HA is disarmed.
  */
 import type { HaParams, Instance, Node } from '../../../config/model.ts';
+import type { Machine } from '../../../config/nodes/tables.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 import type { PowerProof } from './power/power-watch.ts';
 
@@ -22,6 +23,8 @@ export interface LeaseRenewal {
   readonly wall_s?: number;
   readonly node: string;
   readonly boot: number;
+  /** Where that boot runs. Release 0.2.0 does not send it. */
+  readonly machine?: Machine;
   readonly sequence: number;
   /** The sending time on the node's own boot-time clock. The leader echoes it in the grant. */
   readonly sent_at_ms: number;
@@ -83,6 +86,7 @@ export interface HeardNode {
    */
   readonly heard_at_ms: number | null;
   readonly boot: number;
+  readonly machine?: Machine;
   /** This and the next two durations are the largest that the node's keeper may still be using. */
   readonly lease_ms: number;
   readonly guard_slack_ms: number;
@@ -110,6 +114,8 @@ export interface HaView {
    * off.
    */
   readonly unseen?: ReadonlyMap<string, boolean>;
+  /** When each node last asked for a lease in a new boot that has to wait for the failover timeout, by UUID. */
+  readonly waiting_boots_ms?: ReadonlyMap<string, number>;
   /** The unreachable nodes whose out-of-band programs have reported that they have no power, by UUID. */
   readonly no_power?: ReadonlyMap<string, PowerProof>;
   readonly live: ReadonlyMap<string, LiveNode>;

@@ -26,6 +26,8 @@ export interface LeaderViewDeps {
   readonly earlier_grants_ms?: number | undefined;
   clocksOff(): ReadonlyMap<string, number>;
   powerProofs(): NonNullable<EvidenceView['no_power']>;
+  /** See {@link HaView.waiting_boots_ms}. */
+  readonly waiting_boots_ms: ReadonlyMap<string, number>;
   /** UUIDs of instances with a recent repair, which the deciders must see even if they look healthy. */
   underRepair(): readonly string[];
 }
@@ -67,6 +69,7 @@ export function createLeaderView(deps: LeaderViewDeps): LeaderView {
       heard: granter.heard(),
       unseen: unseenNodes(state.get('meta', meta_key)?.recovery),
       no_power: deps.powerProofs(),
+      waiting_boots_ms: deps.waiting_boots_ms,
     };
   }
 

@@ -4,7 +4,8 @@
  */
 
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
-import { meta_key } from '../../../config/keys.ts';
+import { cluster_key, meta_key } from '../../../config/keys.ts';
+import { levelHas } from '../../../config/levels.ts';
 import { isOver, lifetimeKey } from '../../../config/lifetimes/lifetime.ts';
 import type { Node } from '../../../config/model.ts';
 import { backHome, backSince } from './back-home.ts';
@@ -21,6 +22,9 @@ export interface HeartbeatSource {
   /** While a lone voter waits for its peer, no new boot is recorded (lone-voter.ts). */
   awaitsPeer(): boolean;
 }
+
+/** After an upgrade every node's machine is new to the log, and repairs must not wait for all those entries. */
+const max_first_records = 8;
 
 /** Records what heartbeats prove: a node is back after a recovery, is not powered off after all, or has rebooted. */
 export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource): () => Promise<void> {
@@ -47,6 +51,7 @@ export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource)
   }
 
   return async () => {
+    let first_records = 0;
     for (const [uuid, heard] of source.heard()) {
       const node = state.get('nodes', uuid);
       if (ports.stopped()) return;
@@ -58,12 +63,17 @@ export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource)
           uuid,
         });
       await attempt(ports, `fence confirmation of ${node.name}`, () => dropConfirmation(node, heard));
-      if (heard.boot <= node.boot || source.awaitsPeer()) continue;
+      const level = state.get('cluster', cluster_key)?.feature_level ?? 1;
+      const machine = levelHas(level, 'the machine of a node') ? heard.machine : undefined;
+      const lacks_machine = heard.boot === node.boot && machine !== undefined && node.machine === undefined;
+      const is_due = heard.boot > node.boot || (lacks_machine && first_records++ < max_first_records);
+      if (!is_due || source.awaitsPeer()) continue;
       await attemptCommand(ports, `boot of ${node.name}`, {
         type: 'node-boot',
         time: env.wall_s(),
         uuid,
         boot: heard.boot,
+        ...(machine && { machine }),
       });
     }
   };

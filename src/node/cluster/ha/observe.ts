@@ -6,7 +6,7 @@
  */
 
 import { isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
-import { isSuspect } from './evidence.ts';
+import { hasWaitingBoot, isSuspect } from './evidence.ts';
 import type { HaView } from './ha-types.ts';
 
 export interface HaMemory {
@@ -67,7 +67,7 @@ export function observe(memory: HaMemory, view: HaView): HaMemory {
 
 /**
  * A storm begins when more nodes than the threshold become suspect within `calmMs`. It ends when their number has been
- * within the threshold for the same time. Nodes that are offline, lost or in a planned shutdown are not counted. During
+ * within the threshold for the same time. Nodes that are offline, lost, rebooted or in a planned shutdown are not counted. During
  * a storm no node is declared lost by timeout, so a new leader detects it again if enough nodes are still suspect.
  */
 function nextStorm(
@@ -82,6 +82,7 @@ function nextStorm(
       suspect_since_ms.has(node.uuid) &&
       node.health !== 'lost' &&
       node.health !== 'fenced' &&
+      !hasWaitingBoot(view, node.uuid) &&
       !isPlannedDown(node),
   );
   const calm_ms = calmMs(view.ha);

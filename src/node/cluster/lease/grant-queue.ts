@@ -6,11 +6,13 @@
  * - A grant names the Raft index at the end of that round, which the node must apply before it starts a guest.
  * - A barred node gets no grant. The leader bars a node while it acts on that node's failure.
  * - Heartbeats are remembered only in memory, and only for this term.
- * - A renewal from an earlier boot of the node is refused.
+ * - A renewal from an earlier boot of the node is refused. So is one from a later boot, until it is known that
+ *   the earlier one has ended.
  */
 
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import type { HaParams } from '../../../config/model.ts';
+import type { Machine } from '../../../config/nodes/tables.ts';
 import { sameData } from '../../../config/store/canonical.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 import type { HeardNode, LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
@@ -38,6 +40,7 @@ interface Held {
 interface Known {
   heard_at_ms: number;
   boot: number;
+  machine: Machine | undefined;
   sent_at_ms: number;
   held: readonly Held[];
   live: LeaseRenewal['live'];
@@ -55,6 +58,10 @@ export interface GrantInput {
   readonly logged_boot: number | null;
   /** The leader's own applied index. */
   readonly applied: number;
+  /** The machine of that boot, if the Raft log has it. */
+  readonly logged_machine?: Machine | undefined;
+  /** Returns why a later boot may not take the place of the earlier one yet, or null. */
+  readonly successionRefusal?: (earlier: Machine, later: Machine) => string | null;
 }
 
 /** No cluster has this many nodes. If more renewals are waiting, something is broken, and the oldest is refused. */
@@ -100,6 +107,14 @@ export class GrantQueue {
     const highest = Math.max(input.logged_boot, known?.boot ?? 0);
     if (boot < highest) return `the renewal is from boot ${boot}, but the node is already in boot ${highest}`;
     if (this.#bars.has(node)) return 'the node is being declared lost';
+    const earlier = known?.boot === highest ? known.machine : input.logged_machine;
+    if (earlier !== undefined && renewal.machine !== undefined) {
+      // A copy counts its boots from the same number as the original, and would inherit the epochs of this boot.
+      if (boot === highest && earlier.boot_id !== renewal.machine.boot_id)
+        return `boot number ${boot} belongs to another boot of the node`;
+      const refusal = input.successionRefusal?.(earlier, renewal.machine) ?? null;
+      if (refusal !== null) return refusal;
+    }
     // The order is judged by the sender's clock, because the sequence number begins again at 1 when its agent restarts.
     if (known !== undefined && known.boot === boot && sent_at_ms < known.sent_at_ms)
       return 'the renewal arrived out of order';
@@ -119,6 +134,7 @@ export class GrantQueue {
     return {
       heard_at_ms: known?.heard_at_ms ?? now_ms,
       boot: renewal.boot,
+      machine: renewal.machine,
       sent_at_ms: renewal.sent_at_ms,
       held: withoutRepeats([...earlier, reported, granted]),
       live: known === undefined ? renewal.live : withKnownGuests(renewal.live, known.live),
@@ -188,6 +204,7 @@ export class GrantQueue {
           uuid,
           heard_at_ms: known.heard_at_ms,
           boot: known.boot,
+          ...(known.machine && { machine: known.machine }),
           ...largest(known),
           ...(known.report_index !== undefined && { report_index: known.report_index }),
         },

@@ -226,3 +226,14 @@ test('a renewal without a report is granted only if this leader has one of the s
   assert.deepEqual(granter.liveOf('a'), { ...live, boot: 1, age_ms: 1_000 });
   await assert.rejects(granter.renew({ ...bare, boot: 2 }), refused(/no report/));
 });
+
+test('a boot number is granted to one boot of the kernel only', async () => {
+  const { granter, rounds } = setUp();
+  const first = granter.renew(renewal({ machine: { id: 'm', boot_id: 'first' } }));
+  rounds[0]!.resolve({ index: 10, term: 4 });
+  await first;
+  await assert.rejects(
+    granter.renew(renewal({ machine: { id: 'm', boot_id: 'second' } })),
+    refused(/belongs to another boot/),
+  );
+});

@@ -7,6 +7,7 @@
  * grants nothing.
  */
 import type { HaParams } from '../../../config/model.ts';
+import type { Machine } from '../../../config/nodes/tables.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 import type { HeardNode, LeaseGrant, LeaseRenewal, SentRenewal } from '../ha/ha-types.ts';
 import { GrantQueue } from './grant-queue.ts';
@@ -24,6 +25,9 @@ export interface LeaseGranterPorts {
   ha(): HaParams;
   /** The node's boot number in the applied state, or null if there is no such node. */
   loggedBoot(node_uuid: string): number | null;
+  loggedMachine?(node_uuid: string): Machine | undefined;
+  /** Returns why a later boot of the node may not take the place of the earlier one yet, or null. */
+  successionRefusal?(node_uuid: string, earlier: Machine, later: Machine): string | null;
   /** It is called when a renewal arrives, before the queue accepts or refuses it. */
   heard?(renewal: LeaseRenewal, now_ms: number): void;
   /** While this returns true, renewals count as heartbeats but none is granted (recover-hold.ts, ha/lone-voter.ts). */
@@ -118,6 +122,9 @@ export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
           now_ms: ports.now_ms(),
           ha: ports.ha(),
           logged_boot: ports.loggedBoot(renewal.node),
+          logged_machine: ports.loggedMachine?.(renewal.node),
+          successionRefusal: (earlier: Machine, later: Machine) =>
+            ports.successionRefusal?.(renewal.node, earlier, later) ?? null,
           applied: ports.applied(),
         };
         ports.heard?.(renewal, input.now_ms);

@@ -4,6 +4,7 @@
  */
 
 import type { HaParams } from '../../../config/model.ts';
+import type { Machine } from '../../../config/nodes/tables.ts';
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, SentRenewal } from '../ha/ha-types.ts';
@@ -15,6 +16,7 @@ export interface LeaseLoopDeps extends HostReportDeps {
   readonly mesh: Pick<Mesh, 'call' | 'isUp'>;
   readonly node_uuid: string;
   readonly boot: number;
+  readonly machine?: Machine;
   readonly self_member: number;
   peers(): readonly number[];
   ha(): HaParams;
@@ -92,6 +94,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     return {
       node: deps.node_uuid,
       boot: deps.boot,
+      ...(deps.machine && { machine: deps.machine }),
       sequence,
       sent_at_ms: env.now_ms(),
       wall_s: env.wall_s(),

@@ -21,7 +21,7 @@ import { releaseUrl } from './who-server.ts';
 export interface NodeLeaseDeps
   extends Pick<
     LeaseLoopDeps,
-    'env' | 'replica' | 'mesh' | 'node_uuid' | 'self_member' | 'peers' | 'facts' | 'changed'
+    'env' | 'replica' | 'mesh' | 'node_uuid' | 'self_member' | 'peers' | 'facts' | 'changed' | 'machine'
   > {
   readonly state: StateView;
   readonly keeper: KeeperClient;

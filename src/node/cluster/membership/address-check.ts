@@ -5,12 +5,14 @@ import { cluster_key } from '../../../config/keys.ts';
 import { ipOfMultiaddr, neededIps } from '../../../config/nodes/node-addresses.ts';
 import type { AddressProblem } from '../../../ops/verbs/host-verbs.ts';
 import type { Host, Measures } from '../../base/host/host.ts';
+import type { HostAdmission } from './host-admission.ts';
 import { likelyAddresses } from './own-address.ts';
 
 export interface AddressCheckDeps {
   readonly state: Pick<StateView, 'get' | 'list'>;
   readonly host: Pick<Host, 'addresses' | 'measures'>;
   readonly node_uuid: string;
+  readonly admission: Pick<HostAdmission, 'isOnOtherMachine' | 'hasRival'>;
   hasLeader(): boolean;
 }
 
@@ -35,6 +37,24 @@ export async function addressProblems(deps: AddressCheckDeps): Promise<readonly 
   const node = deps.state.get('nodes', deps.node_uuid);
   if (node === undefined) return [];
   const lacked = await lackedAddresses(deps.host.measures, neededIps(node));
+  // A copy must not be told to take over the node with its own address.
+  const is_moved = deps.admission.isOnOtherMachine();
+  if (deps.admission.hasRival() && (is_moved || lacked.length > 0))
+    return [
+      {
+        is_primary: true,
+        text: `this host has a copy of the data directory of node ${node.name}, which is still running at ${node.primary_ip}, so the other nodes refuse it`,
+        fix: 'systemctl disable --now skeind',
+      },
+    ];
+  if (is_moved)
+    return [
+      {
+        is_primary: true,
+        text: `node ${node.name} was on another machine, so this host is refused until that machine is confirmed to be powered off`,
+        fix: `skein node confirm-off ${node.name} (on a node that has a quorum, and only if that machine is off)`,
+      },
+    ];
   return lacked.map((ip): AddressProblem => {
     if (!node.addresses.some((address) => ipOfMultiaddr(address) === ip))
       return {

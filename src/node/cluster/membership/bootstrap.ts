@@ -22,6 +22,7 @@ export interface FoundingDeps {
   readonly env: Env;
   readonly host: Host;
   readonly boot: number;
+  readonly boot_id: string;
   /** Absent in simulations. */
   readonly drivers?: Pick<Drivers, 'switches'>;
 }
@@ -53,6 +54,7 @@ export async function found(deps: FoundingDeps, params: unknown): Promise<Member
       peer_id: host.peer_id,
       addresses,
       boot: deps.boot,
+      machine: { id: host.machine_id, boot_id: deps.boot_id },
     },
   );
   // Applied on trial: what the state would refuse later must change nothing now.

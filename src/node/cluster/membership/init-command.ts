@@ -12,6 +12,7 @@ import { firstHvParams } from '../../../config/hypervisors/first-parameters.ts';
 import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import { known_levels } from '../../../config/levels.ts';
 import type { HaParams, IPolicy } from '../../../config/model.ts';
+import type { Machine } from '../../../config/nodes/tables.ts';
 import { normalizeName } from '../../../config/validate.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 import type { Input } from '../../base/api/method.ts';
@@ -50,6 +51,7 @@ export interface InitFacts {
   readonly peer_id: string;
   readonly addresses: readonly string[];
   readonly boot: number;
+  readonly machine?: Machine;
 }
 
 /** With the address chosen. */
@@ -166,6 +168,7 @@ export function initCommand(
       vm_capable: true,
       ndparams: {},
       boot: facts.boot,
+      ...(facts.machine && { machine: facts.machine }),
       health: 'member',
       health_since: facts.time,
       health_reason: 'created the cluster',

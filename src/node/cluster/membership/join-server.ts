@@ -10,9 +10,10 @@ import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import { cluster_key } from '../../../config/keys.ts';
-import { first_level, needKnownLevel } from '../../../config/levels.ts';
+import { first_level, levelHas, needKnownLevel } from '../../../config/levels.ts';
 import { isValidNow } from '../../../config/lifetimes/lifetime.ts';
 import type { NodeJoined } from '../../../config/nodes/apply-join.ts';
+import { machine as machine_schema } from '../../../config/nodes/node-schemas.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { LeaderClient } from '../leader/leader-client.ts';
 import { hashJoinSecret } from './join-token.ts';
@@ -24,6 +25,8 @@ const request_schema = z.object({
   addresses: z.array(z.string().max(200)).min(1).max(16),
   primary_ip: z.string().refine((value) => isIP(value) !== 0, 'expected an IP address'),
   boot: z.number().int().nonnegative(),
+  /** Release 0.2.0 does not send it. */
+  machine: machine_schema.optional(),
   /** See JoiningDeps. */
   life: z.string().min(1).max(64),
   /** Feature levels that it knows. Absent: the first. */
@@ -70,10 +73,11 @@ export async function admitJoiner(
     throw Object.assign(new Error(`invalid join request: ${z.prettifyError(parsed.error)}`), {
       code: 'invalid',
     });
-  const { token_id, secret, name, addresses, primary_ip, boot, life, levels } = parsed.data;
+  const { token_id, secret, name, addresses, primary_ip, boot, machine, life, levels } = parsed.data;
+  const level = deps.state.get('cluster', cluster_key)?.feature_level;
   // Before its token is used up.
   try {
-    needKnownLevel(deps.state.get('cluster', cluster_key)?.feature_level, levels ?? first_level);
+    needKnownLevel(level, levels ?? first_level);
   } catch (error) {
     throw Object.assign(error as Error, { code: 'invalid' });
   }
@@ -89,6 +93,7 @@ export async function admitJoiner(
     primary_ip,
     boot,
     life,
+    ...(machine && levelHas(level ?? 1, 'the machine of a node') && { machine }),
   };
   await deps.askHooks(command);
   // Bound to the token, the peer and its life: repeating it answers the same member.

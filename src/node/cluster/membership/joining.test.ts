@@ -58,7 +58,7 @@ function rig(answers: readonly (JoinAnswer | RpcError)[]) {
     },
   } as unknown as Host;
   const options = { name: 'n4', listen: ['/ip4/192.0.2.14/tcp/1820'] } as unknown as AgentOptions;
-  const deps: JoiningDeps = { options, env, host, boot: 1, life: 'life-1' };
+  const deps: JoiningDeps = { options, env, host, boot: 1, boot_id: 'boot-1', life: 'life-1' };
   const peers = ['peer-1', 'peer-2'].map((peer_id) => ({ peer_id, addresses: ['/ip4/192.0.2.11/tcp/1820'] }));
   const { text } = createJoinToken({
     ...{ id: 't1', cluster_name: 'lab', peers, secret: new Uint8Array(32) },

@@ -47,6 +47,7 @@ export interface JoiningDeps {
   readonly env: Env;
   readonly host: Host;
   readonly boot: number;
+  readonly boot_id: string;
   /**
    * Names this life of the agent as long as it has begun as no member. Who asks again in the same life has said nothing under
    * the number it was given; in another one it may have, and lost its log since.
@@ -96,6 +97,7 @@ async function askMembers(deps: JoiningDeps, { token, name, primary_ip }: Joinin
     addresses: [...own.addresses],
     primary_ip: own.primary_ip,
     boot: deps.boot,
+    machine: { id: deps.host.machine_id, boot_id: deps.boot_id },
     life: deps.life,
     levels: env.levels ?? known_levels,
   };

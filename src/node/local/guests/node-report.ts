@@ -5,6 +5,7 @@ import { storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
 import { haParams } from '../../../config/ha/ha-settings.ts';
 import { known_levels } from '../../../config/levels.ts';
 import type { ProbeReport } from '../../../ops/host-problems.ts';
+import type { NodeCopy } from '../../../ops/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { AgentOptions } from '../../base/agent-options.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
@@ -44,6 +45,7 @@ export interface NodeReportDeps {
   isShuttingDown(): boolean;
   probes(): ProbeReport | undefined;
   storageChanged(): void;
+  copies(): readonly NodeCopy[];
   mirrorProgress(): ReturnType<MirrorLoop['progress']>;
   readonly pacer: Pick<ResyncPacer, 'dataLeft' | 'pauseMs'> | undefined;
 }
@@ -139,9 +141,11 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         void keepSwitch();
       }
       const probes = deps.probes();
+      const copies = deps.copies();
       return {
         ...found,
         ...(probes && { probes }),
+        ...(copies.length > 0 && { copies }),
         ...deps.memory.report(found.guests),
         ...(deps.isShuttingDown() && { shutting_down: true }),
         ...(progress.length > 0 && { mirrors: progress }),

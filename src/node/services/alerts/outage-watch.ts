@@ -61,6 +61,8 @@ export function createOutageWatch(
       () => false,
     );
     if (contact?.led !== led) contact = { led, since_ms: env.now_ms() };
+    // A copy of a running node reaches no leader, although the cluster has one.
+    if (!led && member.hasRival()) return;
     const alert = nextOutage(collector.basic(led), env.now_ms() - contact.since_ms, outage?.alert ?? null);
     if (alert === null) return;
     const known = outage?.delivered ?? {};

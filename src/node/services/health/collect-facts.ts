@@ -144,6 +144,7 @@ export function createFactCollector(member: Member): FactCollector {
         .sort((a, b) => a.member - b.member),
       connected: new Set(connected.map(({ uuid }) => uuid)),
       live: leader ? member.liveNodes() : new Map(),
+      copies: member.copies(),
       held: leader ? member.repairHeld() : '',
       ...{ stranded: null, certificates: new Map(), shared_directory: null },
     };

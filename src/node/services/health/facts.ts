@@ -3,7 +3,7 @@ import type { StateView } from '../../../config/api.ts';
 import { isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
 import type { Cluster, Instance, Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
-import type { LiveNode, SharedPoolSpace } from '../../../ops/types.ts';
+import type { LiveNode, NodeCopy, SharedPoolSpace } from '../../../ops/types.ts';
 import type { CertificateReport } from '../../../ops/verbs/host-verbs.ts';
 import type { Stranded } from '../../../placement/redundancy/stranded.ts';
 import type { InstanceJobs } from '../../cluster/ha/job-watch.ts';
@@ -23,6 +23,8 @@ export interface Facts {
   /** UUIDs of the nodes that `self` is connected to, and its own. */
   readonly connected: ReadonlySet<string>;
   readonly live: ReadonlyMap<string, LiveNode>;
+  /** The copies of nodes that `self` knows of. */
+  readonly copies?: readonly NodeCopy[];
   /** Why automatic failover is on hold; '' if it is not. */
   readonly held: string;
   readonly jobs: InstanceJobs;

@@ -6,6 +6,7 @@ import { backupProblems } from './backup-problems.ts';
 import { clockProblems } from './clock-problems.ts';
 import { clusterProblems } from './cluster-problems.ts';
 import { comparisonProblems } from './comparison-problems.ts';
+import { copyProblems } from './copy-problems.ts';
 import type { Facts, Finding } from './facts.ts';
 import { generationProblems } from './generation-problems.ts';
 import type { Problem } from './health-types.ts';
@@ -20,6 +21,7 @@ import { storageProblems } from './storage-problems.ts';
 const finders = [
   clusterProblems,
   nodeProblems,
+  copyProblems,
   clockProblems,
   probeProblems,
   instanceProblems,

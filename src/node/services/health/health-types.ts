@@ -10,6 +10,7 @@ export type ProblemKind =
   | 'node-fenced'
   | 'node-unreachable'
   | 'node-degraded'
+  | 'node-copied'
   | 'clock-wrong'
   | 'start-check-failing'
   | 'path-failing'

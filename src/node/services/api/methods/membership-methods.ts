@@ -27,7 +27,7 @@ export interface MembershipMethodsDeps {
   readonly options: AgentOptions;
   readonly env: Env;
   readonly host: Host;
-  readonly keeper: Pick<KeeperClient, 'boot'>;
+  readonly keeper: Pick<KeeperClient, 'boot' | 'boot_id'>;
   readonly drivers: Pick<Drivers, 'switches'>;
   member(): Member | null;
   /** The membership of a host whose cluster was recovered without it. */
@@ -92,7 +92,10 @@ export const membership_methods = {
     run: (deps: Membership, params): Promise<{ uuid: string; primary_ip?: string | undefined }> =>
       exclusively(deps, async () => {
         const { options, env, host, keeper } = deps;
-        const file = await found({ options, env, host, drivers: deps.drivers, boot: keeper.boot }, params);
+        const file = await found(
+          { options, env, host, drivers: deps.drivers, boot: keeper.boot, boot_id: keeper.boot_id },
+          params,
+        );
         const started = await beginNew(deps, file);
         const founded = () => started.state.get('cluster', 'cluster') !== undefined;
         await until(started, init_timeout_ms, founded, 'the cluster to be created');
@@ -110,7 +113,10 @@ export const membership_methods = {
       exclusively(deps, async () => {
         const { options, env, host, keeper, life } = deps;
         const joining = parseJoining({ options, env }, params);
-        const file = await joinCluster({ options, env, host, boot: keeper.boot, life }, joining);
+        const file = await joinCluster(
+          { options, env, host, boot: keeper.boot, boot_id: keeper.boot_id, life },
+          joining,
+        );
         // From here on it may vote under that number.
         deps.life = env.uuid();
         const started = await beginNew(deps, file);

@@ -1,0 +1,24 @@
+/**
+ * Tells a reboot of a node's host from a copy of its disks that runs on another machine (docs/internals/fencing.md,
+ * "Reboots and copies"). Pure.
+ */
+import type { Machine, Node } from './tables.ts';
+
+/** `unproven`: it is another boot, and at least one of the two machines has no identity. */
+export type MachineMatch = 'same-boot' | 'same-machine' | 'unproven' | 'other-machine';
+
+/** @param nodes All nodes. An identity that another node has too is a placeholder of the manufacturer, and proves nothing. */
+export function matchMachines(
+  nodes: () => Iterable<Pick<Node, 'uuid' | 'machine'>>,
+  node_uuid: string,
+  earlier: Machine,
+  later: Machine,
+): MachineMatch {
+  const are_known = earlier.id !== '' && later.id !== '';
+  if (are_known && earlier.id !== later.id) return 'other-machine';
+  if (earlier.boot_id === later.boot_id) return 'same-boot';
+  if (!are_known) return 'unproven';
+  for (const { uuid, machine } of nodes())
+    if (uuid !== node_uuid && machine?.id === later.id) return 'unproven';
+  return 'same-machine';
+}
