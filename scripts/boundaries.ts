@@ -123,7 +123,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/text\/read-file\.ts$/,
   /^src\/runtime\/(real-env|json-lines)\.ts$/,
   /^src\/(mesh|keeper)\//,
-  /^src\/node\/start\/(agent|main|real-host|skeind-check)\.ts$/,
+  /^src\/node\/start\/(agent|main|real-host|skeind-check|supervision\/supervisor)\.ts$/,
   /^src\/node\/services\/access\/(passwords|users-file)\.ts$/,
   /^src\/node\/services\/api\/api-client\.ts$/,
   /^src\/node\/services\/audit\/trail-files\.ts$/,

@@ -143,6 +143,8 @@ export type Act =
   | { readonly do: 'renumber' }
   /** As `wipe`. With `blank`, its replicas of mirrored disks lose their content too. */
   | { readonly do: 'reinstall'; readonly host: string; readonly blank?: boolean }
+  /** Its data directory is copied; or its power goes, and that copy replaces the directory. */
+  | { readonly do: 'back-up' | 'restore'; readonly host: string }
   /** An operator gives the reinstalled host its former place, or tries to without confirming that it was off. */
   | { readonly do: 'readd'; readonly host: string; readonly unconfirmed?: boolean }
   /** From now on, steps with these verbs take so much longer on every host, and all others do not. */
@@ -339,6 +341,11 @@ export class Acts {
         host.powerOff();
         host.machine_id = `${host.machine_id}-new`;
         return true;
+      case 'back-up':
+        host.backUp();
+        return true;
+      case 'restore':
+        return host.restore();
       case 'readdress':
         host.readdress(act.ip);
         return true;

@@ -40,6 +40,8 @@ export const mark_names = [
   'fault: all hosts renumbered',
   'fault: host reinstalled',
   'fault: host cloned',
+  'fault: host restored',
+  'data directory found restored',
   'renumbered without a quorum',
   'reinstalled host took its place',
   'fault: stuck board',

@@ -10,6 +10,8 @@ import type { CoreStatus, Entry, MemberId, Message, Ready } from '../../src/cons
 /** All calls go to `inner`, but for those of `changed`. */
 function wrapped(inner: Core, changed: Partial<Core>): Core {
   const real: Core = {
+    provenLoss: (m) => inner.provenLoss(m),
+    markFaulty: (reason) => inner.markFaulty(reason),
     tick: () => inner.tick(),
     idleTicks: () => inner.idleTicks(),
     lateLeader: () => inner.lateLeader(),

@@ -22,6 +22,7 @@ import { relay_mutants } from './relays.ts';
 import { repair_first_mutants } from './repair-first.ts';
 import { repair_mutants } from './repairs.ts';
 import { replication_mutants } from './replication.ts';
+import { restore_mutants } from './restores.ts';
 import { shutdown_mutants } from './shutdowns.ts';
 import { site_mutants } from './sites.ts';
 import { skipped_comparison_mutants } from './skipped-comparisons.ts';
@@ -39,6 +40,7 @@ export const mutants: readonly Mutant[] = [
   ...relay_mutants,
   ...storage_mutants,
   ...damage_mutants,
+  ...restore_mutants,
   ...agent_mutants,
   ...latecomer_mutants,
   ...mirror_mutants,

@@ -15,6 +15,7 @@
  *   node n2 is member | lost | fenced | returning | drained | ailing | gone | vouched | disarmed      in the configuration
  *   node n2 is proven                               its label is `watchdog`, not `time only`
  *   n2 votes | n2 holds the address | n2 has power | n2 is in | n2 stands down
+ *   n2 has rejoined                                 under a member number above those of the first joins
  *   n2 has a lease                                  by its own agent, which may start guests
  *   n2-copy has a lease | n2-copy knows the leader  the conditions of a host also apply to its clone
  *   n2 is heard in an old boot                      the leader goes by a report of a boot that the log says is over
@@ -175,6 +176,14 @@ function meaning(cluster: SimCluster, words: string): Look | null {
           const node = state.list('nodes').find((one) => one.name === name);
           const heard = node && cluster.leader()?.member.liveNodes().get(node.uuid);
           return node !== undefined && heard !== undefined && heard.boot < node.boot;
+        }),
+    ],
+    [
+      /^(\S+) has rejoined$/,
+      (name) =>
+        ofHost(cluster, name, ({ member }) => {
+          const status = member?.replica.status();
+          return status !== undefined && status.id > cluster.hosts.length && status.faulty.length === 0;
         }),
     ],
     [/^(\S+) stands down$/, (name) => ofHost(cluster, name, (host) => host.agent?.stands_down === true)],

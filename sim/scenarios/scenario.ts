@@ -26,6 +26,8 @@ const act = z.discriminatedUnion('do', [
       'power-on',
       'lose',
       'wipe',
+      'back-up',
+      'restore',
       'kill-agent',
       'kill-keeper',
       'end-guest',

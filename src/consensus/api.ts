@@ -81,6 +81,11 @@ export interface ReplicaApi {
   transferLeadership(to?: MemberId): Promise<void>;
   /** Leader only: gives up the lead at once (slow disk, stalled event loop). */
   stepDown(reason: string): void;
+  /**
+   * This member has lost something that it had made durable, so it no longer leads, votes or counts. The caller must
+   * see to it that `setLogAside` is called before the log is opened again.
+   */
+  markFaulty(reason: string): void;
   status(): ReplicaStatus;
   /** Leader only: how far each member's log matches, by number; elsewhere nothing. Costs more with each member. */
   progress(): readonly MemberProgress[];

@@ -65,6 +65,8 @@ export interface KeeperClient extends ProcessKeeper {
   setArmed(armed: boolean): Promise<void>;
   /** Tells the keeper this node's UUID, and the URLs at which to report killed guests if this agent is gone. */
   setPeers(node: string, urls: readonly string[]): void;
+  /** Raises the boot number for the next agent. Rejects while there are guests, and if the keeper is too old. */
+  raiseBoot(above: number): Promise<void>;
   /** Lets the watchdog reset this host, so it never resolves. Rejects if the test is refused or no reset happens. */
   fenceTest(): Promise<void>;
   onFenced(handler: (fenced: Fenced) => void): void;
@@ -258,6 +260,8 @@ function createClient(
     letGo: async (name) => (await request((id) => ({ type: 'let-go', id, name }))) === true,
     setArmed: (armed) => request((id) => ({ type: 'arm', id, armed })).then(() => undefined),
     setPeers: (node, urls) => send({ type: 'peers', node, urls }),
+    raiseBoot: (above) =>
+      request((id) => ({ type: 'raise-boot', id, above }), sync_timeout_ms).then(() => undefined),
     fenceTest: () =>
       request((id) => ({ type: 'fence-test', id }), fence_test_timeout_ms).then(() => undefined),
     onFenced: (handler) => void events.fenced.push(handler),

@@ -3,7 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { beginBoot, readKeeperFile, writeKeeperFile } from './keeper-file.ts';
+import type { KeptProcess } from '../drivers/process/types.ts';
+import { beginBoot, readKeeperFile, withRaisedBoot, writeKeeperFile } from './keeper-file.ts';
 
 const master = { netdev: 'eth0', ip: '192.0.2.1', netmask: 24, family: 4 as const, script: '' };
 
@@ -25,6 +26,16 @@ test('boot rises exactly with the boot id and is on disk; the noted address surv
     assert.deepEqual(beginBoot(dir, 'b').file, { boot: 2, boot_id: 'b', master });
     assert.deepEqual(readKeeperFile(path), { boot: 2, boot_id: 'b', master });
   }));
+
+test('a boot number is raised above both numbers, and never under a guest or the program of a step', () => {
+  const file = { boot: 3, released: { web: 7 } };
+  const kept = (name: string, is_protected: boolean) => [{ name, protected: is_protected } as KeptProcess];
+  assert.deepEqual(withRaisedBoot(file, 8, kept('gate', false)), { boot: 9, released: {} });
+  assert.equal(withRaisedBoot(file, 1, []).boot, 4);
+  assert.throws(() => withRaisedBoot(file, 8, kept('guest/web', false)), /while guest\/web exists/);
+  assert.throws(() => withRaisedBoot(file, 8, kept('adopted/12', true)), /cannot change/);
+  assert.throws(() => withRaisedBoot(file, 8.5, []), /not an integer/);
+});
 
 test('a damaged file stops the keeper and is left as it is', () =>
   inDirectory((dir) => {

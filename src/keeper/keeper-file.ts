@@ -10,6 +10,7 @@ import { open, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { MasterIpParams } from '../drivers/master-ip/types.ts';
 import { withReserve } from '../drivers/process/data-reserve.ts';
+import type { KeptProcess } from '../drivers/process/types.ts';
 import type { Released } from './release.ts';
 
 export interface KeeperFile {
@@ -102,6 +103,27 @@ export function writeWhole(path: string, value: object): void {
   } finally {
     closeSync(dir);
   }
+}
+
+/** Whether the process may run only in one numbered boot: a guest, or the program of a job step. */
+export function isBoundToBoot(process: Pick<KeptProcess, 'name' | 'protected'>): boolean {
+  return process.protected || process.name.startsWith('guest/');
+}
+
+/**
+ * Returns the file with a boot number above `above` and above its own. Releases are dropped, as in a reboot.
+ * @throws Error if one of the processes belongs to the present number
+ */
+export function withRaisedBoot<File extends Pick<KeeperFile, 'boot' | 'released'>>(
+  file: File,
+  above: number,
+  processes: readonly KeptProcess[],
+): File {
+  const bound = processes.find(isBoundToBoot);
+  if (bound !== undefined) throw new Error(`the boot number cannot change while ${bound.name} exists`);
+  const boot = Math.max(file.boot, above) + 1;
+  if (!Number.isSafeInteger(boot)) throw new Error(`the boot number ${above} is not an integer`);
+  return { ...file, boot, released: {} };
 }
 
 /** Opens the file for this boot: the number rises exactly when the boot id changed. Durable when it returns. */

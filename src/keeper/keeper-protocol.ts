@@ -63,7 +63,7 @@ export type FromKeeper =
       readonly revision?: number;
       /** The keeper can fence Xen domains. An older keeper would ignore `ProcessSpec.domain`. */
       readonly domains?: true;
-      /** The boot number. It rises exactly when the kernel's boot id changes, and is on disk before it is sent. */
+      /** The boot number. It rises when the kernel's boot id changes or with `raise-boot`, and is on disk before it is sent. */
       readonly boot: number;
       readonly boot_id: string;
       readonly processes: readonly KeptProcess[];
@@ -146,7 +146,15 @@ export type LetGoRequest = { readonly type: 'let-go'; readonly id: number; reado
  */
 export type AdoptRequest = { readonly type: 'adopt'; readonly id: number; readonly pid: number };
 
+/**
+ * Gives this boot a number above `above` and above its present one, because the data directory has gone back in time.
+ * It is refused while there are guests, because a higher number proves to the cluster that they are gone. The reply
+ * comes when the number is on disk. The agent must then restart.
+ */
+export type RaiseBootRequest = { readonly type: 'raise-boot'; readonly id: number; readonly above: number };
+
 export type KeeperInput =
+  | RaiseBootRequest
   | AdoptRequest
   | ArmRequest
   | ToKeeper

@@ -25,7 +25,7 @@ import {
 import { type FenceTest, runFenceTest } from './fence-test.ts';
 import { type Freezer, removeFreezer } from './freezer.ts';
 import { holdAction, holdAtMs } from './hold-action.ts';
-import { type KeeperFile, saveKeeperFile } from './keeper-file.ts';
+import { type KeeperFile, saveKeeperFile, withRaisedBoot } from './keeper-file.ts';
 import type { KeeperInput } from './keeper-protocol.ts';
 import { keeper_protocol_version, keeper_revision } from './keeper-protocol.ts';
 import { MasterGuard } from './master-guard.ts';
@@ -78,6 +78,7 @@ const last_release_timeout_ms = 10_000;
 export class Keeper {
   readonly #options: KeeperOptions;
   readonly #table: ProcessTable;
+  readonly #domains: DomainRecords;
   readonly #agent: AgentProcess;
   readonly #master: MasterGuard;
   readonly #watchdog: Watchdog;
@@ -116,10 +117,11 @@ export class Keeper {
   constructor(options: KeeperOptions) {
     this.#options = options;
     this.#file = options.file;
+    this.#domains = new DomainRecords(dirname(options.file_path), options.file.boot);
     this.#table = new ProcessTable({
       freezer: options.freezer,
-      domains: new DomainRecords(dirname(options.file_path), options.file.boot),
       run_dir: options.run_dir,
+      domains: this.#domains,
       env: options.env,
       refusal: () => this.#refusal(),
       onExit: (exit) => this.#onExit(exit),
@@ -453,6 +455,9 @@ export class Keeper {
       case 'peers':
         this.#peers = input;
         return;
+      case 'raise-boot':
+        this.#reply(input.id, this.#raiseBoot(input.above));
+        return;
       case 'fence-test':
         this.#reply(
           input.id,
@@ -502,6 +507,12 @@ export class Keeper {
     if (refusal !== '') throw new Error(`cannot start ${spec.name}: ${refusal}`);
     if (spec.protected && this.#armed) this.#watchdog.begin();
     return this.#table.spawn(spec);
+  }
+
+  async #raiseBoot(above: number): Promise<null> {
+    await this.#save((file) => withRaisedBoot(file, above, this.#table.list()));
+    this.#domains.setBoot(this.#file.boot);
+    return null;
   }
 
   async #adopt(pid: number): Promise<null> {

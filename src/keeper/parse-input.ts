@@ -50,6 +50,8 @@ function parse(line: Fields): KeeperInput {
       return { type: 'spawn', id: number(line, 'id'), spec: processSpec(line.spec) };
     case 'adopt':
       return { type: 'adopt', id: number(line, 'id'), pid: number(line, 'pid') };
+    case 'raise-boot':
+      return { type: 'raise-boot', id: number(line, 'id'), above: number(line, 'above') };
     case 'kill':
       return {
         type: 'kill',

@@ -141,10 +141,15 @@ const longer = (wait_ms: number): number => Math.min(2 * wait_ms, longest_look_m
 /** The domains that this host's keepers may have left in this boot, as empty files. They need no sync: no domain outlives the boot. */
 export class DomainRecords {
   readonly #dir: string;
-  readonly #prefix: string;
+  #prefix: string;
 
   constructor(data_dir: string, boot: number) {
     this.#dir = join(data_dir, 'domains');
+    this.#prefix = `${boot}.`;
+  }
+
+  /** Call it when the boot gets another number, which happens only while there are no domains. */
+  setBoot(boot: number): void {
     this.#prefix = `${boot}.`;
   }
 

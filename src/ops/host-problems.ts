@@ -7,6 +7,8 @@ export const host_problem_kinds = [
   'directory-nearly-full',
   'work-stalled',
   'writes-at-risk',
+  'data-directory-restored',
+  'service-failing',
 ] as const;
 
 export type HostProblemKind = (typeof host_problem_kinds)[number];

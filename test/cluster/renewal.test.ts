@@ -1,13 +1,18 @@
 /**
  * A follower's log is damaged on its disk while its agent is down: it comes back faulty, is given a new member number and
- * votes again, without an operator; its guest runs on.
+ * votes again, without an operator; its guest runs on. A host with an old copy of its data directory is rebuilt in the
+ * same way, and bad files of services harm nothing else.
  */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
+import { writeHistoryFile } from '../../src/node/services/monitor/history-file.ts';
 import {
+  agentPid,
   assertCommits,
+  cli,
   cliOk,
   findAgent,
   keeperPid,
@@ -110,5 +115,72 @@ describe('a damaged log', { timeout: 400_000 }, () => {
     }
     const voting = (await rows(lab, leader, 'node')).filter((row) => row.voter === true);
     assert.equal(voting.length, 3);
+  });
+});
+
+async function waitForAlert(lab: Lab, via: string, pattern: RegExp, is_listed = true): Promise<void> {
+  await waitUntil(
+    async () => {
+      const { stdout } = await cli(lab, via, ['alert', 'list']);
+      return stdout !== '' && pattern.test(stdout.replace(/\s+/g, ' ')) === is_listed;
+    },
+    `the alerts to ${is_listed ? '' : 'no longer '}match ${pattern}`,
+  );
+}
+
+describe('other files in the data directory', { timeout: 400_000 }, () => {
+  const started = suiteLab({ hypervisor: 'fake' });
+
+  test('an old copy: the host rejoins under a new leader, with an unused boot number and an alert', async () => {
+    const lab = started();
+    const leader = await leaderOf(lab);
+    const [name = '', successor = ''] = othersThan(lab, leader);
+    const { data_dir } = lab.node(name);
+    const backup = join(lab.dir, 'backup');
+    const row = () => rowOf(lab, successor, 'node', name);
+    const first = await row();
+    await labPowerOff(lab, name);
+    cpSync(data_dir, backup, { recursive: true, filter: (path) => !path.endsWith('reserve') });
+    await labPowerOn(lab, name);
+    await waitUntil(async () => (await row()).boot !== first.boot, 'its second boot');
+    const second = await row();
+
+    // The copy counts the same boot number again, and the new leader knows of no acknowledgement.
+    await labPowerOff(lab, name);
+    rmSync(data_dir, { recursive: true });
+    cpSync(backup, data_dir, { recursive: true });
+    await cliOk(lab, leader, ['raft', 'transfer', successor]);
+    await labPowerOn(lab, name);
+    await waitUntil(async () => {
+      const { member, voter, boot } = await row();
+      return member !== first.member && voter === true && Number(boot) > Number(second.boot);
+    }, `${name} to vote with a new member number and a new boot number`);
+    await sameState(lab);
+    await assertCommits(lab, name);
+    await waitForAlert(
+      lab,
+      successor,
+      new RegExp(`${name} was started with an old copy of its data directory`),
+    );
+  });
+
+  test('services that fail on them are reported, and the agent goes on', async () => {
+    const lab = started();
+    const leader = await leaderOf(lab);
+    const [name = ''] = othersThan(lab, leader);
+    const { data_dir } = lab.node(name);
+    await labPowerOff(lab, name);
+    // The checksum is right, so the monitoring fails later, with a rejection that nothing handles.
+    await writeHistoryFile(join(data_dir, 'history'), [null as never]);
+    writeFileSync(join(data_dir, 'rapi.pem'), 'not a certificate');
+    await labPowerOn(lab, name);
+    const pid = agentPid(lab, name);
+    await waitForAlert(lab, leader, /failure in its service "monitoring"/);
+    await waitForAlert(lab, leader, /failure in its service "remote API and web interface"/);
+    await assertCommits(lab, name);
+
+    rmSync(join(data_dir, 'rapi.pem'));
+    await waitForAlert(lab, leader, /remote API/, false);
+    assert.equal(agentPid(lab, name), pid);
   });
 });

@@ -1,4 +1,4 @@
-/** Hosts get new addresses, one or all at a time, and hosts are reinstalled. An operator then tells the cluster (host-changes.ts). */
+/** Hosts get new addresses, one or all at a time, and hosts are reinstalled or restored. An operator then tells the cluster (host-changes.ts). */
 
 import { Knobs } from '../../kit/knobs.ts';
 import type { SimHost } from '../host/sim-host.ts';
@@ -6,6 +6,7 @@ import type { FaultKnobs } from './fault-knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 
 const salt = 0xadd2;
+const restore_salt = 0x4e57;
 
 /** Draws of its own, so that the other faults of a seed stay as they are. */
 export function startHostChanges(scene: FaultScene, { calm, disaster, every_ms }: FaultKnobs): void {
@@ -54,7 +55,45 @@ export function startHostChanges(scene: FaultScene, { calm, disaster, every_ms }
 
   if (knobs.chance(0.4)) repeat(calm * knobs.range(60_000, 200_000), readdress);
   // Together with a damaged log, a lost one may be a lost majority.
-  if (knobs.chance(0.8) && !every_ms.has('disk-rot')) repeat(calm * knobs.range(10_000, 60_000), reinstall);
+  const reinstalls = knobs.chance(0.8);
+  if (every_ms.has('disk-rot')) return;
+  if (reinstalls) repeat(calm * knobs.range(10_000, 60_000), reinstall);
+  startRestores(scene, calm);
+}
+
+/**
+ * One host at a time is restored from a backup. Raft survives that if the other voters still have everything that was
+ * committed, so they must all have the leader's log.
+ */
+function startRestores(scene: FaultScene, calm: number): void {
+  const { acts, cluster } = scene;
+  const knobs = new Knobs(cluster.options.seed ^ restore_salt);
+  const later = (mean_ms: number, strike: () => void): void =>
+    acts.after(calm * knobs.exponential(mean_ms), () => {
+      if (scene.on) strike();
+    });
+
+  function backUp(): void {
+    const host = knobs.pick(cluster.hosts);
+    const is_member = host.member !== null && acts.perform({ do: 'back-up', host: host.name });
+    later(30_000, is_member ? () => restore(host) : backUp);
+  }
+
+  function restore(host: SimHost): void {
+    const leader = cluster.leader()?.member.replica;
+    const is_replicated = leader?.progress().every((of) => of.learner || of.match >= leader.status().commit);
+    if (!is_replicated || !canLoseLog(scene) || host.journal.count > 0) {
+      later(3_000, () => restore(host));
+      return;
+    }
+    if (acts.perform({ do: 'restore', host: host.name })) {
+      cluster.marks.hit('fault: host restored');
+      scene.later(knobs.range(1_000, 30_000), { do: 'power-on', host: host.name });
+    }
+    later(30_000, backUp);
+  }
+
+  if (knobs.chance(0.5)) later(10_000, backUp);
 }
 
 /** Whether there are three voters or more, and each of them still has its log. */

@@ -15,7 +15,7 @@ const symptoms: readonly Symptom[] = [
     error: / is lost; |from a former leader|catching up|was not applied here|still has unfinished steps/,
     causes: [
       ...['cut', 'delays', 'power-off', 'kill-agent', 'freeze-agent', 'freeze-keeper', 'freeze-host'],
-      ...['reload', 'agent-away'],
+      ...['reload', 'agent-away', 'restore'],
       ...['slow-disk', 'disk-errors', 'disk-room', 'disk-rot', 'store-fault', 'clock-rate'],
       ...['planned-shutdown', 'cluster-shutdown'],
     ],

@@ -34,6 +34,8 @@ export class DataBackup {
   restoreTo(host: SimHost, keeper_file: KeeperFile): void {
     copyStores(this.#stores, host);
     Object.assign(keeper_file, structuredClone(this.#keeper_file));
+    for (const [disk, { closed }] of host.mirrors.promises)
+      host.mirrors.closed_before_restore.set(disk, closed);
     host.mirrors.promises.clear();
     for (const [disk, promised] of this.#promises) host.mirrors.promises.set(disk, { ...promised });
   }

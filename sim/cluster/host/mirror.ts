@@ -27,6 +27,8 @@ export interface MirrorStore {
   /** By disk: which file a second copy is. One that is made anew is another. */
   readonly files: Map<string, object>;
   readonly promises: Map<string, { withdrawn: number; closed: number }>;
+  /** By disk: the epoch that was closed when a restore replaced the promises. Only an oracle reads it. */
+  readonly closed_before_restore: Map<string, number>;
   readonly ages: ReplicaAges;
 }
 
@@ -41,6 +43,7 @@ export const newMirrorStore = (): MirrorStore => ({
   copies: new Map(),
   files: new Map(),
   promises: new Map(),
+  closed_before_restore: new Map(),
   ages: new ReplicaAges(),
 });
 
@@ -557,6 +560,8 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
       turns.take(spec.disk, async () => {
         if (spec.epoch <= promised(spec.disk).closed)
           throw new DriverError('invalid', `the door of ${promised(spec.disk).closed} was closed`);
+        if (spec.epoch <= (store.closed_before_restore.get(spec.disk) ?? 0))
+          world.fail(`O2: ${kernel.host} exports ${spec.disk} in epoch ${spec.epoch}, which it had closed`);
         await tell(() => {
           world.mirrors.followed(kernel, spec.disk);
           if (!store.copies.has(spec.disk)) store.copies.set(spec.disk, 0);

@@ -21,6 +21,7 @@ import {
   readMemberFile,
   removeMemberFile,
 } from '../../../src/node/cluster/membership/member-file.ts';
+import { restore_message } from '../../../src/node/cluster/membership/restore-watch.ts';
 import {
   onSuperseded,
   type RecoverApiDeps,
@@ -53,6 +54,7 @@ export interface AgentDeps {
   /** Of the agent; no other host's, nor of another time. */
   readonly life: string;
   wall_offset_ms(): number;
+  wasRestored(): boolean;
   /** Of the software that it is. */
   readonly levels: KnownLevels;
   connect(): Promise<KeeperClient>;
@@ -345,7 +347,11 @@ export class SimAgent {
       marks.hit('cluster recovered');
     else if (message === 'installed a Raft snapshot') marks.hit('snapshot installed');
     else if (message.startsWith('the Raft log is damaged')) marks.hit('storage found damaged');
-    else if (message === 'repair') marks.hit('repair');
+    else if (message === restore_message) {
+      marks.hit('data directory found restored');
+      if (!this.#deps.wasRestored())
+        world.fail(`O33: ${name} takes its own data directory for an old copy: ${fields['proof']}`);
+    } else if (message === 'repair') marks.hit('repair');
     else if (message === 'killing a guest' && String(fields['why']).includes('no longer assigned'))
       marks.hit('guest superseded');
   }

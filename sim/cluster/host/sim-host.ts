@@ -61,6 +61,7 @@ export class SimHost {
   /** The identity in its firmware; '' if it has none. */
   machine_id: string;
   was_readdressed = false;
+  was_restored = false;
   readonly log_disk = new SimDisk();
   readonly image = new SimImage();
   readonly journal = new SimRecords('/var/lib/skein/journal');
@@ -108,6 +109,7 @@ export class SimHost {
   /** It is being shut down, and then: whether it is to be switched on again. */
   #shuts_down: 'off' | 'on' | null = null;
   #slow_until_ms = 0;
+  #backup: DataBackup | null = null;
 
   constructor(world: World, index: number, rate: number, told: HostTold, name = `n${index}`) {
     this.#world = world;
@@ -275,8 +277,25 @@ export class SimHost {
     this.powerOff();
     for (const store of [this.log_disk, this.image, this.journal, this.membership]) store.wipe();
     this.#keeper_file.boot = 0;
+    this.#backup = null;
     this.#keeper_file.fence_test = null;
     this.#note('is wiped');
+  }
+
+  /** Copies its data directory, and replaces any earlier copy. */
+  backUp(): void {
+    this.#backup = new DataBackup(this, this.#keeper_file);
+    this.#note('is backed up');
+  }
+
+  /** Its power goes, and its data directory is that of the backup when it is back. Returns false without a backup. */
+  restore(): boolean {
+    if (this.#backup === null) return false;
+    this.powerOff();
+    this.#backup.restoreTo(this, this.#keeper_file);
+    this.was_restored = true;
+    this.#note('is restored from its backup');
+    return true;
   }
 
   /** The simulated network knows an agent's address from its start, so the agent is restarted, without a word to its peers. */
@@ -293,6 +312,7 @@ export class SimHost {
   cloneFrom(original: SimHost): void {
     this.powerOff();
     new DataBackup(original, original.#keeper_file).restoreTo(this, this.#keeper_file);
+    this.was_restored = true;
     this.#key = original.#key;
     this.#note(`is a clone of ${original.name}`);
   }
@@ -481,6 +501,7 @@ export class SimHost {
       proc,
       life: `${this.name}-${this.#agents}`,
       wall_offset_ms: () => this.wall_offset_ms + this.wrong_years * 365 * 86_400_000,
+      wasRestored: () => this.was_restored,
       levels: { ...known_levels, newest: this.newest_level },
       connect: () => keeper.connect(proc),
       host: (env) => this.#hostOf(proc, env),

@@ -22,6 +22,7 @@ import {
 import { asProof, type FenceTest, timeReset } from '../../../src/keeper/fence-test.ts';
 import { holdAction, holdAtMs } from '../../../src/keeper/hold-action.ts';
 import type { KeeperClient } from '../../../src/keeper/keeper-client.ts';
+import { withRaisedBoot } from '../../../src/keeper/keeper-file.ts';
 import { MasterGuard } from '../../../src/keeper/master-guard.ts';
 import { epochOf, isReleased, type Release } from '../../../src/keeper/release.ts';
 import { type Guarded, Watchdog } from '../../../src/keeper/watchdog.ts';
@@ -265,6 +266,8 @@ export class SimKeeper {
       setPeers: (node) => {
         this.#node = node;
       },
+      raiseBoot: (above) =>
+        request(() => void Object.assign(file, withRaisedBoot(file, above, this.#list()))),
       fenceTest: () => request(() => this.#testFence()),
       processes_at_start: welcome.processes,
       spawn: (spec) => request(() => this.#spawn(spec, guestOf(spec))),

@@ -74,6 +74,13 @@ export interface Core {
   /** Only for a leader: for how long its voters had had no contact with an earlier leader when they elected it. */
   electedAfter(): Silence;
   step(message: Message): void;
+  /**
+   * Returns how the message proves that this member has lost entries that it acknowledged, or null. Such a message
+   * breaks an invariant in {@link step}, unless {@link markFaulty} is called first.
+   */
+  provenLoss(message: Message): string | null;
+  /** From now on this member neither leads, votes nor counts. The caller must make that durable. */
+  markFaulty(reason: string): void;
   propose(payloads: readonly Uint8Array[]): ProposeResult;
   /**
    * Proposes a membership change, by joint consensus if necessary. It is refused while another change is not yet

@@ -82,6 +82,8 @@ export class CoreState {
   readonly awaited = { index: 0, asked_at_commit: -1 };
   /** The members known to have damaged storage, possibly including this one, with the reasons. None is ever removed. */
   readonly faulty = new Map<MemberId, string>();
+  /** This member has acknowledged no entries in any later term, unless its storage has gone back in time. */
+  acknowledged_term: number;
   #term: number;
   #vote: MemberId;
   #commit: number;
@@ -103,6 +105,7 @@ export class CoreState {
     // term.
     const behind = snapshot.term > hard_state.term;
     this.#term = behind ? snapshot.term : hard_state.term;
+    this.acknowledged_term = this.#term;
     this.#vote = behind ? 0 : hard_state.vote;
     this.#applied = Math.max(initial.applied, snapshot.index);
     this.#handed = this.#applied;

@@ -23,7 +23,7 @@ import { isLoneVoter, isVoter, membersOf } from './configuration.ts';
 import type { Core, CoreInitial, CoreOptions, ProposeResult } from './core-api.ts';
 import { CoreState } from './core-state.ts';
 import { campaign, countOwnVote, mayCampaign, onVoteReply, onVoteRequest } from './election.ts';
-import { fastForward, onAppend, onHeartbeat, onInstalled } from './follower.ts';
+import { fastForward, onAppend, onHeartbeat, onInstalled, provenLoss } from './follower.ts';
 import {
   advanceCommit,
   beginReadRound,
@@ -140,6 +140,18 @@ class RaftCore implements Core {
         if (m.term === s.term && s.role !== 'leader' && mayCampaign(s)) campaign(s, true);
         break;
     }
+  }
+
+  provenLoss(m: Message): string | null {
+    return m.type === 'heartbeat' ? provenLoss(this.#s, m) : null;
+  }
+
+  markFaulty(reason: string): void {
+    const s = this.#s;
+    if (s.listensOnly) return;
+    if (s.role !== 'follower') becomeFollower(s, s.term, 0);
+    s.faulty.set(s.id, reason);
+    s.outbox.markFaulty(reason);
   }
 
   propose(payloads: readonly Uint8Array[]): ProposeResult {

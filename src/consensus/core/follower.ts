@@ -6,7 +6,7 @@
 import { invariant } from '../invariant.ts';
 import type { Entry, MemberId, Message, SnapshotMeta } from '../types.ts';
 import type { CoreState } from './core-state.ts';
-import { reportsOf, takeDuty } from './relay.ts';
+import { isRelayed, reportsOf, takeDuty } from './relay.ts';
 import { becomeFollower } from './transitions.ts';
 
 type Append = Extract<Message, { type: 'append' }>;
@@ -57,6 +57,20 @@ export function onHeartbeat(s: CoreState, m: Heartbeat): void {
   takeDuty(s, m);
 }
 
+/**
+ * Returns how a heartbeat proves that this member has lost what it once made durable, or null. The heartbeat's commit
+ * index never exceeds what this member has acknowledged to the sender, and an acknowledgement waits for the disk.
+ */
+export function provenLoss(s: CoreState, m: Heartbeat): string | null {
+  if (s.listensOnly || m.to !== s.id) return null;
+  if (m.commit > s.log.lastIndex)
+    return `it had acknowledged Raft log entry ${m.commit}, but its log ends at ${s.log.lastIndex}`;
+  // The log may be long enough and still end in entries that this leader has replaced.
+  if (m.commit > 0 && m.term > s.acknowledged_term && !isRelayed(m))
+    return `it had acknowledged Raft log entries in term ${m.term}, but its log is from term ${s.acknowledged_term}`;
+  return null;
+}
+
 /** A snapshot of a prefix of the log only says that this prefix is committed (thesis, figure 5.3, step 6). */
 export function fastForward(s: CoreState, meta: SnapshotMeta): boolean {
   if (meta.index <= s.commit) return true;
@@ -87,6 +101,7 @@ function isNew(s: CoreState, entry: Entry): boolean {
 }
 
 function acknowledge(s: CoreState, index: number, to: MemberId = s.leader): void {
+  s.acknowledged_term = s.term;
   s.outbox.send({
     type: 'append-reply',
     from: s.id,

@@ -8,7 +8,7 @@ import { invariant } from '../invariant.ts';
 import type { HardState, Message } from '../types.ts';
 
 export class Outbox {
-  readonly #fault: string | undefined;
+  #fault: string | undefined;
   #durable: HardState;
   #handed: HardState;
   #writes: { readonly seq: number; readonly hard_state: HardState }[] = [];
@@ -23,6 +23,11 @@ export class Outbox {
     this.#fault = fault;
     this.#durable = hard_state;
     this.#handed = hard_state;
+  }
+
+  /** Attaches the fault to every message from now on. */
+  markFaulty(fault: string): void {
+    this.#fault = fault;
   }
 
   /** The hard state that is surely on disk. */

@@ -43,6 +43,11 @@ export interface ReplicaDeps {
   readonly env: ReplicaEnv;
   /** Where a snapshot waits while it arrives; absent: in memory. */
   readonly spool?: SnapshotSpool;
+  /**
+   * Is told when a message proves that the log has lost acknowledged entries, and must call `markFaulty` at once.
+   * Without it, such a loss is a broken invariant.
+   */
+  readonly onLoss?: (proof: string) => void;
 }
 
 const default_limits: ReplicaLimits = {

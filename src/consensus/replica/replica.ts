@@ -210,6 +210,10 @@ class Replica implements ReplicaApi {
     if (this.#held === null) this.#act(() => this.#resign(reason));
   }
 
+  markFaulty(reason: string): void {
+    this.#act(() => this.#core.markFaulty(reason));
+  }
+
   status(): ReplicaStatus {
     this.#noticeStandstill();
     const status = this.#core.status();
@@ -259,8 +263,14 @@ class Replica implements ReplicaApi {
         this.#guard(() => this.#sender.onAck(frame));
         break;
       default:
+        this.#noticeLoss(frame);
         this.#act(() => this.#core.step(frame));
     }
+  }
+
+  #noticeLoss(message: Message): void {
+    const proof = this.#core.provenLoss(message);
+    if (proof !== null) this.#deps.onLoss?.(proof);
   }
 
   #onPeer(peer: MemberId, up: boolean): void {

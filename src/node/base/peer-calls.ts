@@ -75,6 +75,8 @@ export interface PeerMethods {
   'relay.renew': PeerMethods['lead.renew'];
   /** `peers` is null unless the answering member's state is newer than `index`. */
   'member.peers': { params: { index: number }; result: { index: number; peers: MeshPeer[] | null } };
+  /** Tells that `member` has applied the Raft log up to `index`. Returns what an earlier `life` of its agent has told. */
+  'member.witness': { params: { member: number; life: string; index: number }; result: { index: number } };
   /** Has the member dial these peers at new addresses. Returns those of its own `ips` that it does not have. */
   'member.moved': {
     params: { peers: readonly Pick<MeshPeer, 'peer_id' | 'addresses'>[]; ips: readonly string[] };

@@ -2,7 +2,6 @@
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { notify } from '../../drivers/notify/notify.ts';
 import type { KeeperClient } from '../../keeper/keeper-client.ts';
 import type { Env } from '../../runtime/env.ts';
 import type { AgentOptions } from '../base/agent-options.ts';
@@ -24,23 +23,18 @@ import {
   supersededText,
 } from '../cluster/recovery/recover-api.ts';
 import { completePending } from '../cluster/recovery/recover-store.ts';
-import { keepSsconf, removeSsconf } from '../local/hooks/ssconf-files.ts';
-import { startAcme } from '../services/acme/renewal-loop.ts';
-import { type Alerting, startAlerting } from '../services/alerts/alerting.ts';
+import { removeSsconf } from '../local/hooks/ssconf-files.ts';
 import { haNotice, startStatusPage } from '../services/api/agent-status.ts';
-import { memberMethods, withoutCluster } from '../services/api/api-methods.ts';
+import { withoutCluster } from '../services/api/api-methods.ts';
 import { host_methods, serveHostReports } from '../services/api/methods/host-methods.ts';
 import { log_methods } from '../services/api/methods/log-methods.ts';
 import { membershipMethods } from '../services/api/methods/membership-methods.ts';
-import { Audit } from '../services/audit/audit.ts';
 import { auditedMethods } from '../services/audit/calls.ts';
 import type { ChangeWatcher, Recorder } from '../services/audit/record.ts';
-import { type Monitor, startMonitor } from '../services/monitor/monitor.ts';
-import { type Rapi, runRapi } from '../services/rapi/rapi.ts';
-import { keepAuthority } from '../services/rapi/tls/member-authority.ts';
-import { keepConfirmingUsers } from '../services/sign-on/renewals.ts';
 import type { HostDrivers } from './make-drivers.ts';
 import { startMember } from './member.ts';
+import { local_api, type MemberServices, startMemberServices } from './member-services.ts';
+import type { Supervisor } from './supervision/supervisor.ts';
 
 export interface AgentDeps {
   readonly options: AgentOptions;
@@ -49,6 +43,7 @@ export interface AgentDeps {
   readonly keeper: KeeperClient;
   readonly drivers: HostDrivers;
   readonly version: string;
+  readonly supervisor: Supervisor;
   /** Tests only; null in a real agent. */
   readonly crash: CrashPoint | null;
   /** Ends the process: the keeper starts it again, into its new life. */
@@ -60,30 +55,24 @@ export interface Agent {
 }
 
 export async function startAgent(deps: AgentDeps): Promise<Agent> {
-  const { options, env, keeper, host } = deps;
+  const { options, env, keeper, host, supervisor } = deps;
   await mkdir(options.data_dir, { recursive: true, mode: 0o700 });
   const requests = new RequestScheduler(env, setImmediate);
   let member: Member | null = null;
-  let rapi: Rapi | null = null;
-  let alerting: Alerting | null = null;
-  let monitor: Monitor | null = null;
-  let audit: Audit | null = null;
-  const record: Recorder = async (event) => audit?.record(event);
-  const watchChanges: ChangeWatcher = async (method, params) => audit?.watchCall(method, params);
-  let stopAcme: () => void = () => undefined;
-  let endConfirming: () => void = () => undefined;
-  let endSsconf: () => void = () => undefined;
+  let services: MemberServices | null = null;
+  const record: Recorder = async (event) => services?.record(event);
+  const watchChanges: ChangeWatcher = async (method, params) => services?.watchChanges(method, params);
   /** The membership of a host that stands down: its cluster was recovered without it. */
   let stood: MemberFile | null = null;
   let restarting = false;
   const node_warning = nodeVersionWarning(process.version);
   if (node_warning) env.log('warn', node_warning);
   let outside: ReadonlyMap<string, ApiHandler> = new Map();
-  let methods = outside;
+  let methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'> = outside;
   /** Looks the method up at each call: founding and joining change what there is. */
   const current: ReadonlyMap<string, ApiHandler> = {
     get: (name: string) => methods.get(name),
-    has: (name: string) => methods.has(name),
+    has: (name: string) => methods.get(name) !== undefined,
   } as ReadonlyMap<string, ApiHandler>;
 
   const recovery: RecoverApiDeps = {
@@ -97,13 +86,8 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       methods = outside;
       // No other membership may begin here until the agent has restarted.
       restarting = true;
-      endConfirming();
-      endSsconf();
-      alerting?.stop();
-      stopAcme();
-      await rapi?.close();
-      await monitor?.close();
-      await audit?.stop();
+      await services?.stopServing();
+      await services?.close();
       await stopped?.close(false);
     },
     keepCopy: (name) => keepCopy(options.data_dir, name),
@@ -117,6 +101,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       options,
       env,
       requests,
+      services: supervisor,
       host,
       keeper,
       drivers: deps.drivers,
@@ -124,7 +109,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       version: deps.version,
       crash: deps.crash,
       setImageAside: () => setImageAside(options.data_dir),
-      certificate: async () => rapi?.certificate() ?? null,
+      certificate: async () => services?.certificate() ?? null,
       left(reason) {
         // What is left of its state is nothing to answer from.
         methods = outside;
@@ -141,31 +126,18 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
         deps.exit(0);
       },
     });
-    monitor = startMonitor(member);
-    audit = new Audit(member);
-    member.mesh.handle('rapi.certificate', async () => rapi?.certificate() ?? null);
+    member.mesh.handle('rapi.certificate', async () => services?.certificate() ?? null);
     serveHostReports(member, view);
-    alerting = startAlerting(member, notify);
-    methods = new Map([...host_handlers, ...memberMethods(member), ...monitor.methods, ...alerting.methods]);
-    stopAcme = startAcme(member);
-    endConfirming = keepConfirmingUsers(member);
-    endSsconf = keepSsconf(member);
-    if (!options.rapi?.ssl) keepAuthority(member, join(options.data_dir, 'rapi'));
-    if (options.rapi)
-      rapi = runRapi(member, options.rapi, current, deps.version, {
-        audit: record,
-        watchChanges,
-        hasUsedAllowance: (actor) => audit?.hasUsedAllowance(actor) ?? false,
-      });
+    const started = startMemberServices({ member, supervisor, version: deps.version, methods: current });
+    services = started;
+    methods = { get: (name) => started.method(name) ?? host_handlers.get(name) };
     return member;
   }
 
   /** Guests first, membership after: a host that dies in between is still a member, and ends them when asked again. */
   async function leave(reason: string, tries: number): Promise<void> {
     env.log('warn', 'leaving the cluster', { reason });
-    alerting?.stop();
-    stopAcme();
-    await member?.retire(reason);
+    await Promise.all([services?.retire(), member?.retire(reason)]);
     await endGuests({ env, hypervisors: deps.drivers.hypervisors }, tries);
     await removeMemberFile(host.membership);
     // After the answer to whoever asked.
@@ -179,12 +151,19 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     member: () => member,
     stood: () => stood,
   };
-  const host_handlers = new Map<string, ApiHandler>([
-    ...bindMethods(host_methods, view),
-    ...bindMethods(log_methods, view),
-    ...membershipMethods({ ...view, restarting: () => restarting, begin, leave }),
-    ...recoverMethods(recovery),
-  ]);
+  // These methods use the core directly, and some of them start it.
+  const inCore = ([name, handler]: readonly [string, ApiHandler]): [string, ApiHandler] => [
+    name,
+    (...args) => supervisor.outside(() => handler(...args)),
+  ];
+  const host_handlers = new Map<string, ApiHandler>(
+    [
+      ...bindMethods(host_methods, view),
+      ...bindMethods(log_methods, view),
+      ...membershipMethods({ ...view, restarting: () => restarting, begin, leave }),
+      ...recoverMethods(recovery),
+    ].map(inCore),
+  );
   outside = new Map([...host_handlers, ...withoutCluster(view.stood)]);
   methods = outside;
 
@@ -195,14 +174,16 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     env.log('error', supersededText(file), { next: superseded_next });
   } else if (file) await begin(file);
   else await removeSsconf(options.run_dir);
-  const server = await startApiServer(
-    join(options.run_dir, 'api.sock'),
-    auditedMethods(current, record, watchChanges),
-    env,
-    () => (member ? haNotice(member) : ''),
-    requests,
+  const server = await supervisor.inside(local_api, () =>
+    startApiServer(
+      join(options.run_dir, 'api.sock'),
+      auditedMethods(current, record, watchChanges),
+      env,
+      () => (member ? haNotice(member) : ''),
+      requests,
+    ),
   );
-  const status_page = await startStatusPage(deps, view.member);
+  const status_page = await supervisor.inside('status page', () => startStatusPage(deps, view.member));
   env.log('info', 'agent is up', {
     name: options.name,
     peer_id: host.peer_id,
@@ -213,14 +194,10 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   return {
     async close() {
       await status_page?.close();
-      endConfirming();
-      endSsconf();
-      alerting?.stop();
-      stopAcme();
-      await rapi?.close();
+      await services?.stopServing();
       await server.close();
-      await audit?.stop();
-      await Promise.all([monitor?.close(), member?.close(true)]);
+      await services?.closeAudit();
+      await Promise.all([services?.close(), member?.close(true)]);
     },
   };
 }

@@ -4,6 +4,7 @@
  * one but what is in the log.
  */
 
+import type { Change } from '../../config/api.ts';
 import { type Command, checkCommand } from '../../config/commands.ts';
 import { default_ha } from '../../config/defaults.ts';
 import { loggedLease } from '../../config/ha/fencing.ts';
@@ -36,6 +37,7 @@ import { answeringGuests } from '../local/guests/readiness.ts';
 import { createSiteLoop, type SiteLoop, type SiteLoopDeps } from '../local/sites/leader/site-loop.ts';
 import type { AskSite } from '../local/sites/protocol.ts';
 import { createOpsPorts, proposeCommand } from './ops-ports.ts';
+import type { Service, Services } from './supervision/services.ts';
 
 export interface LeaderDuties {
   readonly term: number;
@@ -69,6 +71,7 @@ export interface LeaderDutiesDeps {
   readonly machine: Machine;
   readonly replica: ReplicaApi;
   readonly mesh: Mesh;
+  readonly services: Services;
   readonly askSite: AskSite;
   readonly checkStandbys: SiteLoopDeps['checkStandbys'];
   readonly self_member: number;
@@ -97,6 +100,31 @@ function checkShape(command: Command): void {
     if (error instanceof Refused) throw new CommandRefused(error.refusal.code, error.message);
     throw error;
   }
+}
+
+/** Starts a service that submits jobs by itself, and wakes it when its table changes. */
+function startPlanner(
+  { services, machine }: LeaderDutiesDeps,
+  name: string,
+  ports: OpsPorts,
+  table: Change['table'],
+  create: (ports: OpsPorts) => { wake(): void; stop(): void },
+): Service<unknown> {
+  return services.start({
+    name,
+    parts: { ports, machine },
+    start(parts) {
+      const planner = create(parts.ports);
+      const unwatch = parts.machine.onChanges((_index, changes) => {
+        if (changes.some((change) => change.table === table)) planner.wake();
+      });
+      return { planner, unwatch };
+    },
+    stop({ planner, unwatch }) {
+      unwatch();
+      planner.stop();
+    },
+  });
 }
 
 export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderDuties {
@@ -218,14 +246,14 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
   const propose_for_jobs = deps.crash?.wrap(ports.propose) ?? ports.propose;
   const engine = createJobEngine({ ...ports, propose: propose_for_jobs }, opcodes);
   engine.start(term);
-  const balancer = createBalancer(ports);
-  const scheduler = createBackupScheduler(ports);
-  const stopArchiver = startArchiver(ports);
+  const planners = [
+    startPlanner(deps, 'automatic balancing', ports, 'cluster', createBalancer),
+    startPlanner(deps, 'backup schedules', ports, 'backup_schedules', createBackupScheduler),
+    deps.services.start({ name: 'job archive', parts: ports, start: startArchiver, stop: (stop) => stop() }),
+  ];
   const unwatch = machine.onChanges((_index, changes) => {
     if (changes.some(({ table }) => table === 'nodes' || table === 'cluster' || table === 'groups'))
       voters.wake();
-    if (changes.some(({ table }) => table === 'cluster')) balancer.wake();
-    if (changes.some(({ table }) => table === 'backup_schedules')) scheduler.wake();
   });
 
   return {
@@ -261,10 +289,8 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
       engine.stop();
       ha.stop();
       voters.stop();
-      balancer.stop();
-      scheduler.stop();
+      for (const planner of planners) void planner.stop();
       sites.stop();
-      stopArchiver();
       unwatch();
     },
   };

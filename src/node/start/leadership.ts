@@ -41,6 +41,7 @@ export interface LeadershipDeps
     | 'placement'
     | 'mesh_since_ms'
     | 'crash'
+    | 'services'
     | 'askSite'
     | 'checkStandbys'
   > {
@@ -176,6 +177,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
             await drivers.power.outOfBand(program, 'power-off', node, power_off_timeout_ms);
           },
           crash: deps.crash,
+          services: deps.services,
         },
         status.term,
       );

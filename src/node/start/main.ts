@@ -1,6 +1,7 @@
 /**
  * The agent process: started by the keeper with a pipe on descriptor 3. It makes the real world's parts and hands them
- * to the agent; it ends when its keeper is gone, on a signal after handing the lead on, and on anything unforeseen.
+ * to the agent; it ends when its keeper is gone, on a signal after handing the lead on, and on anything unforeseen
+ * that is not the failure of a service.
  */
 
 import '../base/host/heap-limits.ts';
@@ -21,6 +22,7 @@ import { withListenAddresses } from '../cluster/membership/listen-addresses.ts';
 import { startAgent } from './agent.ts';
 import { createDrivers } from './make-drivers.ts';
 import { agentLogPath, createRealHost } from './real-host.ts';
+import { Supervisor } from './supervision/supervisor.ts';
 
 const exit_usage = 2;
 const close_timeout_ms = 8_000;
@@ -45,11 +47,14 @@ async function main(): Promise<void> {
   const given = parseAgentOptions(process.argv.slice(2), process.env);
   const level = process.env['SKEIN_LOG'] === 'debug' ? 'debug' : 'info';
   const env = createRealEnv(given.name, level, createLogWriter(agentLogPath(given)));
+  const supervisor = new Supervisor(env);
   process.on('uncaughtException', (error) => {
+    if (supervisor.absorb(error)) return;
     env.log('error', 'uncaught exception', { error: error.stack });
     process.exit(error.name === 'InvariantError' ? fatal_status : (endStatus(error) ?? 1));
   });
   process.on('unhandledRejection', (reason) => {
+    if (supervisor.absorb(reason)) return;
     env.log('error', 'unhandled rejection', {
       error: reason instanceof Error ? reason.stack : String(reason),
     });
@@ -75,6 +80,7 @@ async function main(): Promise<void> {
     keeper,
     drivers,
     version,
+    supervisor,
     crash: options.test_hooks
       ? createCrashPoint(env.after, () => process.kill(process.pid, 'SIGKILL'))
       : null,

@@ -21,11 +21,15 @@ import { createHostAdmission } from '../cluster/membership/host-admission.ts';
 import type { MemberFile } from '../cluster/membership/member-file.ts';
 import type { PeerDirectory } from '../cluster/membership/peer-directory.ts';
 import { finishRejoin, watchOwnNumber } from '../cluster/membership/rejoin.ts';
+import { damageOf, readRestoreRecord } from '../cluster/membership/restore-record.ts';
+import { RestoreWatch } from '../cluster/membership/restore-watch.ts';
+import { readWitnessed, Witnesses } from '../cluster/membership/witnesses.ts';
 import { meshCluster } from '../cluster/recovery/mesh-cluster.ts';
 import { serveSurvey } from '../cluster/recovery/recover-survey.ts';
 import { watchLog } from '../cluster/recovery/recover-watch.ts';
 import { createEventLog } from '../services/api/events.ts';
 import type { HostDrivers } from './make-drivers.ts';
+import { type Services, unsupervised } from './supervision/services.ts';
 
 export interface MemberDeps {
   readonly options: AgentOptions;
@@ -37,6 +41,8 @@ export interface MemberDeps {
   readonly drivers: HostDrivers;
   readonly file: MemberFile;
   readonly version: string;
+  /** Without it, a failure of a service ends the agent. */
+  readonly services?: Services;
   /** Tests only; null in a real agent. */
   readonly crash: CrashPoint | null;
   /** Moves a damaged state image out of the way, durably; absent: a member with one cannot start. */
@@ -58,7 +64,10 @@ export type MemberCore = ReturnType<typeof startCore>;
 export async function openMember(deps: MemberDeps) {
   const { env, host } = deps;
   const file = await finishRejoin(host, deps.file);
-  const opened = await openStores({ host, env, setImageAside: deps.setImageAside });
+  const restored = await readRestoreRecord(host.membership);
+  const witnessed = await readWitnessed(host.membership, file);
+  const known_damage = damageOf(restored, file);
+  const opened = await openStores({ host, env, setImageAside: deps.setImageAside, known_damage });
   const { machine } = opened;
   const { log, last } = watchLog(opened.log);
   const { state } = machine;
@@ -77,9 +86,20 @@ export async function openMember(deps: MemberDeps) {
   });
   const mesh_since_ms = env.now_ms();
   const placement = host.openPlacement();
+  const restore = new RestoreWatch({ ...deps, file, state }, restored);
+  const witnesses = new Witnesses(
+    {
+      ...{ env, mesh, file, records: host.membership },
+      life: `${deps.keeper.boot_id} ${mesh_since_ms}`,
+      start_index: Math.max(last().index, machine.durable.index),
+      onLoss: (proof) => restore.found(proof),
+    },
+    witnessed,
+  );
   return {
     ...deps,
     requests: deps.requests ?? new RequestScheduler(env),
+    services: deps.services ?? unsupervised,
     file,
     machine,
     state,
@@ -92,6 +112,8 @@ export async function openMember(deps: MemberDeps) {
     own_machine,
     admission,
     placement,
+    restore,
+    witnesses,
   };
 }
 
@@ -104,7 +126,8 @@ export function openRaft({
   state,
   log,
   spool,
-  mesh,
+  restore,
+  witnesses,
 }: OpenedMember): Member['replica'] {
   return openReplica(
     {
@@ -114,7 +137,7 @@ export function openRaft({
       adaptive: () => levelHas(state.get('cluster', 'cluster')?.feature_level ?? 1, 'adaptive timing'),
       relayTimeoutFactor: () => timeoutFactor(state),
     },
-    { log, machine, transport: mesh.raft, env, spool },
+    { log, machine, transport: witnesses.transport, env, spool, onLoss: (proof) => restore.found(proof) },
   );
 }
 
@@ -158,6 +181,8 @@ export function startCore(opened: OpenedMember, directory: PeerDirectory, replic
     return () => applied_handlers.delete(handler);
   };
   const reads = createLeaderReads({ env, leader, replica });
+  opened.restore.start({ replica, catchUp: reads.catchUp });
+  opened.witnesses.start(replica);
   return {
     ...{ ...opened, node_uuid: file.node_uuid, directory, replica, surveyRecovery, addresses, own_number },
     ...{ leader, events, reads, nodeName, onApplied },

@@ -112,6 +112,7 @@ export function servePeers(parts: MemberParts): Pick<Member, 'shutdown' | 'liveN
     host,
     remote_commands: options.remote_commands,
     catchUp: reads.catchUp,
+    isVerified: () => parts.restore.isVerified(),
     waitApplied: (index, timeout_ms) => replica.waitApplied(index, timeout_ms),
   });
   serveMembership({

@@ -4,12 +4,12 @@ import type { MemberParts } from './member-parts.ts';
 
 /** The host leaves its cluster, so its guests end. */
 export async function retire(
-  { directory, addresses, own_number, node }: MemberParts,
+  { directory, addresses, own_number, restore, witnesses, node }: MemberParts,
   reason: string,
 ): Promise<void> {
   directory.stop();
   addresses.stop();
-  await own_number.stop();
+  await Promise.all([own_number.stop(), restore.stop(), witnesses.stop()]);
   await node.retire(reason);
 }
 
@@ -26,7 +26,7 @@ export async function close(parts: MemberParts, hand_over: boolean, onClosing: (
   leadership.resign();
   directory.stop();
   addresses.stop();
-  const written = own_number.stop();
+  const written = Promise.all([own_number.stop(), parts.restore.stop(), parts.witnesses.stop()]);
   leftovers.stop();
   lifetimes.stop();
   site_server.stop();

@@ -7,6 +7,7 @@ import type { OwnNumber } from '../cluster/membership/rejoin.ts';
 import type { Leftovers } from '../local/disks/leftovers.ts';
 import type { Leadership } from './leadership.ts';
 import type { NodeServices } from './node-services.ts';
+import type { Services } from './supervision/services.ts';
 
 interface WokenParts extends Pick<Member, 'env' | 'events'> {
   readonly directory: PeerDirectory;
@@ -14,6 +15,7 @@ interface WokenParts extends Pick<Member, 'env' | 'events'> {
   readonly node: NodeServices;
   readonly leftovers: Leftovers;
   readonly leadership: Leadership;
+  readonly services: Pick<Services, 'run'>;
 }
 
 /** Returns the function that tells the parts of the changes of one applied entry. */
@@ -21,7 +23,7 @@ export function createWaker(
   parts: WokenParts,
   isClosing: () => boolean,
 ): (index: number, changes: readonly Change[]) => void {
-  const { env, events, directory, own_number, node, leftovers, leadership } = parts;
+  const { env, events, services, directory, own_number, node, leftovers, leadership } = parts;
   let wake_is_due = false;
   let nodes_changed = false;
   /** These parts look only at the present state, so one look serves all entries that were applied together. */
@@ -42,7 +44,7 @@ export function createWaker(
   return (index, changes) => {
     const now_s = env.wall_s();
     for (const change of changes) {
-      events.add(index, now_s, change);
+      services.run('event log', () => events.add(index, now_s, change));
       if (change.table === 'nodes') nodes_changed = true;
       if (change.table !== 'cluster') continue;
       directory.clusterChanged();

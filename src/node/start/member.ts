@@ -85,6 +85,7 @@ function runMember(parts: MemberParts, archive: JobArchive | null): Member {
   const wake = createWaker(parts, () => closing);
   machine.onChanges((index, changes) => {
     parts.reads.applied();
+    parts.restore.checkBoot();
     wake(index, changes);
     parts.lifetimes.changed(changes);
     parts.tellApplied();
@@ -126,7 +127,10 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   });
   // Replaying the log may remove jobs from the state that the previous agent had not archived yet.
   const archive = host.openJobArchive?.() ?? null;
-  if (archive) machine.onChanges(feedArchive(state, archive));
+  if (archive) {
+    const feed = feedArchive(state, archive);
+    machine.onChanges((...entry) => opened.services.run('job archive', () => feed(...entry)));
+  }
 
   const replica = await openRaft(opened);
   // Nothing is awaited from here on, because entries would be applied before the parts listen for them.

@@ -18,6 +18,7 @@ import type { LeaderClient } from '../cluster/leader/leader-client.ts';
 import { type NodeLease, startNodeLease } from '../cluster/lease/start.ts';
 import type { HostAdmission } from '../cluster/membership/host-admission.ts';
 import type { MemberFile } from '../cluster/membership/member-file.ts';
+import type { RestoreWatch } from '../cluster/membership/restore-watch.ts';
 import type { ShutdownActivity } from '../cluster/shutdown/deps.ts';
 import type { ShutdownServerDeps } from '../cluster/shutdown/peer-methods.ts';
 import { createReturnRecord } from '../cluster/shutdown/return-record.ts';
@@ -45,6 +46,7 @@ import { createStepServer, type StepServer } from '../local/steps/step-server.ts
 import type { EventLog } from '../services/api/events.ts';
 import { real_actions } from './actions.ts';
 import type { HostDrivers } from './make-drivers.ts';
+import type { Services } from './supervision/services.ts';
 
 /** For a call to another node during a job step. */
 const ask_timeout_ms = 10_000;
@@ -68,6 +70,8 @@ export interface NodeServicesDeps {
   readonly leader: LeaderClient;
   readonly journal: Journal;
   readonly events: EventLog;
+  readonly restore: RestoreWatch;
+  readonly services: Pick<Services, 'problems'>;
   peers(): readonly number[];
   masterIpProblem(): Promise<string>;
   readonly addressProblems: NonNullable<ActionWorld['addressProblems']>;
@@ -153,6 +157,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     ...{ ...node, keeper, replica, mesh, propose },
     machine: deps.own_machine,
     self_member: member,
+    restore: deps.restore,
     peers: deps.peers,
     facts: report.collect,
     changed: () => onLeaseChange(),
@@ -235,6 +240,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
       scale: () => timeScale({ ha: haParams(state) }),
       mayRun: () =>
         lease.left_ms() > 0 && activity.running === 0 && state.get('nodes', node_uuid) !== undefined,
+      known: () => [...deps.restore.problems(), ...deps.services.problems()],
       changed: lease.renewSoon,
     },
   );

@@ -15,7 +15,7 @@ import { serveDryStarts } from '../local/guests/dry-start.ts';
 import { serveMigrationEndpoints } from '../local/guests/migration-endpoint.ts';
 import { serveImageReads } from '../local/images/images.ts';
 import { serveHashes } from '../local/mirror/compare.ts';
-import { serveFollow } from '../local/mirror/follow.ts';
+import { type FollowDeps, serveFollow } from '../local/mirror/follow.ts';
 import { serveStoppedCopies } from '../local/mirror/stopped-copy.ts';
 import { serveConnections } from '../local/networks/migrate-connections.ts';
 import type { NetworkLoop } from '../local/networks/network-loop.ts';
@@ -32,6 +32,7 @@ export interface NodeMethodsDeps {
   /** Whether other members may run commands and write files here. */
   readonly remote_commands: boolean;
   readonly enforcedNics: NetworkLoop['enforced'];
+  readonly isVerified: FollowDeps['isVerified'];
   catchUp(): Promise<void>;
   waitApplied(index: number, timeout_ms: number): Promise<void>;
 }
@@ -45,6 +46,7 @@ export function serveNodeMethods({
   enforcedNics,
   catchUp,
   waitApplied,
+  isVerified,
 }: NodeMethodsDeps): void {
   const { env, state, drivers, node_uuid, boot } = world;
   mesh.handle('node.call', (_from, call, ctx) => steps.serve(call, (progress) => ctx.note(progress)));
@@ -79,7 +81,8 @@ export function serveNodeMethods({
   serveBackupDirectories(node);
   serveExports(node);
   serveImageReads(node);
-  serveStoppedCopies({ ...node, volumes: world.volumes }, serveFollow(node));
+  const follower = { ...node, isVerified, volumes: world.volumes };
+  serveStoppedCopies(follower, serveFollow(follower));
   serveMigrationEndpoints(node);
   serveFilterReports(world, mesh);
   serveConnections(world, mesh);

@@ -26,6 +26,8 @@ export interface StoresDeps {
   readonly env: MachineEnv & Pick<LogStoreOptions, 'after'>;
   /** Moves a damaged image out of the way, durably. Absent: such an image cannot be lived with. */
   readonly setImageAside?: (() => Promise<void>) | undefined;
+  /** Damage that the stores cannot show, because it was found by comparison with the cluster. */
+  readonly known_damage?: Pick<Damage, 'file' | 'reason'> | undefined;
 }
 
 /** @throws ImageError for an image that cannot be used and is not damaged: locked, say, or of a later version. */
@@ -51,6 +53,10 @@ export async function openStores(
     const reason = `it ends at index ${machine.durable.index}, but the Raft log begins after ${index}`;
     await log.close();
     log = await resetLog({ file: 'state image', reason });
+  }
+  if (deps.known_damage !== undefined && log.initial.fault === undefined) {
+    await log.close();
+    log = await resetLog(deps.known_damage);
   }
   if (log.initial.fault) {
     const { fault } = log.initial;

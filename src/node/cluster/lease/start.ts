@@ -7,6 +7,7 @@ import { haParams } from '../../../config/ha/ha-settings.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { KeeperClient } from '../../../keeper/keeper-client.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
+import type { RestoreWatch } from '../membership/restore-watch.ts';
 import type { Disarm } from './disarm.ts';
 import { createDisarm } from './disarm.ts';
 import { createGuard, type Guard } from './guard.ts';
@@ -26,6 +27,7 @@ export interface NodeLeaseDeps
   readonly state: StateView;
   readonly keeper: KeeperClient;
   readonly drivers: Pick<Drivers, 'hypervisors' | 'storage'>;
+  readonly restore: Pick<RestoreWatch, 'startRefusal'>;
   propose(command: Command): Promise<void>;
 }
 
@@ -44,7 +46,7 @@ export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
   const { env, state, keeper, drivers, replica, node_uuid, propose } = deps;
   let guard: Guard | null = null;
   const level = (): number => state.get('cluster', 'cluster')?.feature_level ?? 1;
-  const lease = createLeaseLoop({
+  const loop = createLeaseLoop({
     ...deps,
     onRoutine: (interval_ms) => guard?.runEarly(interval_ms),
     boot: keeper.boot,
@@ -54,6 +56,7 @@ export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
     isAdaptive: () => levelHas(level(), 'adaptive timing'),
     setLease: (deadline_ms, slack_ms) => keeper.setLease(deadline_ms, slack_ms, false),
   });
+  const lease: LeaseLoop = { ...loop, mayStart: () => deps.restore.startRefusal(loop.mayStart()) };
   const record_deps = { env, state, keeper, node_uuid, propose, isCurrent: () => lease.mayStart() === null };
   const watchdog = createWatchdogRecord(record_deps);
   const disarm = createDisarm(record_deps);

@@ -54,4 +54,13 @@ export async function readMemberFile(records: Records): Promise<MemberFile | nul
 }
 
 export const writeMemberFile = (records: Records, file: MemberFile) => records.write(name, file);
-export const removeMemberFile = (records: Records) => records.remove(name);
+
+/** These files lie beside `member.json`, and mean nothing without it. */
+export const restore_file = 'restored.json';
+export const witness_file = 'witnessed.json';
+
+export async function removeMemberFile(records: Records): Promise<void> {
+  const names = await records.list();
+  for (const other of [restore_file, witness_file]) if (names.includes(other)) await records.remove(other);
+  await records.remove(name);
+}

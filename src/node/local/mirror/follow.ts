@@ -23,6 +23,11 @@ const poll_ms = 20;
 
 export interface FollowDeps extends CheckDeps {
   readonly mesh: Pick<Mesh, 'handle'>;
+  /**
+   * False while the data directory may be an old copy. Its state and its fenced epochs would then admit a former
+   * primary.
+   */
+  isVerified(): boolean;
 }
 
 /** The checks before another host may write a replica here. `from` is that host's member number. */
@@ -73,7 +78,9 @@ export function serveFollow(deps: FollowDeps): Follower {
   async function ready(from: number, ask: SyncAsk): Promise<MirroredDisk> {
     for (let waited_ms = 0; ; waited_ms += poll_ms) {
       const last = waited_ms >= ready_timeout_ms;
-      if (last || (state.get('disks', ask.disk)?.mirror?.epoch ?? 0) >= ask.epoch) {
+      if (!deps.isVerified()) {
+        if (last) throw new Error('this node has not caught up with the cluster since it started');
+      } else if (last || (state.get('disks', ask.disk)?.mirror?.epoch ?? 0) >= ask.epoch) {
         const { instance } = followed(from, ask);
         if (!(await guestHere(instance.uuid))) return followed(from, ask);
         if (last) throw new Error(`a guest of ${instance.name} is still on this host`);

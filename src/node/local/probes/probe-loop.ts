@@ -15,6 +15,8 @@ export interface ProbeLoopDeps {
   scale(): number;
   /** False while this host's configuration may be outdated, or the host is shutting down. */
   mayRun(): boolean;
+  /** Problems that the agent has run into by itself, and that need no probe. */
+  known?(): readonly HostProblem[];
   /** The problems have changed. */
   changed(): void;
 }
@@ -188,7 +190,7 @@ export function startProbeLoop(probes: readonly Probe[], deps: ProbeLoopDeps): P
     // A result says nothing about a guest that was added or changed since.
     if (cancelWake !== null) for (const each of repeated) each.followChanges();
     return {
-      problems: repeated.flatMap(({ problems }) => problems),
+      problems: [...repeated.flatMap(({ problems }) => problems), ...(deps.known?.() ?? []).map(bounded)],
       checked: Object.fromEntries(repeated.map(({ probe, checked_s }) => [probe.name, checked_s])),
     };
   }

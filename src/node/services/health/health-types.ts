@@ -18,6 +18,8 @@ export type ProblemKind =
   | 'directory-nearly-full'
   | 'work-stalled'
   | 'writes-at-risk'
+  | 'data-directory-restored'
+  | 'service-failing'
   | 'instance-failover'
   | 'instance-crashed'
   | 'instance-unprotected'

@@ -11,6 +11,8 @@ export const probe_summaries: Readonly<Record<HostProblemKind, string>> = {
   'directory-nearly-full': 'is running out of space',
   'work-stalled': 'has work that makes no progress',
   'writes-at-risk': 'has disks whose writes may not be durable',
+  'data-directory-restored': 'was started with an old copy of its data directory',
+  'service-failing': 'has a service that has failed',
 };
 
 function toFinding({ name }: Node, { id, kind, severity, text, remedy }: HostProblem, at: number): Finding {

@@ -32,12 +32,17 @@ export interface Rapi {
   close(): Promise<void>;
 }
 
+export interface RapiHooks extends Pick<AuditDeps, 'audit' | 'watchChanges' | 'hasUsedAllowance'> {
+  /** Is told why the server keeps failing to start or to get its certificate, and null when it has succeeded. */
+  onObstacle?(error: Error | null): void;
+}
+
 export function runRapi(
   member: Member,
   options: RapiOptions,
   methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
   version: string,
-  audit: Pick<AuditDeps, 'audit' | 'watchChanges' | 'hasUsedAllowance'>,
+  { onObstacle, ...audit }: RapiHooks,
 ): Rapi {
   const { env } = member;
   const { host, port, ssl, users, certificate, require_authentication } = options;
@@ -99,11 +104,15 @@ export function runRapi(
       seen_inputs = inputs();
       seen = source();
       refresh().then(
-        () => again(poll_ms, first_retry_ms),
+        () => {
+          onObstacle?.(null);
+          again(poll_ms, first_retry_ms);
+        },
         (error: Error) => {
           // A host that has just joined knows nothing yet.
           const level = retry_ms > quiet_retry_ms ? 'warn' : 'debug';
           env.log(level, 'cannot start the remote API', { error: error.message, again_ms: retry_ms });
+          if (level === 'warn') onObstacle?.(error);
           again(retry_ms, Math.min(poll_ms, 2 * retry_ms));
         },
       );

@@ -9,6 +9,8 @@ const codes: Readonly<Record<HostProblemKind, string>> = {
   'directory-nearly-full': 'ENODESETUP',
   'work-stalled': 'ENODEHEALTH',
   'writes-at-risk': 'ENODEHEALTH',
+  'data-directory-restored': 'ENODEHEALTH',
+  'service-failing': 'ENODEHEALTH',
 };
 
 /** @param silent the UUIDs of the nodes that have not answered, which is reported once and not for each path to them */

@@ -2,6 +2,7 @@
 import { createState } from '../../../../config/store/state.ts';
 import { createTestEnv, type TestEnv } from '../../../../runtime/testing/env.ts';
 import { type Leadership, type LeadershipDeps, startLeadership } from '../../../start/leadership.ts';
+import { unsupervised } from '../../../start/supervision/services.ts';
 import { type LeaderMethodsDeps, serveLeaderMethods } from '../methods.ts';
 
 export interface CalledLeader {
@@ -16,6 +17,7 @@ export function callNewLeader(): CalledLeader {
   const env = createTestEnv();
   const status = { role: 'leader', established: false, term: 2, leader: 0 };
   const leadership = startLeadership({
+    services: unsupervised,
     env,
     machine: { state: createState() },
     replica: { status: () => status, on: () => undefined },

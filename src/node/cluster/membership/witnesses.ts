@@ -1,0 +1,201 @@
+/**
+ * Voters remember how far each other has applied the Raft log. An applied entry is on the member's own disk, so a
+ * member whose log ends before such an index has lost entries. A new leader cannot know that, and neither can the
+ * followers of a leader that was restored (docs/internals/consensus.md).
+ *
+ * A member that has started asks each witness before it exchanges Raft messages with it. A voter with an old log thus
+ * cannot elect, or be elected by, one that knows better.
+ */
+import * as z from 'zod';
+import type { ReplicaApi, Transport } from '../../../consensus/index.ts';
+import type { Env } from '../../../runtime/env.ts';
+import type { Records } from '../../base/host/host.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
+import { type MemberFile, witness_file } from './member-file.ts';
+
+type Membership = Pick<MemberFile, 'cluster_uuid' | 'generation' | 'member'>;
+
+export interface WitnessDeps {
+  readonly env: Pick<Env, 'after' | 'log'>;
+  readonly mesh: Pick<Mesh, 'call' | 'handle' | 'isUp' | 'onPeer' | 'raft'>;
+  readonly records: Records;
+  readonly file: Membership;
+  /** The last index that this member's directory had when the agent started. */
+  readonly start_index: number;
+  /** Differs for each start of this host's agent. */
+  readonly life: string;
+  onLoss(proof: string): void;
+}
+
+const tell_every_ms = 5_000;
+const save_every_ms = 10_000;
+/** Raft waits no longer than this for a witness. */
+const ask_timeout_ms = 2_000;
+/** Further frames are dropped, which Raft tolerates. */
+const most_held_frames = 64;
+/** The oldest entries are forgotten. A cluster has at most seven voters at a time. */
+const most_members = 64;
+/** A single voter has no other voters, so it uses this many learners. */
+const learner_witnesses = 2;
+
+const index = z.number().int().nonnegative();
+const statement = z.object({ member: index, life: z.string(), index });
+const stored = z.object({
+  cluster_uuid: z.string(),
+  generation: z.number(),
+  statements: z.array(statement),
+});
+
+/** In this life of its agent, the member has applied the Raft log up to the index. */
+type Statement = z.infer<typeof statement>;
+
+/** The applied index of other members. A file that cannot be read only means that this host knows less. */
+export async function readWitnessed(records: Records, file: Membership): Promise<readonly Statement[]> {
+  const { data } = stored.safeParse(await records.read(witness_file).catch(() => null));
+  // Members that follow a recovery keep their numbers, but begin with empty logs.
+  const is_valid = data?.cluster_uuid === file.cluster_uuid && data.generation === file.generation;
+  return is_valid ? data.statements : [];
+}
+
+export class Witnesses {
+  /** The mesh's transport for Raft, which holds back the frames to and from a witness until it has been asked. */
+  readonly transport: Transport;
+  readonly #deps: WitnessDeps;
+  readonly #witnessed: Map<number, Statement>;
+  /** The peers that have been asked, and have answered or failed to. */
+  readonly #asked = new Set<number>();
+  /** The peers that have answered, each with the index that it has been told since. */
+  readonly #told = new Map<number, number>();
+  /** The peers with a call under way, each with the deliveries of frames that wait for it. */
+  readonly #calls = new Map<number, (() => void)[]>();
+  #replica: Pick<ReplicaApi, 'status'> | null = null;
+  #witnesses: readonly number[] = [];
+  #cancelTell: (() => void) | null = null;
+  #cancelSave: (() => void) | null = null;
+  #writes: Promise<void> = Promise.resolve();
+  #is_stopped = false;
+
+  constructor(deps: WitnessDeps, witnessed: readonly Statement[]) {
+    this.#deps = deps;
+    this.#witnessed = new Map(witnessed.map((one) => [one.member, one]));
+    const { raft } = deps.mesh;
+    this.transport = {
+      send: (to, bytes) => this.#pass(to, this.#witnesses.includes(to), () => raft.send(to, bytes)),
+      onMessage: (handler) =>
+        raft.onMessage((from, bytes) => {
+          // An old log may not show that this member has become a voter, so the first sender is always asked.
+          const must_ask = this.#asked.size === 0 || this.#witnesses.includes(from);
+          this.#pass(from, must_ask, () => handler(from, bytes));
+        }),
+      onPeer: (handler) => raft.onPeer(handler),
+      ...(raft.probe && { probe: raft.probe.bind(raft) }),
+    };
+    deps.mesh.handle('member.witness', async (_from, params) => ({
+      index: this.#note(statement.parse(params)),
+    }));
+  }
+
+  start(replica: Pick<ReplicaApi, 'status' | 'on'>): void {
+    this.#replica = replica;
+    this.#chooseWitnesses();
+    replica.on('configuration', () => this.#chooseWitnesses());
+    replica.on('applied', () => this.#tellSoon());
+    this.#deps.mesh.onPeer((peer, up) => {
+      if (!up || !this.#witnesses.includes(peer)) return;
+      // The peer may have restarted before it saved what it was told.
+      if (this.#told.has(peer)) this.#told.set(peer, 0);
+      void this.#call(peer);
+    });
+  }
+
+  /** Resolves when nothing is being written any more. */
+  stop(): Promise<void> {
+    this.#is_stopped = true;
+    this.#cancelTell?.();
+    if (this.#cancelSave !== null) this.#save();
+    return this.#writes;
+  }
+
+  #chooseWitnesses(): void {
+    const { id, configuration } = this.#replica!.status();
+    const voters = [...new Set([...configuration.voters, ...configuration.voters_outgoing])];
+    const others = voters.length > 1 ? voters : configuration.learners.slice(0, learner_witnesses);
+    this.#witnesses = voters.includes(id) ? others.filter((other) => other !== id) : [];
+  }
+
+  #pass(peer: number, must_ask: boolean, deliver: () => void): void {
+    if (!must_ask || this.#asked.has(peer) || this.#is_stopped) {
+      deliver();
+      return;
+    }
+    void this.#call(peer);
+    const held = this.#calls.get(peer);
+    if (held !== undefined && held.length < most_held_frames) held.push(deliver);
+  }
+
+  #tellSoon(): void {
+    if (this.#is_stopped || this.#witnesses.length === 0) return;
+    this.#cancelTell ??= this.#deps.env.after(tell_every_ms, () => {
+      this.#cancelTell = null;
+      const { applied } = this.#replica!.status();
+      for (const peer of this.#witnesses)
+        if (this.#deps.mesh.isUp(peer) && (this.#told.get(peer) ?? 0) < applied) void this.#call(peer);
+    });
+  }
+
+  /** The first call to a peer only asks. If its answer is lost, the peer must still have what it knew. */
+  async #call(peer: number): Promise<void> {
+    const { mesh, file, life, start_index } = this.#deps;
+    if (this.#is_stopped || this.#calls.has(peer)) return;
+    const held: (() => void)[] = [];
+    this.#calls.set(peer, held);
+    const is_first = !this.#told.has(peer);
+    // The number is explicit, because peers know a rejoining host by its new one before it has emptied its log.
+    const params = { member: file.member, life, index: is_first ? 0 : this.#replica!.status().applied };
+    let known = 0;
+    try {
+      known = (await mesh.call(peer, 'member.witness', params, { timeout_ms: ask_timeout_ms })).index;
+      this.#told.set(peer, params.index);
+      this.#asked.add(peer);
+      if (is_first) this.#tellSoon();
+    } catch (error) {
+      // A peer that is connected but gives no answer, such as an earlier release, must not keep Raft waiting.
+      const { code } = error as { readonly code?: string };
+      if (code !== 'unreachable' && code !== 'broken' && mesh.isUp(peer)) this.#asked.add(peer);
+    }
+    this.#calls.delete(peer);
+    if (is_first && known > start_index && !this.#isFaulty())
+      this.#deps.onLoss(`it had applied Raft log entry ${known}, but its log ended at ${start_index}`);
+    if (this.#asked.has(peer)) for (const deliver of held) deliver();
+  }
+
+  /** A member with damaged storage is already known to have lost entries. */
+  #isFaulty(): boolean {
+    const { id, faulty } = this.#replica!.status();
+    return faulty.some((of) => of.id === id);
+  }
+
+  /** Returns what an earlier agent of that member has told. The same one asks again if this host gets a new number. */
+  #note(told: Statement): number {
+    const last = this.#witnessed.get(told.member);
+    const before = last === undefined || last.life === told.life ? 0 : last.index;
+    if (told.index <= (last?.index ?? 0) || this.#is_stopped) return before;
+    this.#witnessed.delete(told.member);
+    this.#witnessed.set(told.member, told);
+    if (this.#witnessed.size > most_members) this.#witnessed.delete(this.#witnessed.keys().next().value!);
+    this.#cancelSave ??= this.#deps.env.after(save_every_ms, () => this.#save());
+    return before;
+  }
+
+  #save(): void {
+    const { env, records, file } = this.#deps;
+    this.#cancelSave?.();
+    this.#cancelSave = null;
+    const { cluster_uuid, generation } = file;
+    this.#writes = this.#writes
+      .then(() =>
+        records.write(witness_file, { cluster_uuid, generation, statements: [...this.#witnessed.values()] }),
+      )
+      .catch((error: Error) => env.log('warn', `cannot write ${witness_file}`, { error: error.message }));
+  }
+}

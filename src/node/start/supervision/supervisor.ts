@@ -1,0 +1,234 @@
+/**
+ * Runs the agent's services, reports their failures, and restarts them. An error belongs to a service only if it arose
+ * in that service's asynchronous context (service-view.ts). Even there, a broken invariant ends the agent.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { subscribe } from 'node:diagnostics_channel';
+import type { Socket } from 'node:net';
+import { UnknownLevel } from '../../../config/levels.ts';
+import { InvariantError } from '../../../consensus/invariant.ts';
+import type { HostProblem } from '../../../ops/host-problems.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { within } from '../../../runtime/within.ts';
+import { type Border, type Callable, viewOf } from './service-view.ts';
+import type { Service, ServiceSpec, Services } from './services.ts';
+
+const first_delay_ms = 1_000;
+const most_delay_ms = 60_000;
+/** A service works again when it has run for this long without a failure. An alert needs half of that. */
+const stable_ms = 60_000;
+const stop_timeout_ms = 5_000;
+/** A service may fail for every entry of the Raft log. */
+const log_every_ms = 10_000;
+
+/** The methods of the core whose last argument is a listener, and that return what removes it. */
+const listening_methods: ReadonlySet<string> = new Set(['on', 'onApplied', 'onChanges', 'onPeer', 'follow']);
+/** The methods that register the one handler of a name for good. */
+const handling_methods: ReadonlySet<string> = new Set(['handle', 'handleStream']);
+
+/** The context of one start of a service. */
+interface Scope {
+  readonly name: string;
+  /** Schedules a restart, if this start is the current one. */
+  failed?(): void;
+}
+
+interface Failure {
+  readonly message: string;
+  readonly until_ms: number;
+  readonly logged_ms: number;
+}
+
+export class Supervisor implements Services {
+  readonly #env: Pick<Env, 'after' | 'now_ms' | 'log'>;
+  readonly #context = new AsyncLocalStorage<Scope | undefined>();
+  readonly #failures = new Map<string, Failure>();
+  /** The obstacles that services have reported themselves. */
+  readonly #obstacles = new Map<string, string>();
+  /** The current handler of each peer call, because the mesh accepts only one registration. */
+  readonly #handlers = new Map<string, Callable>();
+
+  constructor(env: Pick<Env, 'after' | 'now_ms' | 'log'>) {
+    this.#env = env;
+    // Node gives a connection that a server accepts no context.
+    subscribe('net.server.socket', (message) => {
+      const { socket } = message as { readonly socket: Socket };
+      if (this.#context.getStore() !== undefined)
+        socket.emit = AsyncLocalStorage.bind(socket.emit.bind(socket));
+    });
+  }
+
+  /** For the process's handlers of uncaught errors. Returns false if the error must end the agent. */
+  absorb(error: unknown): boolean {
+    const scope = this.#context.getStore();
+    if (scope === undefined || endsAgent(error)) return false;
+    // After an uncaught exception, Node may keep its context and give it to connections that the core accepts later.
+    this.#context.enterWith(undefined);
+    this.#fail(scope, error);
+    return true;
+  }
+
+  /** Runs `act` as a part of the core, even if a service calls it. */
+  outside<T>(act: () => T): T {
+    return this.#context.run(undefined, act);
+  }
+
+  /** Like {@link run}, but only later failures are the service's. The caller gets the result or the error. */
+  inside<T>(name: string, act: () => T): T {
+    return this.#context.run({ name }, act);
+  }
+
+  run(name: string, act: () => void): void {
+    this.#guard({ name }, act);
+  }
+
+  /** For a service that retries by itself: says what keeps it from working, or null when nothing does any more. */
+  setObstacle(name: string, error: Error | null): void {
+    if (error === null) this.#obstacles.delete(name);
+    else this.#obstacles.set(name, error.message);
+  }
+
+  problems(): readonly HostProblem[] {
+    const now_ms = this.#env.now_ms();
+    const messages = new Map(this.#obstacles);
+    for (const [name, { message, until_ms }] of this.#failures)
+      if (now_ms < until_ms) messages.set(name, message);
+    return [...messages].map(([name, message]) => ({
+      id: name.replaceAll(' ', '-'),
+      kind: 'service-failing',
+      severity: 'warning',
+      text: `has a failure in its service "${name}": ${message}`,
+      remedy:
+        'Guests are not affected, and the agent keeps trying. Read the details with "skein logs" on that host.',
+    }));
+  }
+
+  start<Parts extends object, Running>(spec: ServiceSpec<Parts, Running>): Service<Running> {
+    const env = this.#env;
+    const { name } = spec;
+    let latest: Running | null = null;
+    let end: () => Promise<void> = async () => undefined;
+    let cancel: () => void = () => undefined;
+    let is_stopped = false;
+    let delay_ms = first_delay_ms;
+
+    const begin = (): void => {
+      const begun_ms = env.now_ms();
+      const listeners = new Set<() => void>();
+      const timers = new Set<() => void>();
+      let started: { readonly running: Running } | null = null;
+      let ended: Promise<void> | null = null;
+      const endOnce = (): Promise<void> =>
+        (ended ??= (async () => {
+          // Nobody else can cancel the timers of a start that has failed halfway.
+          for (const off of [...listeners, ...(started ? [] : timers)]) off();
+          if (started === null) return;
+          const { running } = started;
+          const stopped = this.#context.run({ name }, async () => spec.stop(running));
+          await within(env.after, stopped, stop_timeout_ms, 'stopping').catch((error: unknown) => {
+            if (endsAgent(error)) throw error;
+            this.#fail({ name }, error);
+          });
+        })());
+      const failed = (): void => {
+        if (ended !== null || (started !== null && spec.keeps_running)) return;
+        if (env.now_ms() - begun_ms >= stable_ms) delay_ms = first_delay_ms;
+        const wait_ms = delay_ms;
+        delay_ms = Math.min(2 * delay_ms, most_delay_ms);
+        this.#extend(name, wait_ms);
+        void endOnce().then(() => {
+          if (!is_stopped) cancel = env.after(wait_ms, begin);
+        });
+      };
+      const scope: Scope = { name, failed };
+      end = endOnce;
+      const parts = viewOf(spec.parts, this.#border(scope, listeners, timers));
+      this.#guard(scope, () => {
+        started = { running: spec.start(parts) };
+        latest = started.running;
+      });
+    };
+    begin();
+
+    return {
+      latest: () => latest,
+      stop: () => {
+        is_stopped = true;
+        cancel();
+        this.#obstacles.delete(name);
+        return this.outside(end);
+      },
+    };
+  }
+
+  #border(scope: Scope, listeners: Set<() => void>, timers: Set<() => void>): Border {
+    const keepIn = (kept: Set<() => void>) => (register: Callable, args: readonly unknown[]) => {
+      const callback = args.at(-1);
+      // A driver may have a method of the same name.
+      if (typeof callback !== 'function') return register(...args);
+      const remove = register(...args.slice(0, -1), (...values: readonly unknown[]) => {
+        if (kept === timers) kept.delete(off);
+        this.#guard(scope, () => callback(...values));
+      }) as () => void;
+      const off = (): void => {
+        kept.delete(off);
+        remove();
+      };
+      kept.add(off);
+      return off;
+    };
+    const handle =
+      (method: string) =>
+      (register: Callable, [name, handler]: readonly unknown[]) => {
+        const key = `${method} ${name}`;
+        if (!this.#handlers.has(key))
+          register(name, (...values: readonly unknown[]) => this.#handlers.get(key)!(...values));
+        // The mesh sends the handler's error to the caller.
+        this.#handlers.set(key, (...values) => this.#context.run(scope, handler as Callable, ...values));
+      };
+    return {
+      outside: (act) => this.outside(act),
+      subscription(method) {
+        if (method === 'after') return keepIn(timers);
+        if (listening_methods.has(method)) return keepIn(listeners);
+        return handling_methods.has(method) ? handle(method) : null;
+      },
+    };
+  }
+
+  #guard(scope: Scope, act: () => void): void {
+    try {
+      this.#context.run(scope, act);
+    } catch (error) {
+      if (endsAgent(error)) throw error;
+      this.#fail(scope, error);
+    }
+  }
+
+  #fail({ name, failed }: Scope, error: unknown): void {
+    const now_ms = this.#env.now_ms();
+    const last = this.#failures.get(name);
+    const is_logged = last === undefined || now_ms - last.logged_ms >= log_every_ms;
+    if (is_logged)
+      this.#env.log('error', 'a service has failed', {
+        service: name,
+        error: error instanceof Error ? error.stack : String(error),
+      });
+    this.#failures.set(name, {
+      message: error instanceof Error ? error.message : String(error),
+      until_ms: Math.max(last?.until_ms ?? 0, now_ms + stable_ms),
+      logged_ms: is_logged ? now_ms : last.logged_ms,
+    });
+    if (failed) this.outside(failed);
+  }
+
+  /** The time until the restart does not count as time without a failure. */
+  #extend(name: string, wait_ms: number): void {
+    const failure = this.#failures.get(name)!;
+    this.#failures.set(name, { ...failure, until_ms: this.#env.now_ms() + wait_ms + stable_ms });
+  }
+}
+
+function endsAgent(error: unknown): boolean {
+  return error instanceof InvariantError || error instanceof UnknownLevel;
+}
