@@ -38,7 +38,8 @@ function setUp({ guests = false, record = null as RestoreRecord | null } = {}) {
 
 test('only a higher number, or the same one from another boot of the kernel, conflicts', () => {
   const conflicts = (boot: number, boot_id?: string): boolean =>
-    bootConflict({ boot, ...(boot_id && { machine: { id: '', boot_id } }) }, { boot: 4, boot_id: 'own' }) !== null;
+    bootConflict({ boot, ...(boot_id && { machine: { id: '', boot_id } }) }, { boot: 4, boot_id: 'own' }) !==
+    null;
   assert.deepEqual(
     [conflicts(3, 'other'), conflicts(4), conflicts(4, 'own'), conflicts(4, 'other'), conflicts(5, 'own')],
     [false, false, false, true, true],
