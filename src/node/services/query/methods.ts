@@ -26,7 +26,7 @@ import { surveyProviders } from './fields/provider-fields.ts';
 import { parseFilter } from './filter-text.ts';
 import { surveyGuests } from './guest-details.ts';
 import { surveyOs } from './os-survey.ts';
-import { fieldsOf, plainRowsPaced, prepareQuery } from './query.ts';
+import { fieldsOf, prepareQuery, takePlainRows } from './query.ts';
 import type { PreparedQuery } from './resource.ts';
 import { type QueryAnswer, QueryError, type QueryWorld, UnknownNames } from './types.ts';
 
@@ -190,7 +190,7 @@ export const query_methods = {
       ctx,
     ): Promise<{ rows: readonly Record<string, unknown>[]; stale_ms: number | null; index: number }> {
       const found = await answer(member, { what: resource, ...rest }, ctx);
-      return { rows: await plainRowsPaced(found, ctx.pace), stale_ms: found.stale_ms, index: found.index };
+      return { rows: await takePlainRows(found, ctx.pace), stale_ms: found.stale_ms, index: found.index };
     },
   }),
   /**

@@ -2,15 +2,11 @@
  * Queries: what Ganeti's clients ask for with field names and a filter, and what Skein's own do with names.
  */
 
-import { mapPaced } from '../../base/api/paced.ts';
 import type { Pace } from '../../base/api/request-scheduler.ts';
 import type { QueryKind } from './fields/index.ts';
 import { resources } from './fields/index.ts';
 import { type HiddenCell, type PreparedQuery, unknownField } from './resource.ts';
 import type { Cell, FieldDefinition, QueryAnswer, QueryFilter, QueryWorld } from './types.ts';
-
-/** The memory of one property of a plain row. */
-const property_bytes = 24;
 
 /**
  * Checks a query, so that what is wrong with it is said before anybody is asked for data.
@@ -45,26 +41,33 @@ export function fieldsOf(what: QueryKind, names: readonly string[] | null): read
   return names.map((name) => fields.get(name) ?? unknownField(name));
 }
 
-function plainRow(fields: QueryAnswer['fields'], cells: readonly Cell[]): Record<string, unknown> {
-  const row: Record<string, unknown> = {};
-  for (const [at, [status, value]] of cells.entries()) if (status !== 1) row[fields[at]!.name] = value;
-  return row;
+function rowMaker(fields: QueryAnswer['fields']): (cells: readonly Cell[]) => Record<string, unknown> {
+  const known = fields.flatMap(({ name, kind }, at) => (kind === 'unknown' ? [] : [{ name, at }]));
+  // Copies of one object share its layout. Adding hundreds of properties one by one takes seven times the memory.
+  const blank: Record<string, unknown> = Object.fromEntries(known.map(({ name }) => [name, null]));
+  return (cells) => {
+    const row = { ...blank };
+    for (const { name, at } of known) row[name] = cells[at]![1];
+    return row;
+  };
 }
 
 /** An answer as plain objects: null where there is no value, and nothing for a field that does not exist. */
 export function plainRows({ fields, data }: QueryAnswer): readonly Record<string, unknown>[] {
-  return data.map((cells) => plainRow(fields, cells));
+  return data.map(rowMaker(fields));
 }
 
-/** {@link plainRows} for an answer of any size. */
-export function plainRowsPaced(
+/** {@link plainRows} for an answer of any size. It empties `data` as it goes, so the rows need no further memory. */
+export async function takePlainRows(
   { fields, data }: QueryAnswer,
   pace: Pace,
 ): Promise<Record<string, unknown>[]> {
-  return mapPaced(
-    data,
-    pace,
-    (cells) => plainRow(fields, cells),
-    () => property_bytes * fields.length,
-  );
+  const makeRow = rowMaker(fields);
+  const left = data as (readonly Cell[])[];
+  const rows: Record<string, unknown>[] = [];
+  for (let cells = left.pop(); cells !== undefined; cells = left.pop()) {
+    await pace();
+    rows.push(makeRow(cells));
+  }
+  return rows.reverse();
 }

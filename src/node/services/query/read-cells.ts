@@ -7,6 +7,8 @@ import type { Cell } from './types.ts';
 const unknown_cell: Cell = [1, null];
 /** The memory of a cell, without its value. */
 const cell_bytes = 64;
+/** The memory of a reference to a cell. */
+const slot_bytes = 8;
 const getters_per_step = 16;
 const bytes_per_step = 16 * 1024;
 
@@ -16,7 +18,7 @@ class Column<Row> {
   #value: unknown;
   cell: Cell = cellOf(undefined);
   /** What the cell adds to the answer each time that it is in it. */
-  bytes = 16;
+  bytes = slot_bytes;
 
   constructor(field: Field<Row>) {
     this.#field = field;
@@ -28,7 +30,7 @@ class Column<Row> {
     if (value === this.#value || (isEmptyList(value) && isEmptyList(this.#value))) return 0;
     this.#value = value;
     this.cell = cellOf(value);
-    this.bytes = 8 + sizeOf(this.cell[1]);
+    this.bytes = sizeOf(this.cell[1]);
     return cell_bytes;
   }
 }
@@ -57,7 +59,7 @@ export function* readCells<Row>(
     }
     data.push(columns.map((column) => column?.cell ?? unknown_cell));
     bytes += cell_bytes;
-    for (const column of columns) bytes += column?.bytes ?? 16;
+    for (const column of columns) bytes += column?.bytes ?? slot_bytes;
     if (bytes < bytes_per_step) continue;
     yield bytes;
     bytes = getters = 0;

@@ -8,7 +8,7 @@ import { toApiError } from '../../../base/api/api-server.ts';
 import { HttpError } from '../../../base/api/http-error.ts';
 import { JsonWriter } from '../../../base/api/json-writer.ts';
 import type { ApiMethods } from '../../api/api-types.ts';
-import { plainRowsPaced } from '../../query/query.ts';
+import { takePlainRows } from '../../query/query.ts';
 import { type ClusterApi, toHttpError } from '../cluster-api.ts';
 import { maySeeSecrets } from '../redacted-methods.ts';
 import { type Dict, dictBody, type RapiRequest } from '../request.ts';
@@ -64,7 +64,7 @@ async function call(
     { what: resource, names, fields, stale, ganeti },
     request.signal,
   );
-  return { rows: await plainRowsPaced(found, request.pace), stale_ms: found.stale_ms, index: found.index };
+  return { rows: await takePlainRows(found, request.pace), stale_ms: found.stale_ms, index: found.index };
 }
 
 function describeError(error: unknown, { access, path }: RapiRequest): ApiError {
