@@ -3,7 +3,7 @@
  * ends of other systems give the same text as a clean UTF-8 file. No error repeats the content, which may be a secret.
  */
 import { fileFormatOf } from './file-format.ts';
-import { max_json_depth, max_request_containers, tooLarge } from './input-limits.ts';
+import { max_json_depth, max_request_containers, max_request_keys, tooLarge } from './input-limits.ts';
 
 /** Input that cannot be read. The message starts with "it", and follows the name of the input. */
 export class TextError extends Error {
@@ -113,22 +113,32 @@ export function cleanPem(text: string): string {
     .join('');
 }
 
-/** Counts the objects and lists of a JSON text, and finds their deepest nesting. */
-function measureJson(text: string): { readonly containers: number; readonly deepest: number } {
-  let [containers, deepest, depth] = [0, 0, 0];
+interface JsonShape {
+  /** The number of objects and lists. */
+  readonly containers: number;
+  readonly deepest: number;
+  /** The most keys that one object has. */
+  readonly widest: number;
+}
+
+function measureJson(text: string): JsonShape {
+  let [containers, deepest, widest, keys] = [0, 0, 0, 0];
+  /** The number of keys so far of each enclosing level. */
+  const outer: number[] = [];
   let quoted = false;
-  for (let at = 0; at < text.length; at += 1) {
+  for (let at = 0; at < text.length && deepest <= max_json_depth; at += 1) {
     const char = text[at];
     if (char === '"') quoted = !quoted;
     else if (quoted) at += char === '\\' ? 1 : 0;
-    else if (char === ']' || char === '}') depth -= 1;
+    else if (char === ':') widest = Math.max(widest, ++keys);
+    else if (char === ']' || char === '}') keys = outer.pop() ?? 0;
     else if (char === '[' || char === '{') {
       containers += 1;
-      depth += 1;
-      deepest = Math.max(deepest, depth);
+      deepest = Math.max(deepest, outer.push(keys));
+      keys = 0;
     }
   }
-  return { containers, deepest };
+  return { containers, deepest, widest };
 }
 
 function checkDepth(deepest: number): void {
@@ -139,13 +149,15 @@ function checkDepth(deepest: number): void {
 /** Refuses a request to an agent that would take long to parse. @throws TextError */
 export function checkRequestJson(text: string): void {
   if (text.length <= max_request_containers) return;
-  const { containers, deepest } = measureJson(text);
-  if (containers <= max_request_containers) return;
+  const { containers, deepest, widest } = measureJson(text);
   checkDepth(deepest);
-  throw new TextError(
-    `it has ${containers} objects and lists: expected ${max_request_containers} at most`,
-    true,
-  );
+  if (containers > max_request_containers)
+    throw new TextError(
+      `it has ${containers} objects and lists: expected ${max_request_containers} at most`,
+      true,
+    );
+  if (widest > max_request_keys)
+    throw new TextError(`it has an object with ${widest} keys: expected ${max_request_keys} at most`, true);
 }
 
 /** `JSON.parse` with a limit on nesting. @throws TextError if it is nested too deep, otherwise SyntaxError */

@@ -21,6 +21,8 @@ export const max_json_depth = 128;
 
 /** Objects and lists in one request. Parsing cannot be interrupted, and they are what makes it slow. */
 export const max_request_containers = 50_000;
+/** Keys of one object in a request. Each copy of a larger object would take tens of milliseconds. */
+export const max_request_keys = 10_000;
 
 /** The reason for a refusal. @param bytes null if the size is unknown, as with a pipe */
 export function tooLarge(bytes: number | null, max_bytes: number): string {

@@ -5,7 +5,8 @@
  */
 import { connect, type Socket } from 'node:net';
 import type { ByteStream } from '../../../mesh/mesh-types.ts';
-import { input_limits, tooLarge } from '../../../text/input-limits.ts';
+import { checkRequestJson, checkSize } from '../../../text/decode.ts';
+import { input_limits } from '../../../text/input-limits.ts';
 import type { ApiError } from '../../base/api/api-data.ts';
 import type { ApiMethods } from './api-types.ts';
 
@@ -175,10 +176,12 @@ function createClient(socket: Socket, socket_path: string): ApiClient {
       }
       const id = next_id++;
       const line = JSON.stringify({ id, method, params });
-      const bytes = Buffer.byteLength(line);
       // The agent would hang up in the middle of it, which looks like a fault that is worth a retry.
-      if (bytes > input_limits.request) {
-        const text = `the request was not sent: ${tooLarge(bytes, input_limits.request)}`;
+      try {
+        checkSize(Buffer.byteLength(line), input_limits.request);
+        checkRequestJson(line);
+      } catch (error) {
+        const text = `the request was not sent: ${(error as Error).message}`;
         reject(new ApiCallError('invalid', text, 'split it into several smaller commands'));
         return;
       }

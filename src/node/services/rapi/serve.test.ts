@@ -429,10 +429,12 @@ test('a caller with too many requests is told to retry, and others are served', 
   assert.equal((await ask('/version', { user: 'r' })).status, 200);
 });
 
-test('a body with very many objects is refused before it is parsed', async (t) => {
+test('a body with very many objects or keys is refused before it is parsed', async (t) => {
   const { ask } = await start(t);
   const body = { fields: ['name'], more: Array.from({ length: 50_000 }, () => ({})) };
   assert.equal((await ask('/2/query/node', { method: 'PUT', body })).status, 413);
+  const wide = Object.fromEntries(Array.from({ length: 10_001 }, (_, at) => [`key${at}`, 0]));
+  assert.equal((await ask('/2/query/node', { method: 'PUT', body: wide })).status, 413);
 });
 
 test('events are told as they come, from where the client was', async (t) => {
