@@ -124,7 +124,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/runtime\/(real-env|json-lines)\.ts$/,
   /^src\/(mesh|keeper)\//,
   /^src\/node\/start\/(agent|main|real-host|skeind-check|supervision\/supervisor)\.ts$/,
-  /^src\/node\/services\/access\/(passwords|users-file)\.ts$/,
+  /^src\/node\/services\/access\/(passwords|password-(thread|worker)|users-file)\.ts$/,
   /^src\/node\/services\/api\/api-client\.ts$/,
   /^src\/node\/services\/audit\/trail-files\.ts$/,
   /^src\/node\/services\/monitor\/(history-file|mond\/server)\.ts$/,

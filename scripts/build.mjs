@@ -137,6 +137,12 @@ const bundles = [
     format: 'esm',
     minify: true,
   },
+  {
+    entry: 'src/node/services/access/password-thread.ts',
+    out: 'password-thread.mjs',
+    format: 'esm',
+    minify: true,
+  },
   { entry: 'src/keeper/main.ts', out: 'keeper.cjs', ...cjs },
   { entry: 'src/node/start/skeind-check.ts', out: 'skeind-check.cjs', ...cjs },
   { entry: 'src/drivers/acme/order-main.ts', out: 'acme-order.cjs', ...cjs },

@@ -36,9 +36,9 @@ export function refuseIfWaiting(wait_ms: number): void {
 async function checkPassword(
   deps: AccountDeps,
   user: User | undefined,
-  { name, password }: Credentials,
+  { name, password, address }: Credentials,
 ): Promise<Verified | null> {
-  const matches = await matchesPassword(password, user?.password_hash ?? no_password);
+  const matches = await matchesPassword(password, user?.password_hash ?? no_password, address);
   if (user)
     return matches
       ? { proof: { password_hash: user.password_hash, totp_step: null }, file_user: null }

@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { FairQueue } from './fair-queue.ts';
+
+/** Submits a task for each word, whose first letter is its caller. Returns the words in the order of their ends. */
+async function endsOf(words: string, total: number, of_caller: number): Promise<string> {
+  const queue = new FairQueue({ total, of_caller, refusal: () => new Error('full') });
+  const ends: string[] = [];
+  const run = (word: string) =>
+    queue.run(word[0]!, async () => word).then(
+      () => ends.push(word),
+      () => ends.push(`!${word}`),
+    );
+  await Promise.all(words.split(' ').map(run));
+  return ends.join(' ');
+}
+
+test('callers take turns', async () => {
+  assert.equal(await endsOf('a1 a2 a3 b1 b2 c1', 10, 10), 'a1 b1 c1 a2 b2 a3');
+});
+
+test('a caller beyond its limit is refused, and others are not', async () => {
+  assert.equal(await endsOf('a1 a2 a3 b1', 10, 1), '!a3 a1 b1 a2');
+});
+
+test('in a full queue, the caller with the most tasks makes room', async () => {
+  assert.equal(await endsOf('a1 a2 a3 a4 b1 b2', 3, 3), '!a4 !b2 a1 b1 a2 a3');
+});
+
+test('a task that throws does not stop the queue', async () => {
+  const queue = new FairQueue({ total: 2, of_caller: 2, refusal: () => new Error('full') });
+  const failed = queue.run('a', () => assert.fail('broken'));
+  const next = queue.run('a', async () => 2);
+  await assert.rejects(failed, /broken/);
+  assert.equal(await next, 2);
+  assert.equal(await queue.run('b', async () => 3), 3);
+});
