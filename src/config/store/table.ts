@@ -14,6 +14,8 @@ import { type Ranked, Ranking } from './ranking.ts';
 
 const modulus = 1n << 256n;
 const digest_hex_digits = 64;
+/** In `prepareHash`, an object counts once more for each piece of this size. */
+const chars_per_object = 4096;
 const none: readonly never[] = Object.freeze([]);
 
 /** Most terms have one key, and an array for it would take more memory than the term. */
@@ -23,8 +25,18 @@ const listOf = (keys: Keys = []): string[] => (typeof keys === 'string' ? [keys]
 
 /** The summand of one object. Lengths are written first, so that no two (table, key, value) share a text. */
 export function objectDigest(table: string, key: string, value: unknown): bigint {
+  return summandOf(table, key, value).digest;
+}
+
+interface Summand {
+  readonly digest: bigint;
+  /** The length of the text that had to be hashed for it. */
+  readonly chars: number;
+}
+
+function summandOf(table: string, key: string, value: unknown): Summand {
   const text = `${table.length}:${table}${key.length}:${key}${canonical(value)}`;
-  return BigInt(`0x${hash('sha256', text, 'hex')}`);
+  return { digest: BigInt(`0x${hash('sha256', text, 'hex')}`), chars: text.length };
 }
 
 /** Of objects that were hashed before: they are frozen, so a hash is theirs for good, whichever table of whichever state they are put in. */
@@ -33,13 +45,13 @@ const remembered = new WeakMap<
   { readonly table: string; readonly key: string; readonly digest: bigint }
 >();
 
-function rememberedDigest(table: string, key: string, value: unknown): bigint {
-  if (typeof value !== 'object' || value === null) return objectDigest(table, key, value);
+function rememberedSummand(table: string, key: string, value: unknown): Summand {
+  if (typeof value !== 'object' || value === null) return summandOf(table, key, value);
   const known = remembered.get(value);
-  if (known?.table === table && known.key === key) return known.digest;
-  const digest = objectDigest(table, key, value);
-  remembered.set(value, { table, key, digest });
-  return digest;
+  if (known?.table === table && known.key === key) return { digest: known.digest, chars: 0 };
+  const summand = summandOf(table, key, value);
+  remembered.set(value, { table, key, digest: summand.digest });
+  return summand;
 }
 
 export class Table<T> {
@@ -159,15 +171,14 @@ export class Table<T> {
     this.#values = null;
   }
 
-  /** Takes at most this many changed objects into the hash, and returns their number. */
+  /** Takes at most this many changed objects into the hash, and returns their number. Large ones count as several. */
   prepareHash(most: number): number {
     let count = 0;
     for (const key of this.#unsummed) {
-      if (count === most) break;
-      this.#sumUp(key);
-      count += 1;
+      if (count >= most) break;
+      count += 1 + Math.floor(this.#sumUp(key) / chars_per_object);
     }
-    return count;
+    return Math.min(count, most);
   }
 
   /** @throws TypeError when an object is no plain data */
@@ -195,18 +206,20 @@ export class Table<T> {
     }
   }
 
-  /** Takes the object at `key`, or its absence, into the sum. */
-  #sumUp(key: string): void {
-    if (!this.#unsummed.has(key)) return;
+  /** Takes the object at `key`, or its absence, into the sum. Returns the number of characters that it has hashed. */
+  #sumUp(key: string): number {
+    if (!this.#unsummed.has(key)) return 0;
     const before = this.#digests.get(key) ?? 0n;
     const value = this.#objects.get(key);
-    const after = value === undefined ? 0n : rememberedDigest(this.#name, key, value);
+    const { digest: after, chars } =
+      value === undefined ? { digest: 0n, chars: 0 } : rememberedSummand(this.#name, key, value);
     if (value === undefined) this.#digests.delete(key);
     else this.#digests.set(key, after);
     this.#unsummed.delete(key);
-    if (after === before) return;
+    if (after === before) return chars;
     this.#sum = (this.#sum + after - before + modulus) % modulus;
     this.#hash = null;
+    return chars;
   }
 }
 

@@ -86,6 +86,8 @@ export interface Member {
   /** Computes a secret from the cluster's key. Rejects while this host lacks that key. */
   deriveSecret(purpose: string): Promise<Uint8Array>;
   stateEntries(): Iterable<Change>;
+  /** Await it before `stateHash`, which would otherwise block for long after many changes. */
+  prepareHash(): Promise<void>;
   stateHash(): { readonly index: number; readonly hash: string };
   /** Whether the cluster may be recovered from this host, and what would be lost (docs/internals/consensus.md). */
   surveyRecovery(): Promise<RecoverLook>;

@@ -61,6 +61,7 @@ export function startParts(core: MemberCore) {
     addressProblems: addresses.problems,
     disconnect: directory.disconnect,
     flush: () => machine.flush(),
+    prepareHash: () => machine.prepareHash(),
   });
   const leftovers = createLeftovers({
     ...node.world,
@@ -70,7 +71,15 @@ export function startParts(core: MemberCore) {
   const inspectStandbys = serveInspections({ ...node.world, mesh }, (index, timeout_ms) =>
     replica.waitApplied(index, timeout_ms),
   );
-  const site_world = { ...node.world, ...reads, leader, placement, seal: node.secrets.seal, inspectStandbys };
+  const site_world = {
+    ...node.world,
+    ...reads,
+    leader,
+    placement,
+    seal: node.secrets.seal,
+    inspectStandbys,
+    requests: core.requests,
+  };
   const site_server = startSiteServer(site_world, site_handlers);
   onApplied(site_server.wake);
   const hook_deps = hookDeps(core, onApplied);

@@ -68,6 +68,7 @@ function viewOf(
     unseal: node.secrets.unseal,
     deriveSecret: node.secrets.deriveSecret,
     surveyRecovery,
+    prepareHash: () => parts.machine.prepareHash(),
     stateHash: node.world.hash,
   };
 }

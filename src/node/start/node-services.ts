@@ -77,6 +77,7 @@ export interface NodeServicesDeps {
   readonly addressProblems: NonNullable<ActionWorld['addressProblems']>;
   readonly disconnect: NonNullable<ActionWorld['disconnect']>;
   flush(): Promise<unknown>;
+  prepareHash(): Promise<void>;
 }
 
 export interface NodeServices extends Pick<NodeLease, 'lease' | 'releases' | 'updateKeeperPeers'> {
@@ -201,6 +202,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     disconnect: deps.disconnect,
     probeNow: () => probes!.refresh(),
     flush: deps.flush,
+    prepareHash: deps.prepareHash,
     hash: () => ({ index: state.index, hash: state.hash() }),
   };
   mirrors = [

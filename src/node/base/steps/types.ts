@@ -67,6 +67,8 @@ export interface ActionWorld {
   probeNow?(): Promise<ProbeReport>;
   /** Makes the applied state durable. */
   flush(): Promise<unknown>;
+  /** Await it before `hash`, which would otherwise block for long after many changes. */
+  prepareHash?(): Promise<void>;
   /** State hash as of an index. */
   hash(): { readonly index: number; readonly hash: string };
 }

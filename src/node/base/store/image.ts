@@ -50,8 +50,9 @@ export interface Image {
   close(): Promise<void>;
 }
 
-/** Lease renewals and votes get their turn after this many records have been encoded. */
+/** Lease renewals and votes get their turn after this many records or bytes have been encoded. */
 const records_per_turn = 256;
+const bytes_per_turn = 512 * 1024;
 
 const packr = new Packr({ useRecords: false });
 const meta_key = 'meta';
@@ -132,10 +133,15 @@ class LevelImage implements Image {
     const batch = this.#db.batch();
     try {
       for (const key of removed) batch.del(key);
+      let turn_bytes = 0;
       for (const { table, key, value } of changes) {
-        if (value === null) batch.del(objectKey(table, key));
-        else batch.put(objectKey(table, key), packr.pack(value));
-        if (batch.length % records_per_turn === 0) await setImmediate();
+        const bytes = value === null ? null : packr.pack(value);
+        if (bytes === null) batch.del(objectKey(table, key));
+        else batch.put(objectKey(table, key), bytes);
+        turn_bytes += bytes?.length ?? 0;
+        if (batch.length % records_per_turn !== 0 && turn_bytes < bytes_per_turn) continue;
+        turn_bytes = 0;
+        await setImmediate();
       }
       // The meta record has its own checksum, because nothing else would notice a flipped bit in its index.
       batch.put(meta_key, packr.pack([meta, checksum(meta)]));

@@ -39,6 +39,8 @@ export interface Machine extends StateMachine {
   readonly state: State;
   /** Called after each entry that changed something, and after a snapshot with all that it changed. Returns what ends it. */
   onChanges(handler: ChangesHandler): () => void;
+  /** Does the work of the next `state.hash()` in short turns of the event loop. */
+  prepareHash(): Promise<void>;
   /** Waits for writes under way. Does not flush. */
   close(): Promise<void>;
 }
@@ -82,6 +84,7 @@ class ImageMachine implements Machine {
   #configuration: Configuration;
   /** One write at a time, in the order of the calls. */
   #writes: Promise<unknown> = Promise.resolve();
+  #hashing: Promise<void> | null = null;
 
   constructor(image: Image, env: MachineEnv) {
     this.#image = image;
@@ -128,6 +131,15 @@ class ImageMachine implements Machine {
       }
       return snapshotMeta(meta);
     });
+  }
+
+  async prepareHash(): Promise<void> {
+    // Callers share the turns, or many of them together would make one long turn.
+    if (this.#hashing === null && !this.state.prepareHash(hashed_per_turn))
+      this.#hashing = this.#hashInTurns().finally(() => {
+        this.#hashing = null;
+      });
+    await this.#hashing;
   }
 
   /** All members flush at the same index, so one long turn here would delay every lease renewal and vote of the cluster. */

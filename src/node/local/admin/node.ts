@@ -146,13 +146,15 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   }
   const accelerator = hostAccelerator(world.drivers.hypervisors);
   const resources = await hostResources(world.drivers.hypervisors, defaultHypervisor(world.state));
+  const lacks = await lacksOf(world);
+  await world.prepareHash?.();
   return {
     guests,
     ...(accelerator && { accelerator }),
     orphan_files,
     missing_disks,
     ...(missing_detached.length > 0 && { missing_detached }),
-    lacks: await lacksOf(world),
+    lacks,
     applied_index: world.state.index,
     state_hash_at: world.hash(),
     version: world.version,

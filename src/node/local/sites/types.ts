@@ -10,6 +10,7 @@ export interface SiteWorld
     Pick<Member, 'leader' | 'placement' | 'liveNodes' | 'readBarrier' | 'seal' | 'inspectStandbys'> {
   /** A read barrier with a short timeout. */
   catchUp(): Promise<void>;
+  readonly requests: Pick<Member['requests'], 'run'>;
 }
 
 /**

@@ -76,6 +76,7 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
   const time_only = timeOnlyReason(member?.state.get('nodes', member.node_uuid) ?? {});
   if (time_only !== '')
     warnings.push(`this host has no working watchdog, so fencing relies on lease expiry only: ${time_only}`);
+  await member?.prepareHash();
   return {
     version: deps.version,
     node_version: runtime.node_version,

@@ -4,6 +4,7 @@ import type { StateView } from '../../../../config/api.ts';
 import { default_site_settings } from '../../../../config/sites/apply-site.ts';
 import type { Site } from '../../../../config/sites/site.ts';
 import { CallRefused, type SiteLinkDriver } from '../../../../drivers/site-link/types.ts';
+import { RequestScheduler } from '../../../base/api/request-scheduler.ts';
 import type { SiteWorld } from '../types.ts';
 import { createPacer } from './bandwidth.ts';
 import { createSiteClient } from './client.ts';
@@ -27,6 +28,7 @@ function worldOf(sites: readonly Site[], changes: object = {}): SiteWorld {
     state: { list: () => sites, get: () => sites[0] },
     unseal: (text: string) => text,
     catchUp: async () => undefined,
+    requests: new RequestScheduler({ after: () => () => undefined, now_ms: () => 0 }),
     ...changes,
   } as unknown as SiteWorld;
 }
