@@ -27,6 +27,7 @@ import type { Mesh } from '../base/typed-mesh.ts';
 import { createClockRates } from '../cluster/ha/clock-rates.ts';
 import { createHaLoop, type HaLoop } from '../cluster/ha/ha-loop.ts';
 import { CommandRefused } from '../cluster/leader/command-refused.ts';
+import { createHistoryTrimmer } from '../cluster/leader/job-memory.ts';
 import { createOverloadWatch } from '../cluster/leader/overload.ts';
 import { createLeaseGranter, type LeaseGranter } from '../cluster/lease/lease-granter.ts';
 import { holdsLeases } from '../cluster/recovery/recover-hold.ts';
@@ -251,7 +252,9 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     startPlanner(deps, 'backup schedules', ports, 'backup_schedules', createBackupScheduler),
     deps.services.start({ name: 'job archive', parts: ports, start: startArchiver, stop: (stop) => stop() }),
   ];
-  const unwatch = machine.onChanges((_index, changes) => {
+  const trimHistory = createHistoryTrimmer({ state, propose, after, log, wall_s });
+  const unwatch = machine.onChanges((index, changes) => {
+    trimHistory(index, changes);
     if (changes.some(({ table }) => table === 'nodes' || table === 'cluster' || table === 'groups'))
       voters.wake();
   });

@@ -2,23 +2,18 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { haParams } from '../../../config/ha/ha-settings.ts';
-import { isPauseOp } from '../../../config/ha/watcher-pause.ts';
-import { jobKey, meta_key } from '../../../config/keys.ts';
-import type { OpInput } from '../../../config/model.ts';
+import { jobKey } from '../../../config/keys.ts';
 import type { ReplicaApi } from '../../../consensus/api.ts';
-import { fullNames } from '../../../ops/engine/full-names.ts';
-import { gatherJob, type SubmittedJob } from '../../../ops/engine/submission.ts';
 import { tell_wait_every_ms } from '../../../ops/engine/waiting.ts';
-import { opcodes } from '../../../ops/opcodes/registry.ts';
 import type { Env } from '../../../runtime/env.ts';
-import { isSmall, mapPaced } from '../../base/api/paced.ts';
-import { peerCaller, type RequestScheduler } from '../../base/api/request-scheduler.ts';
+import type { RequestScheduler } from '../../base/api/request-scheduler.ts';
 import type { PeerNote, PeerParams } from '../../base/peer-calls.ts';
 import type { ClusterKey } from '../../base/secrets/cluster-key.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import type { LeaderDuties } from '../../start/leader-duties.ts';
 import { lagsOf } from './lags.ts';
 import { proposeJoin } from './propose-join.ts';
+import { createSubmitter } from './submit-jobs.ts';
 
 export interface LeaderMethodsDeps {
   readonly env: Pick<Env, 'after' | 'wall_s'>;
@@ -78,7 +73,8 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
     await led().vouch(uuid, confirmation);
     return null;
   });
-  mesh.handle('lead.submit', (from, params, ctx) => afterTakeover(() => submit(deps, params, from, ctx)));
+  const submit = createSubmitter(deps, (command) => led().propose(command));
+  mesh.handle('lead.submit', (from, params, { signal }) => afterTakeover(() => submit(params, from, signal)));
   mesh.handle('lead.renew', (_from, { renewal }) => afterTakeover(() => led().granter.renew(renewal)));
   mesh.handle('relay.renew', (from, params) => {
     const status = replica.status();
@@ -104,62 +100,6 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
     return null;
   });
   mesh.handle('lead.progress', (_from, params, ctx) => streamProgress(deps, params, ctx));
-}
-
-async function submit(
-  deps: LeaderMethodsDeps,
-  { request_id, jobs }: PeerParams<'lead.submit'>,
-  from: number,
-  ctx: { readonly signal: AbortSignal },
-): Promise<readonly number[]> {
-  const { env, state, secrets } = deps;
-  const inFull = fullNames(
-    state,
-    jobs.flatMap(({ ops }) => ops),
-  );
-  // The names in a member's job were resolved within its project.
-  const read = (job: SubmittedJob): SubmittedJob =>
-    readJob(job.project === undefined ? { ...job, ops: job.ops.map(inFull) } : job);
-  // The agents' own submissions are small, so they never wait behind users.
-  const checked = isSmall(jobs)
-    ? jobs.map(read)
-    : await deps.requests.run(peerCaller(from), ctx.signal, (pace) => mapPaced(jobs, pace, read));
-  // Encryption comes before the checks: it may need a log entry, and the leader or the queue may change meanwhile.
-  const sealed = await secrets.sealJobs(checked);
-  const is_known = state.get('requests', request_id) !== undefined;
-  const is_pause = jobs.every(({ ops }) => ops.every(isPauseOp));
-  if (state.get('meta', meta_key)?.queue_drained === true && !is_known && !is_pause)
-    throw Object.assign(new Error('the job queue is drained and does not accept new jobs'), {
-      code: 'denied',
-    });
-  const { value } = await dutiesOf(deps).propose({
-    type: 'job-submit',
-    time: env.wall_s(),
-    request_id,
-    jobs: sealed,
-  });
-  return value as readonly number[];
-}
-
-/** @throws an error with code `invalid` that names the parameter, its value and what was expected. */
-function checkOpcode(op: OpInput): void {
-  try {
-    opcodes.get(op.OP_ID)?.parse(op);
-  } catch (error) {
-    const { message } = error as Error;
-    const text = message.startsWith(`${op.OP_ID}:`) ? message : `${op.OP_ID}: ${message}`;
-    throw Object.assign(new Error(text), { code: 'invalid' });
-  }
-}
-
-/** @throws an error with code `invalid` that says what is wrong */
-function readJob(job: SubmittedJob): SubmittedJob {
-  for (const op of job.ops) checkOpcode(op);
-  try {
-    return gatherJob(job);
-  } catch (error) {
-    throw Object.assign(new Error((error as Error).message), { code: 'invalid' });
-  }
 }
 
 /** Sends a job's progress as notes until the caller cancels or this member's term as leader ends. */

@@ -1,0 +1,119 @@
+/**
+ * Bounds the memory of jobs, which every node holds. The state limits only their number, which is enough for ordinary
+ * ones. The leader also refuses large jobs while too many are unfinished, and archives large finished ones early.
+ */
+import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import { jobKey } from '../../../config/keys.ts';
+import type { Job } from '../../../config/model.ts';
+import { endedBefore } from '../../../ops/engine/archiver.ts';
+import type { SubmittedJob } from '../../../ops/engine/submission.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import { sizeOf } from '../../base/api/paced.ts';
+import type { ChangesHandler } from '../../base/store/machine.ts';
+import { CommandRefused } from './command-refused.ts';
+
+/** docs/reference/limits.md lists these for users. They count only large jobs. */
+export const job_memory_limits = {
+  /** A larger job is a large one. */
+  ordinary_bytes: 16 * 1024,
+  unfinished_bytes: 32 * bytes_per_mib,
+  unfinished_of_projects_bytes: 16 * bytes_per_mib,
+  unfinished_of_project_bytes: 4 * bytes_per_mib,
+  finished_bytes: 24 * bytes_per_mib,
+} as const;
+
+const { ordinary_bytes, finished_bytes } = job_memory_limits;
+/** The history is measured again when large jobs of this total size have ended. */
+const look_every_bytes = 2 * bytes_per_mib;
+
+/** What the state adds to each submitted opcode. */
+const op_record_bytes = 180;
+
+type AnyJob = Job | SubmittedJob;
+
+const sizes = new WeakMap<AnyJob, number>();
+
+/** It is 0 for an ordinary job. */
+function largeSize(job: AnyJob): number {
+  let size = sizes.get(job);
+  if (size === undefined) {
+    size = sizeOf(job) + ('id' in job ? 0 : job.ops.length * op_record_bytes);
+    sizes.set(job, size);
+  }
+  return size > ordinary_bytes ? size : 0;
+}
+
+const totalOf = (jobs: readonly AnyJob[]): number => jobs.reduce((sum, job) => sum + largeSize(job), 0);
+
+/** @throws CommandRefused `full` if these jobs are large, and would exceed a limit together with the unfinished ones */
+export function checkJobMemory(state: StateView, submitted: readonly SubmittedJob[]): void {
+  const large = submitted.filter((job) => largeSize(job) > 0);
+  if (large.length === 0) return;
+  const open = state.find('jobs', 'open');
+  function check(whose: string, limit_bytes: number, counts: (job: AnyJob) => boolean): void {
+    const [used, wanted] = [totalOf(open.filter(counts)), totalOf(large.filter(counts))];
+    if (used === 0 || wanted === 0 || used + wanted <= limit_bytes) return;
+    throw new CommandRefused(
+      'full',
+      `the unfinished jobs of ${whose} would take more than ${limit_bytes / bytes_per_mib} MiB; try again when some have ended`,
+    );
+  }
+  const limits = job_memory_limits;
+  for (const project of new Set(large.flatMap((job) => job.project ?? [])))
+    check('this project', limits.unfinished_of_project_bytes, (job) => job.project === project);
+  check('all projects', limits.unfinished_of_projects_bytes, (job) => job.project !== undefined);
+  check('the cluster', limits.unfinished_bytes, () => true);
+}
+
+/** The large finished jobs that do not fit beside those that ended later. */
+export function surplusJobs(state: StateView): readonly number[] {
+  const open = new Set(state.find('jobs', 'open').map(({ id }) => id));
+  // A job reads the results of the jobs that it has submitted (child-jobs.ts).
+  const hasOpenParent = ({ request_id }: Job): boolean =>
+    open.has(Number(/^job-(\d+)-/.exec(request_id)?.[1]));
+  const newest_first = endedBefore(state, Number.POSITIVE_INFINITY)
+    .map((id) => state.get('jobs', jobKey(id))!)
+    .filter((job) => largeSize(job) > 0 && !hasOpenParent(job))
+    .sort((a, b) => b.end_timestamp! - a.end_timestamp! || b.id - a.id);
+  const surplus: number[] = [];
+  let newer_bytes = 0;
+  for (const job of newest_first) {
+    if (newer_bytes >= finished_bytes) surplus.push(job.id);
+    newer_bytes += largeSize(job);
+  }
+  return surplus;
+}
+
+export interface HistoryTrimmerDeps extends Pick<Env, 'after' | 'log' | 'wall_s'> {
+  readonly state: StateView;
+  propose(command: Command): Promise<unknown>;
+}
+
+/** The leader tells the returned function of all changes. */
+export function createHistoryTrimmer({
+  state,
+  propose,
+  after,
+  log,
+  wall_s,
+}: HistoryTrimmerDeps): ChangesHandler {
+  let ended_bytes = 0;
+  function trim(): void {
+    const jobs = surplusJobs(state);
+    if (jobs.length === 0) return;
+    propose({ type: 'job-archive', time: wall_s(), jobs }).catch((error: Error) =>
+      log('info', 'cannot archive large jobs; retrying later', { error: error.message }),
+    );
+  }
+  return (_index, changes) => {
+    for (const { table, value } of changes)
+      if (table === 'jobs' && value !== null && (value as Job).end_timestamp !== null)
+        ended_bytes += largeSize(value as Job);
+    if (ended_bytes < look_every_bytes) return;
+    ended_bytes = 0;
+    // The caller is applying entries.
+    after(0, trim);
+  };
+}

@@ -1,0 +1,114 @@
+/** The leader checks the jobs that a client has submitted, and proposes them in one entry. */
+
+import type { StateView } from '../../../config/api.ts';
+import { isPauseOp } from '../../../config/ha/watcher-pause.ts';
+import { meta_key } from '../../../config/keys.ts';
+import type { OpInput } from '../../../config/model.ts';
+import { fullNames } from '../../../ops/engine/full-names.ts';
+import { gatherJob, type SubmittedJob } from '../../../ops/engine/submission.ts';
+import { opcodes } from '../../../ops/opcodes/registry.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { sleep } from '../../../runtime/sleep.ts';
+import { FairQueue } from '../../base/api/fair-queue.ts';
+import { isSmall, mapPaced, sizeOf } from '../../base/api/paced.ts';
+import { peerCaller, type RequestScheduler } from '../../base/api/request-scheduler.ts';
+import type { PeerParams } from '../../base/peer-calls.ts';
+import type { ClusterKey } from '../../base/secrets/cluster-key.ts';
+import type { LeaderDuties } from '../../start/leader-duties.ts';
+import { CommandRefused } from './command-refused.ts';
+import { checkJobMemory } from './job-memory.ts';
+
+export interface SubmitDeps {
+  readonly env: Pick<Env, 'after' | 'wall_s'>;
+  readonly state: StateView;
+  readonly secrets: Pick<ClusterKey, 'sealJobs'>;
+  readonly requests: Pick<RequestScheduler, 'run'>;
+}
+
+type Submission = PeerParams<'lead.submit'>;
+type Jobs = Submission['jobs'];
+type Propose = LeaderDuties['propose'];
+
+/** Every node applies an entry in one turn of its event loop, so larger submissions are proposed one at a time. */
+const large_bytes = 128 * 1024;
+const pause_ms = 20;
+
+export function createSubmitter(
+  deps: SubmitDeps,
+  propose: Propose,
+): (submission: Submission, from: number, signal: AbortSignal) => Promise<readonly number[]> {
+  const large = new FairQueue({
+    total: 32,
+    of_caller: 16,
+    refusal: () => new CommandRefused('full', 'too many large jobs are being submitted; try again later'),
+  });
+  return async (given, from, signal) => {
+    const read = () => readJobs(deps, given.jobs, from, signal);
+    if (sizeOf(given, large_bytes) <= large_bytes)
+      return submit(deps, propose, given.request_id, await read());
+    return large.run(given.jobs[0]?.project ?? '', async () => {
+      const jobs = await read();
+      await sleep(deps.env, pause_ms);
+      return submit(deps, propose, given.request_id, jobs);
+    });
+  };
+}
+
+async function readJobs(
+  { state, secrets, requests }: SubmitDeps,
+  jobs: Jobs,
+  from: number,
+  signal: AbortSignal,
+): Promise<Jobs> {
+  const inFull = fullNames(
+    state,
+    jobs.flatMap(({ ops }) => ops),
+  );
+  // The names in a member's job were resolved within its project.
+  const read = (job: SubmittedJob): SubmittedJob =>
+    readJob(job.project === undefined ? { ...job, ops: job.ops.map(inFull) } : job);
+  // The agents' own submissions are small, so they never wait behind users.
+  const checked = isSmall(jobs)
+    ? jobs.map(read)
+    : await requests.run(peerCaller(from), signal, (pace) => mapPaced(jobs, pace, read));
+  // Encryption comes before the checks: it may need a log entry, and the leader or the queue may change meanwhile.
+  return secrets.sealJobs(checked);
+}
+
+async function submit(
+  { env, state }: SubmitDeps,
+  propose: Propose,
+  request_id: string,
+  jobs: Jobs,
+): Promise<readonly number[]> {
+  const is_known = state.get('requests', request_id) !== undefined;
+  const is_pause = jobs.every(({ ops }) => ops.every(isPauseOp));
+  if (state.get('meta', meta_key)?.queue_drained === true && !is_known && !is_pause)
+    throw Object.assign(new Error('the job queue is drained and does not accept new jobs'), {
+      code: 'denied',
+    });
+  if (!is_known) checkJobMemory(state, jobs);
+  const { value } = await propose({ type: 'job-submit', time: env.wall_s(), request_id, jobs });
+  return value as readonly number[];
+}
+
+/** @throws an error with code `invalid` that names the parameter, its value and what was expected. */
+function checkOpcode(op: OpInput): void {
+  try {
+    opcodes.get(op.OP_ID)?.parse(op);
+  } catch (error) {
+    const { message } = error as Error;
+    const text = message.startsWith(`${op.OP_ID}:`) ? message : `${op.OP_ID}: ${message}`;
+    throw Object.assign(new Error(text), { code: 'invalid' });
+  }
+}
+
+/** @throws an error with code `invalid` that says what is wrong */
+function readJob(job: SubmittedJob): SubmittedJob {
+  for (const op of job.ops) checkOpcode(op);
+  try {
+    return gatherJob(job);
+  } catch (error) {
+    throw Object.assign(new Error((error as Error).message), { code: 'invalid' });
+  }
+}
