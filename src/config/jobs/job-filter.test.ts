@@ -69,3 +69,9 @@ test('what means nothing is refused, with what was expected', () => {
     assert.throws(compile, (thrown) => thrown instanceof Refused && error.test(thrown.message));
   }
 });
+
+test('the instructions of a regular expression count towards the size of a filter', () => {
+  const filter = { predicates: [['opcode', ['=~', 'OP_ID', 'a{500}']]] as const, watermark: 0 };
+  assert.ok(compileJobFilter(filter).size > 500);
+  assert.throws(() => compileJobFilter(filter, 500), /too complex: there is room for 500/);
+});

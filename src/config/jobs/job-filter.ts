@@ -41,21 +41,44 @@ function invalid(part: unknown, expected: string): never {
   return refuse('invalid', `filter predicate ${shown(part)}: expected ${expected}`);
 }
 
-/** @throws Refused `invalid` for a predicate that means nothing */
-export function compileJobFilter({
-  predicates,
-  watermark,
-}: {
-  readonly predicates: readonly (readonly [string, unknown])[];
-  readonly watermark: number;
-}): (job: Subject) => boolean {
+export interface CompiledFilter {
+  (job: Subject): boolean;
+  /** Its parts, and the instructions of its regular expressions. A test takes time in proportion. */
+  readonly size: number;
+}
+
+/**
+ * @param most_size a larger filter is refused as soon as that is known. Entries of the log are checked without a limit.
+ * @throws Refused `invalid` for a predicate that means nothing
+ */
+export function compileJobFilter(
+  {
+    predicates,
+    watermark,
+  }: {
+    readonly predicates: readonly (readonly [string, unknown])[];
+    readonly watermark: number;
+  },
+  most_size = Number.POSITIVE_INFINITY,
+): CompiledFilter {
   let parts = 0;
+  let size = 0;
+
+  function grow(more: number): void {
+    size += more;
+    if (size > most_size)
+      refuse(
+        'full',
+        `the job filter is too complex: there is room for ${Math.max(0, most_size)} parts and instructions of regular expressions; simplify it, or delete other filters`,
+      );
+  }
 
   function compile(part: unknown, level: number): Test {
     if (!Array.isArray(part)) return invalid(part, 'a list such as ["==", FIELD, VALUE]');
     parts += 1;
     if (level > most_levels || parts > most_parts)
       return invalid(part, `at most ${most_levels} levels and ${most_parts} parts`);
+    grow(1);
     const [operator, ...operands] = part as readonly unknown[];
     if (operator === '&' || operator === '|') {
       const inner = operands.map((each) => compile(each, level + 1));
@@ -74,10 +97,11 @@ export function compileJobFilter({
     if (operands.length !== 2) return invalid(part, 'an operator, a field and a value');
     const wanted = field === 'id' && given === 'watermark' ? watermark : given;
     if (operator === '=~') {
-      const matches = pattern(part, wanted);
+      const compiled = pattern(part, wanted);
+      grow(compiled.programSize());
       return (fields) => {
         const value = fieldOf(fields);
-        return typeof value === 'string' && matches(value);
+        return typeof value === 'string' && compiled.matcher(value).find();
       };
     }
     if (operator === '=[]')
@@ -106,15 +130,22 @@ export function compileJobFilter({
     const test = compile(expression, 0);
     return (job: Subject) => subjectsOf(job).some(test);
   });
-  return (job) => tests.every((test) => test(job));
+  return Object.assign((job: Subject) => tests.every((test) => test(job)), { size });
 }
 
-function pattern(part: unknown, text: unknown): (value: string) => boolean {
+const stored = new WeakMap<object, CompiledFilter>();
+
+/** Compiles each filter of the state only once. */
+export function compileStoredFilter(filter: Parameters<typeof compileJobFilter>[0]): CompiledFilter {
+  if (!stored.has(filter)) stored.set(filter, compileJobFilter(filter));
+  return stored.get(filter)!;
+}
+
+function pattern(part: unknown, text: unknown): RE2JS {
   if (typeof text !== 'string' || text.length > most_pattern_chars)
     return invalid(part, `a regular expression of at most ${most_pattern_chars} characters`);
   try {
-    const compiled = RE2JS.compile(text);
-    return (value) => compiled.matcher(value).find();
+    return RE2JS.compile(text);
   } catch (error) {
     return invalid(part, `a regular expression (${(error as Error).message})`);
   }

@@ -117,6 +117,17 @@ export function without(ranges: readonly Range[], taken: readonly Range[]): read
   return left;
 }
 
+/** The first of the ranges that does not end before `address`. They must be {@link united}. */
+export function rangeFrom(ranges: readonly Range[], address: bigint): Range | null {
+  let [low, high] = [0, ranges.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (ranges[middle]!.last < address) low = middle + 1;
+    else high = middle;
+  }
+  return ranges[low] ?? null;
+}
+
 export function countOf(ranges: readonly Range[]): bigint {
   return ranges.reduce((sum, { first, last }) => sum + last - first + 1n, 0n);
 }

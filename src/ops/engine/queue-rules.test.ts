@@ -163,3 +163,16 @@ test('jobs that ended six hours ago leave the queue, unless one that waits depen
   stop();
   engine.stop();
 });
+
+test('costly rules are tried on a few jobs in each turn, and all jobs get theirs', async () => {
+  const world = createFakeWorld();
+  const parts = Array.from({ length: 999 }, (_, at) => ['==', 'reason', `other ${at}`]);
+  setFilter(world, 'f-costly', { predicates: [['reason', ['|', ...parts]]], action: 'ACCEPT' });
+  setFilter(world, 'f-reject', { priority: 1, action: 'REJECT' });
+  const jobs = submit(world, 250, 'mine');
+  const engine = lead(world, 1);
+  assert.equal(engine.why(jobs[0]!), 'rejected by job filter f-reject');
+  assert.equal(engine.why(jobs.at(-1)!), 'waits for the job filters');
+  await settle(world, () => jobs.every((id) => world.job(id).status === 'canceled'));
+  engine.stop();
+});

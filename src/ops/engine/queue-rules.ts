@@ -8,7 +8,7 @@
  */
 
 import type { StateView } from '../../config/api.ts';
-import { compileJobFilter } from '../../config/jobs/job-filter.ts';
+import { type CompiledFilter, compileStoredFilter } from '../../config/jobs/job-filter.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Job, JobFilter } from '../../config/model.ts';
 
@@ -35,12 +35,14 @@ interface Limit {
 
 interface Rule {
   readonly filter: JobFilter;
-  readonly isAbout: (job: Job) => boolean;
+  readonly isAbout: CompiledFilter;
 }
 
 const rate_limit = /^rate-limit:(\d{1,9}):/;
 const all_projects = 'all projects';
 const passes: Passage = { type: 'passes' };
+/** In one turn of the event loop: the sizes of the filters, times the opcodes and reasons that they are tried on. */
+const work_per_turn = 200_000;
 
 /** In the order in which rules are looked at. */
 export function byPriority(a: JobFilter, b: JobFilter): number {
@@ -63,16 +65,45 @@ function ownLimits(state: StateView, { project, reason }: Job): readonly Limit[]
   });
 }
 
-/** @param isFree whom neither rules nor limits hold up */
-export function createQueueRules(state: StateView, isFree: (job: Job) => boolean): QueueRules {
+/**
+ * @param isFree whom neither rules nor limits hold up
+ * @param later calls the function in a later turn of the event loop, and then has the held jobs pass again
+ */
+export function createQueueRules(
+  state: StateView,
+  isFree: (job: Job) => boolean,
+  later: (act: () => void) => void,
+): QueueRules {
   let known: readonly JobFilter[] | null = null;
   let rules: readonly Rule[] = [];
   const limits_of = new Map<number, readonly Limit[]>();
   const buckets = new Map<string, Set<number>>();
 
+  /** By job, because one that is held is looked at again after every entry. */
+  const verdicts = new Map<number, JobFilter | undefined>();
+  let work = 0;
+  let is_resting = false;
+
   /** The first that says something, unless it is to go on. */
-  const ruleFor = (job: Job): JobFilter | undefined =>
-    rules.find(({ filter, isAbout }) => filter.action !== 'CONTINUE' && isAbout(job))?.filter;
+  function ruleFor(job: Job): JobFilter | undefined {
+    if (rules.length === 0 || verdicts.has(job.id)) return verdicts.get(job.id);
+    const found = rules.find(({ filter, isAbout }) => {
+      work += isAbout.size * (job.ops.length + job.reason.length);
+      return filter.action !== 'CONTINUE' && isAbout(job);
+    });
+    verdicts.set(job.id, found?.filter);
+    return found?.filter;
+  }
+
+  function mustRest(): boolean {
+    if (work < work_per_turn || is_resting) return is_resting;
+    is_resting = true;
+    later(() => {
+      work = 0;
+      is_resting = false;
+    });
+    return true;
+  }
 
   function limitsOf(job: Job, rule: JobFilter | undefined): readonly Limit[] {
     const own = ownLimits(state, job);
@@ -93,6 +124,7 @@ export function createQueueRules(state: StateView, isFree: (job: Job) => boolean
       if (inside?.size === 0) buckets.delete(bucket);
     }
     limits_of.delete(id);
+    verdicts.delete(id);
   }
 
   return {
@@ -100,11 +132,13 @@ export function createQueueRules(state: StateView, isFree: (job: Job) => boolean
       const now = state.list('filters');
       if (now === known) return false;
       known = now;
-      rules = [...now].sort(byPriority).map((filter) => ({ filter, isAbout: compileJobFilter(filter) }));
+      verdicts.clear();
+      rules = [...now].sort(byPriority).map((filter) => ({ filter, isAbout: compileStoredFilter(filter) }));
       return true;
     },
     pass(job) {
       if (isFree(job)) return passes;
+      if (!verdicts.has(job.id) && mustRest()) return { type: 'held', why: 'waits for the job filters' };
       const rule = ruleFor(job);
       if (rule?.action === 'PAUSE') return { type: 'held', why: `is held by job filter ${rule.uuid}` };
       if (rule?.action === 'REJECT') return { type: 'rejected', why: `rejected by job filter ${rule.uuid}` };

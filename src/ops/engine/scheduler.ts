@@ -41,7 +41,15 @@ export function createScheduler(
 ): Scheduler {
   const { state } = session.ports;
   const locks = createLockTable();
-  const rules = createQueueRules(state, (job) => isRepair(job) || waitsForJobs(opcodes, job));
+  const rules = createQueueRules(
+    state,
+    (job) => isRepair(job) || waitsForJobs(opcodes, job),
+    (act) =>
+      session.ports.after(1, () => {
+        act();
+        wake();
+      }),
+  );
   const running = createRunningJobs({ session, opcodes, locks, rules }, wake);
   const waiting = createWaitingJobs({ session, opcodes, locks, rules }, running);
   const interrupt = createInterruptions({ session, opcodes, locks, rules }, waiting.jobs, running);

@@ -3,9 +3,9 @@
 import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
 import type { Network } from '../../../config/model.ts';
-import { canonical } from '../../../config/networks/addresses.ts';
+import { canonical, contains, parseRange, rangeFrom, united } from '../../../config/networks/addresses.ts';
 import { type GatewayKey, gateway_keys } from '../../../config/networks/network-schemas.ts';
-import { changedReserved, checkNetwork, checkRanges } from '../../../config/networks/pool.ts';
+import { checkNetwork, checkRanges } from '../../../config/networks/pool.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { networkHooks } from '../../hooks/declare-hooks.ts';
 import { networkEnvironment } from '../../hooks/hook-environment.ts';
@@ -139,14 +139,16 @@ function withoutEffect(
   reserve: readonly string[],
   release: readonly string[],
 ): readonly string[] {
-  const same = (after: readonly string[]): boolean => after.join() === reserved.join();
+  const ranges = united(reserved.flatMap((text) => parseRange(text) ?? []));
+  function coverageOf(text: string): 'all' | 'some' | 'none' {
+    const range = parseRange(text);
+    const near = range && rangeFrom(ranges, range.first);
+    if (!range || !near || near.first > range.last) return 'none';
+    return contains(near, range) ? 'all' : 'some';
+  }
   return [
-    ...reserve
-      .filter((text) => same(changedReserved(reserved, [text], [])))
-      .map((text) => `${text} was already reserved`),
-    ...release
-      .filter((text) => same(changedReserved(reserved, [], [text])))
-      .map((text) => `${text} was not reserved`),
+    ...reserve.filter((text) => coverageOf(text) === 'all').map((text) => `${text} was already reserved`),
+    ...release.filter((text) => coverageOf(text) === 'none').map((text) => `${text} was not reserved`),
   ];
 }
 

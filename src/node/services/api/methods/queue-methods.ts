@@ -1,16 +1,22 @@
 /** API methods on the job queue as a whole: its rules, whether it takes jobs, and what is old in it. */
 import * as z from 'zod';
 import type { Command } from '../../../../config/commands.ts';
+import { compileJobFilter, compileStoredFilter } from '../../../../config/jobs/job-filter.ts';
 import { meta_key } from '../../../../config/keys.ts';
+import { Refused } from '../../../../config/store/refused.ts';
 import { endedBefore } from '../../../../ops/engine/archiver.ts';
 import { byPriority } from '../../../../ops/engine/queue-rules.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
 import { modifiesCluster, needs, readsCluster } from '../../../base/api/bearer.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
+import { mapPaced } from '../../../base/api/paced.ts';
 import { readState } from '../../../base/api/read-state.ts';
+import type { Pace } from '../../../base/api/request-scheduler.ts';
 import type { Member } from '../../../base/member-types.ts';
 
 const propose_timeout_ms = 30_000;
+const max_filter_size = 5_000;
+const max_size_of_filters = 20_000;
 
 /** What is in it is for the state to check, which says what is wrong. */
 const filter_schema = z.object({
@@ -24,6 +30,26 @@ const filter_schema = z.object({
 /** None of these does harm when it is done twice. */
 const propose = ({ leader }: Member, command: Command) =>
   leader.call('lead.propose', { command }, { timeout_ms: propose_timeout_ms, repeat: true });
+
+/** Every node compiles a new filter in one turn of its event loop, and the leader tries all filters on each job. */
+async function checkFilterSize(
+  { state }: Member,
+  uuid: string,
+  given: readonly unknown[],
+  pace: Pace,
+): Promise<void> {
+  const others = state.list('filters').filter((filter) => filter.uuid !== uuid);
+  const sizes = await mapPaced(others, pace, (filter) => compileStoredFilter(filter).size);
+  const room = sizes.reduce((left, size) => left - size, max_size_of_filters);
+  const predicates = given.filter((each) => Array.isArray(each)) as [string, unknown][];
+  try {
+    compileJobFilter({ predicates, watermark: 0 }, Math.min(max_filter_size, room));
+  } catch (error) {
+    if (!(error instanceof Refused)) throw error;
+    // An invalid filter is left for the state to refuse.
+    if (error.refusal.code === 'full') throw new ApiFailure('refused', error.message, 'skein filter list');
+  }
+}
 
 export const queue_methods = {
   /** In the order in which they are looked at. */
@@ -39,9 +65,10 @@ export const queue_methods = {
   'filter.set': clusterMethod({
     params: filter_schema,
     access: needs(['cluster'], 'modify', 'job filters'),
-    async run(member, given) {
+    async run(member, given, { pace }) {
       await readState(member, false);
       const { uuid = member.env.uuid(), reason, ...rest } = given;
+      await checkFilterSize(member, uuid, rest.predicates, pace);
       const filter = { ...rest, uuid, reason_trail: reason };
       await propose(member, { type: 'filter-set', time: member.env.wall_s(), filter } as Command);
       return { uuid };
