@@ -4,6 +4,7 @@
  */
 
 import type { Duplex } from 'node:stream';
+import { setTimeout } from 'node:timers/promises';
 import * as z from 'zod';
 import { parseJson } from '../../text/decode.ts';
 
@@ -12,6 +13,9 @@ export const max_frame_bytes = 4 << 20;
 export const max_open_calls = 8;
 /** Ticks are counted in place of time, so that a pause of this process is not blamed on the link. */
 const max_silent_ticks = 8;
+
+const large_json_bytes = 64 * 1024;
+const pause_ms = 20;
 
 const envelope = z.object({
   id: z.int(),
@@ -51,8 +55,8 @@ function decode(body: Buffer, json_bytes: number): Message {
   return { ...message, value: { ...(message.value as object), bytes: body.subarray(json_bytes) } };
 }
 
-/** The returned function throws on a frame that is too large or malformed. */
-function createReader(onMessage: (message: Message) => void): (chunk: Buffer) => void {
+/** The returned function throws on a frame that is too large. */
+function createReader(onFrame: (body: Buffer, json_bytes: number) => void): (chunk: Buffer) => void {
   const header: Buffer = Buffer.alloc(header_bytes);
   let part = header;
   let filled = 0;
@@ -68,11 +72,23 @@ function createReader(onMessage: (message: Message) => void): (chunk: Buffer) =>
         checkSize(size);
         if (size > 0) part = Buffer.allocUnsafe(size);
       } else {
-        onMessage(decode(part, header.readUInt32BE(0)));
+        onFrame(part, header.readUInt32BE(0));
         part = header;
       }
     }
   };
+}
+
+let last_turn: Promise<void> = Promise.resolve();
+
+/** Large messages of all connections are parsed one at a time, with pauses in which leases are renewed. */
+function takeInTurn(socket: Duplex, take: () => void): void {
+  socket.pause();
+  last_turn = last_turn
+    .then(() => (socket.destroyed ? undefined : take()))
+    .catch((error: Error) => void socket.destroy(error))
+    .then(() => setTimeout(pause_ms))
+    .then(() => void socket.resume());
 }
 
 export interface ChannelEvents {
@@ -83,7 +99,11 @@ export interface ChannelEvents {
 }
 
 export function runChannel(socket: Duplex, tick_ms: number, on: ChannelEvents): void {
-  const read = createReader(on.message);
+  const read = createReader((body, json_bytes) => {
+    const take = (): void => on.message(decode(body, json_bytes));
+    if (json_bytes <= large_json_bytes) take();
+    else takeInTurn(socket, take);
+  });
   let reason = new Error('the connection was closed');
   let silent_ticks = 0;
   const timer = setInterval(() => {

@@ -76,3 +76,9 @@ test('a slow call keeps its connection, until its key is removed', limit, async 
   await assert.rejects(callOver(await openSocket(address, key), 20).call('any', null));
   assert.equal(ticks, 20);
 });
+
+test('large messages that arrive together are all answered', limit, async (t) => {
+  const link = callOver(await openSocket(await serve(t), key), slow_tick_ms);
+  const sent = Array.from({ length: 12 }, (_, at) => ({ text: 'x'.repeat((at % 3) * 100_000) }));
+  assert.deepEqual(await Promise.all(sent.map((params) => link.call('echo', params))), sent);
+});

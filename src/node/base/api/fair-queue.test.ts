@@ -7,10 +7,12 @@ async function endsOf(words: string, total: number, of_caller: number): Promise<
   const queue = new FairQueue({ total, of_caller, refusal: () => new Error('full') });
   const ends: string[] = [];
   const run = (word: string) =>
-    queue.run(word[0]!, async () => word).then(
-      () => ends.push(word),
-      () => ends.push(`!${word}`),
-    );
+    queue
+      .run(word[0]!, async () => word)
+      .then(
+        () => ends.push(word),
+        () => ends.push(`!${word}`),
+      );
   await Promise.all(words.split(' ').map(run));
   return ends.join(' ');
 }

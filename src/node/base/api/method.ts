@@ -3,7 +3,7 @@ import * as z from 'zod';
 import type { Member } from '../member-types.ts';
 import { type ApiContext, ApiFailure, type ApiHandler } from './api-server.ts';
 import type { AccessRule } from './bearer.ts';
-import { isSmall } from './paced.ts';
+import { describeIssues, parseRequest } from './parse-request.ts';
 
 export const no_params = z.object({});
 
@@ -38,10 +38,6 @@ export const clusterMethod = declarer(true);
 /** Declares a method that also runs on a host outside a cluster. */
 export const hostMethod = declarer(false);
 
-/** A large request can hold so many mistakes that listing them would take seconds. */
-const stop_early: z.core.ParseContextInternal<z.core.$ZodIssue> = { abortEarly: true };
-const max_problems = 20;
-
 /** Makes handlers that validate their parameters. */
 export function bindMethods<Deps>(
   methods: Readonly<Record<string, Implementation<Deps, z.ZodType, unknown>>>,
@@ -51,11 +47,9 @@ export function bindMethods<Deps>(
   for (const [name, { params, help, enabled, run }] of Object.entries(methods)) {
     if (enabled && !enabled(deps)) continue;
     handlers.set(name, (given, ctx) => {
-      const parsed = params.safeParse(given, isSmall(given) ? undefined : stop_early);
+      const parsed = parseRequest(params, given);
       if (parsed.success) return run(deps, parsed.data, ctx);
-      const problem = z
-        .prettifyError({ issues: parsed.error.issues.slice(0, max_problems) })
-        .replaceAll('\n', ' ');
+      const problem = describeIssues(parsed.error);
       return Promise.reject(new ApiFailure('invalid', `${name}: ${problem}`, help));
     });
   }

@@ -92,6 +92,19 @@ describe('placement worker', () => {
     }
   });
 
+  it('ends the report of a user who has gone, and lets no job wait for it', async () => {
+    const source =
+      "parentPort.on('message', ({ id, report }) => report.offline || parentPort.postMessage({ id, answer: 1 }));";
+    worker = createPlacementWorker({ env, entry: program(source) });
+    const view = joinView(viewOf(large(3, 6)));
+    const plan = { type: 'reboots', nodes: [], together: false, at_once: null, offline: false } as const;
+    const gone = new AbortController();
+    const endless = worker.reportApart(view, { ...plan, offline: true }, gone.signal);
+    assert.equal(await worker.report(view, plan), 1);
+    gone.abort();
+    await assert.rejects(endless, /nobody waits/);
+  });
+
   it('reports on a thread of its own, one at a time', async () => {
     worker = createPlacementWorker({ env });
     const parts = viewOf(large(3, 6));

@@ -8,7 +8,8 @@
  * without having answered one.
  */
 import { Worker } from 'node:worker_threads';
-import type { PlacementAnswer } from '../../../placement/placement-ask.ts';
+import type { PlacementAnswer, PlacementView } from '../../../placement/placement-ask.ts';
+import type { Report, ReportOf } from '../../../placement/reports.ts';
 import type { Env } from '../../../runtime/env.ts';
 import {
   createMirrorSender,
@@ -143,7 +144,26 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
     return choosing;
   }
 
+  async function reportOnNewThread<R extends Report>(
+    view: PlacementView,
+    report: R,
+    signal?: AbortSignal,
+  ): Promise<ReportOf<R>> {
+    if (closed) throw new Error('the agent is stopping');
+    signal?.throwIfAborted();
+    const thread = start();
+    const stop = (): void => end(thread, 'nobody waits for the report');
+    signal?.addEventListener('abort', stop);
+    try {
+      return (await send(thread, { view, report }, report_timeout_ms)) as ReportOf<R>;
+    } finally {
+      signal?.removeEventListener('abort', stop);
+      stop();
+    }
+  }
+
   return {
+    reportApart: reportOnNewThread,
     async answer(view, ask) {
       const thread = chooser();
       const request = { diff: thread.mirror.diff(view), ask };
@@ -155,15 +175,7 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
           new Error(`${most_reports} reports are already being computed; try again later`),
         );
       waiting_reports += 1;
-      const made = last_report.then(async () => {
-        if (closed) throw new Error('the agent is stopping');
-        const thread = start();
-        try {
-          return (await send(thread, { view, report: ask }, report_timeout_ms)) as never;
-        } finally {
-          end(thread, 'done');
-        }
-      });
+      const made = last_report.then(() => reportOnNewThread(view, ask));
       const over = (): void => {
         waiting_reports -= 1;
       };

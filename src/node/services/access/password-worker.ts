@@ -29,7 +29,9 @@ export async function hashOnThread(task: HashTask): Promise<Buffer> {
   thread.ref();
   thread.postMessage(task);
   try {
-    const [hash] = (await once(thread, 'message', { signal: AbortSignal.timeout(timeout_ms) })) as [Uint8Array];
+    const [hash] = (await once(thread, 'message', { signal: AbortSignal.timeout(timeout_ms) })) as [
+      Uint8Array,
+    ];
     thread.unref();
     idle_timer = setTimeout(endThread, idle_ms).unref();
     return Buffer.from(hash);

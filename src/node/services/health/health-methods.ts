@@ -4,6 +4,7 @@ import { namesAllowed } from '../../../config/access/api-token.ts';
 import type { NamedKind } from '../../../ops/rights.ts';
 import { mayAll, needAll } from '../../base/api/bearer.ts';
 import { clusterMethod } from '../../base/api/method.ts';
+import { type Pace, unpaced } from '../../base/api/request-scheduler.ts';
 import type { Member } from '../../base/member-types.ts';
 import { isMember } from '../access/members/reader.ts';
 import type { FactCollector } from './collect-facts.ts';
@@ -16,8 +17,10 @@ export async function readHealth(
   member: Member,
   collector: FactCollector,
   readable: Readable = everything,
+  pace: Pace = unpaced,
 ): Promise<Health> {
   const facts = await collector.read();
+  await pace();
   const stale_s = Math.round((member.env.now_ms() - member.appliedAt()) / 1000);
   return summarize(facts, readable, facts.leader === null ? stale_s : null);
 }
@@ -49,7 +52,7 @@ export const health_methods = {
       };
       return pass({ readable: { node: names('node'), instance: names('instance'), ...by_role } });
     },
-    run: ({ member, collector }: HealthDeps, { readable }): Promise<Health> =>
-      readHealth(member, collector, readable),
+    run: ({ member, collector }: HealthDeps, { readable }, { pace }): Promise<Health> =>
+      readHealth(member, collector, readable, pace),
   }),
 };

@@ -1,5 +1,7 @@
-/** The table of resources as an OpenAPI document. Pure. */
+/** The table of resources as an OpenAPI document. */
 
+import { mapPaced } from '../../base/api/paced.ts';
+import type { Pace } from '../../base/api/request-scheduler.ts';
 import { realm } from '../access/users.ts';
 import { cookie_name } from './browser-guards.ts';
 import type { Resource } from './resource.ts';
@@ -24,7 +26,15 @@ function parametersOf({ path, query }: Resource) {
   return [...in_path, ...in_query];
 }
 
-function operationOf(resource: Resource) {
+/** Making the schemas of all routes takes about half a second. */
+const operations = new WeakMap<Resource, object>();
+
+function operationOf(resource: Resource): object {
+  if (!operations.has(resource)) operations.set(resource, describeOperation(resource));
+  return operations.get(resource)!;
+}
+
+function describeOperation(resource: Resource) {
   const { about, access, opcodes, events, schema, result, text_type = 'application/json' } = resource;
   const type = events ? 'text/event-stream' : text_type;
   return {
@@ -50,6 +60,12 @@ function operationOf(resource: Resource) {
       },
     },
   };
+}
+
+/** Gives the same result as {@link describeApi}. */
+export async function describeApiPaced(resources: readonly Resource[], version: string, pace: Pace) {
+  await mapPaced(resources, pace, operationOf);
+  return describeApi(resources, version);
 }
 
 export function describeApi(resources: readonly Resource[], version: string) {

@@ -2,7 +2,7 @@
 
 import { HttpError } from '../../base/api/http-error.ts';
 import { call_resource } from './calls/call-route.ts';
-import { describeApi } from './openapi.ts';
+import { describeApiPaced } from './openapi.ts';
 import { get, type Resource } from './resource.ts';
 import { admin_resources } from './routes/admin/index.ts';
 import { backup_resources } from './routes/backups.ts';
@@ -57,7 +57,7 @@ export const resources: readonly Resource[] = [
   get(
     '/skein/v1/openapi.json',
     'Returns this OpenAPI description',
-    async (_request, { version }) => describeApi(resources, version),
+    ({ pace }, { version }) => describeApiPaced(resources, version, pace),
     { result: () => ({ type: 'object' }) },
   ),
 ];

@@ -2,12 +2,13 @@
 import * as z from 'zod';
 import { HttpError } from '../../base/api/http-error.ts';
 import type { Input } from '../../base/api/method.ts';
+import { parseRequest } from '../../base/api/parse-request.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import type { RapiRequest } from './request.ts';
 import type { Method, Resource } from './resource.ts';
 
 function parseBody<Body>(schema: z.ZodType<Body>, given: unknown): Body {
-  const parsed = schema.safeParse(given);
+  const parsed = parseRequest(schema, given);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   throw new HttpError(400, `Invalid body parameters: ${issue?.path.join('.') || 'body'}: ${issue?.message}`);

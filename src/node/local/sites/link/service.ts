@@ -4,6 +4,7 @@ import type * as z from 'zod';
 import { cluster_key } from '../../../../config/keys.ts';
 import { isPaired, type Site } from '../../../../config/sites/site.ts';
 import type { LinkKey, LinkService } from '../../../../drivers/site-link/types.ts';
+import { parseRequest } from '../../../base/api/parse-request.ts';
 import { acceptPairing, pairParams } from '../pairing/handshake.ts';
 import { type SiteCall, site_calls } from '../protocol.ts';
 import type { SiteHandlers, SiteWorld } from '../types.ts';
@@ -13,10 +14,12 @@ import type { Unavailable } from './route.ts';
 /** For each site. Files are counted apart, so that a hung target does not keep the sites from exchanging their roles. */
 const max_running_calls = 64;
 
+const busy: Unavailable = { node_unavailable: 'the node is busy' };
+
 const isSiteCall = (name: string): name is SiteCall => Object.hasOwn(site_calls, name);
 
 function checked<T>(schema: z.ZodType<T>, call: string, params: unknown): T {
-  const parsed = schema.safeParse(params);
+  const parsed = parseRequest(schema, params);
   if (parsed.success) return parsed.data;
   const { path, message } = parsed.error.issues[0]!;
   throw new Error(`invalid parameters of the call ${call}: ${[...path, message].join(': ')}`);
@@ -61,6 +64,12 @@ export function createLinkService(world: SiteWorld, handlers: Partial<SiteHandle
       () => ({ node_unavailable: 'the node has no contact with a leader' }),
     );
 
+  /** The call then runs in a slice of the scheduler. A site counts as an administrator, so that readers cannot hold it up. */
+  function awaitTurn(key: LinkKey): Promise<Unavailable | null> {
+    const caller = { key: `site ${callerOf(key).name}`, is_admin: true };
+    return world.requests.run(caller, new AbortController().signal, async () => null).catch(() => busy);
+  }
+
   return {
     keys() {
       const server = state.get('cluster', cluster_key)?.uuid ?? '';
@@ -73,10 +82,10 @@ export function createLinkService(world: SiteWorld, handlers: Partial<SiteHandle
       const is_bulk = isSiteCall(name) && isBulk(name);
       const kind = `${key.secret} ${is_bulk}`;
       const count = running.get(kind) ?? 0;
-      if (count >= max_running_calls) return { node_unavailable: 'the node is busy' } satisfies Unavailable;
+      if (count >= max_running_calls) return busy;
       running.set(kind, count + 1);
       try {
-        const unavailable = is_bulk ? null : await catchUp();
+        const unavailable = is_bulk ? null : ((await catchUp()) ?? (await awaitTurn(key)));
         return unavailable ?? (await dispatch(callerOf(key), name, params));
       } finally {
         running.set(kind, running.get(kind)! - 1);

@@ -14,6 +14,7 @@ import { modifiesCluster, needAll, needs } from '../../../base/api/bearer.ts';
 import { jobOf, watchJob } from '../../../base/api/job-watch.ts';
 import { propose, read_timeout_ms, submit_timeout_ms } from '../../../base/api/member-calls.ts';
 import { clusterMethod } from '../../../base/api/method.ts';
+import { PacedEvents } from '../../../base/api/paced-events.ts';
 import { readState } from '../../../base/api/read-state.ts';
 import type { Member } from '../../../base/member-types.ts';
 import type { PeerParams } from '../../../base/peer-calls.ts';
@@ -92,7 +93,12 @@ export const job_methods = {
           return job;
         }
       }
-      return redactUrls(await watchJob(member, id, (event) => ctx.event(redactUrls(event)), ctx.signal));
+      const events = new PacedEvents<JobEvent>(ctx.pace, (event) => ctx.event(redactUrls(event)));
+      // Each event has the whole job or the whole progress of a step, so a client that lags needs only the latest.
+      const show = (event: JobEvent) => events.add(event, (older) => isSameSubject(older, event));
+      const job = await events.until(watchJob(member, id, show, ctx.signal));
+      await ctx.pace();
+      return redactUrls(job);
     },
   }),
   /** `unless_begun`: one that runs goes on, as in Ganeti. */
@@ -175,6 +181,12 @@ export const job_methods = {
     },
   }),
 };
+
+function isSameSubject(a: JobEvent, b: JobEvent): boolean {
+  return a.type === 'progress' && b.type === 'progress'
+    ? a.op === b.op && a.step === b.step
+    : a.type === b.type;
+}
 
 /** Rejects unknown opcodes, fills in defaults and resolves host names. */
 function prepareJobs(

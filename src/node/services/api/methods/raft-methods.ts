@@ -1,11 +1,12 @@
 /** API methods on the Raft group and on the events that its log produces. */
 import * as z from 'zod';
 import type { Node } from '../../../../config/model.ts';
-import type { RaftStatus } from '../../../base/api/api-data.ts';
+import type { ClusterEvent, RaftStatus } from '../../../base/api/api-data.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
 import { modifiesCluster, readsHosts } from '../../../base/api/bearer.ts';
 import { needNode, read_timeout_ms } from '../../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
+import { PacedEvents } from '../../../base/api/paced-events.ts';
 import { readState } from '../../../base/api/read-state.ts';
 import type { Member } from '../../../base/member-types.ts';
 import { asBearer, reader_schema } from '../../access/members/reader.ts';
@@ -38,17 +39,27 @@ export const raft_methods = {
   events: clusterMethod({
     params: z.object({ since: z.number().int().nonnegative().optional(), reader: reader_schema.optional() }),
     access: guardEvents,
-    run(member, { since, reader }, ctx) {
-      return new Promise<null>((resolve) => {
-        const stop = member.events.follow(since ?? 0, (event, project) => {
+    async run(member, { since, reader }, ctx) {
+      const events = new PacedEvents<readonly [ClusterEvent, string | undefined]>(
+        ctx.pace,
+        ([event, project]) => {
           const shown = reader ? visibleEvents(asBearer(reader, member.state), event, project) : [event];
           for (const each of shown) ctx.event(each);
-        });
-        ctx.signal.addEventListener('abort', () => {
-          stop();
-          resolve(null);
-        });
+        },
+      );
+      const stop = member.events.follow(since ?? 0, (event, project) => events.add([event, project]));
+      const gone = new Promise<void>((resolve) => {
+        if (ctx.signal.aborted) resolve();
+        ctx.signal.addEventListener('abort', () => resolve());
       });
+      try {
+        await events.until(gone);
+      } catch (error) {
+        if (!ctx.signal.aborted) throw error;
+      } finally {
+        stop();
+      }
+      return null;
     },
   }),
 };

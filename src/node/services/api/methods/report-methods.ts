@@ -28,10 +28,12 @@ import type { PlacementView } from '../../../../placement/placement-ask.ts';
 import { one_node, readLoss } from '../../../../placement/redundancy/loss.ts';
 import type { Loss } from '../../../../placement/redundancy/redundancy-model.ts';
 import type { Report, ReportOf } from '../../../../placement/reports.ts';
-import { ApiFailure } from '../../../base/api/api-server.ts';
+import { type ApiContext, ApiFailure } from '../../../base/api/api-server.ts';
 import { readsHosts, readsPlans } from '../../../base/api/bearer.ts';
+import { FairQueue } from '../../../base/api/fair-queue.ts';
 import { needNode } from '../../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
+import { sizeOf } from '../../../base/api/paced.ts';
 import { readState } from '../../../base/api/read-state.ts';
 import type { Member } from '../../../base/member-types.ts';
 import { whatIfNodeFails } from '../../../cluster/ha/what-if.ts';
@@ -59,12 +61,34 @@ function viewNow(member: Member, failed?: string): PlacementView {
   return createPlacementViewer(state).view(reports, choices);
 }
 
-async function report<R extends Report>(member: Member, ask: R, failed?: string): Promise<ReportOf<R>> {
-  try {
-    return await member.placement.report(viewNow(member, failed), ask);
-  } catch (error) {
-    throw new ApiFailure('unavailable', `cannot compute the report: ${(error as Error).message}`);
+const queues = new WeakMap<Member, FairQueue>();
+
+function queueOf(member: Member): FairQueue {
+  const refusal = () => new Error('too many reports are already being computed; try again later');
+  if (!queues.has(member)) queues.set(member, new FairQueue({ total: 16, of_caller: 8, refusal }));
+  return queues.get(member)!;
+}
+
+/** One report runs at a time, and a request that waits holds no view of the cluster. */
+async function report<R extends Report>(
+  member: Member,
+  { caller = '', pace, signal }: ApiContext,
+  ask: R,
+  failed?: string,
+): Promise<ReportOf<R>> {
+  async function compute(): Promise<ReportOf<R>> {
+    await pace();
+    const view = viewNow(member, failed);
+    await pace();
+    return member.placement.reportApart(view, ask, signal);
   }
+  const result = await queueOf(member)
+    .run(caller, compute)
+    .catch((error: Error) => {
+      throw new ApiFailure('unavailable', `cannot compute the report: ${error.message}`);
+    });
+  await pace();
+  return result;
 }
 
 function trouble(member: Member): string | null {
@@ -77,9 +101,10 @@ export const report_methods = {
   'cluster.capacity': clusterMethod({
     params: z.object({ disk_template: z.string().optional(), lost: z.string().optional() }),
     access: readsHosts,
-    async run(member, { disk_template, lost }): Promise<ClusterReport> {
+    async run(member, { disk_template, lost }, ctx): Promise<ClusterReport> {
       const { state } = member;
       await readState(member, false, true);
+      await ctx.pace();
       const enabled = state.get('cluster', 'cluster')?.enabled_disk_templates ?? [];
       const template = disk_template ?? enabled[0] ?? template_without_disks;
       if (!enabled.includes(template)) {
@@ -88,7 +113,7 @@ export const report_methods = {
       }
       const asked = lost === undefined ? null : named(() => readLost(state, lost));
       const names_nodes = asked !== null && 'lost' in asked;
-      return report(member, {
+      return report(member, ctx, {
         type: 'capacity',
         template: template as DiskTemplate,
         lost: names_nodes ? asked.lost : [],
@@ -105,10 +130,11 @@ export const report_methods = {
       at_once: z.number().int().min(1).max(1_000).optional(),
     }),
     access: readsPlans,
-    async run(member, { nodes, group, offline, at_once }): Promise<Planned<MaintenancePlan>> {
+    async run(member, { nodes, group, offline, at_once }, ctx): Promise<Planned<MaintenancePlan>> {
       await readState(member, false, true);
+      await ctx.pace();
       const uuids = named(() => nodesToReboot(member.state, nodes, group ?? null));
-      const plan = await report(member, {
+      const plan = await report(member, ctx, {
         type: 'reboots',
         nodes: uuids,
         together: false,
@@ -132,11 +158,12 @@ export const report_methods = {
       allow_restart: z.boolean().default(true),
     }),
     access: readsPlans,
-    async run(member, { group, measured_load, ...rest }): Promise<Planned<BalancePlan>> {
+    async run(member, { group, measured_load, ...rest }, ctx): Promise<Planned<BalancePlan>> {
       await readState(member, false, true);
+      await ctx.pace();
       const uuid = group === undefined ? null : named(() => needGroup(member.state, group).uuid);
       const load = measured_load && { cpu_load: await measuredLoad(member).catch(rethrown) };
-      const plan = await report(member, { type: 'balance', group: uuid, ...rest, ...load });
+      const plan = await report(member, ctx, { type: 'balance', group: uuid, ...rest, ...load });
       const out_of_sync = member.state.find('disks', 'behind').map(({ instance }) => instance);
       return { plan, out_of_sync, lines: balanceLines(plan), trouble: trouble(member) };
     },
@@ -145,9 +172,11 @@ export const report_methods = {
   'placement.cluster': clusterMethod({
     params: no_params,
     access: readsHosts,
-    async run(member): Promise<{ cluster: PlacementCluster }> {
+    async run(member, _params, ctx): Promise<{ cluster: PlacementCluster }> {
       await readState(member, false, true);
+      await ctx.pace();
       const { cluster } = viewNow(member);
+      await ctx.pace(sizeOf(cluster));
       const { leader } = member.replica.status();
       const leads = member.state.list('nodes').find((node) => node.member === leader)?.uuid;
       const nodes = cluster.nodes.map((node) => (node.uuid === leads ? { ...node, master: true } : node));
@@ -164,11 +193,12 @@ export const report_methods = {
       local_disks: z.enum(local_actions).optional(),
     }),
     access: readsPlans,
-    async run(member, { node, to, mode, allow_restart, local_disks }) {
+    async run(member, { node, to, mode, allow_restart, local_disks }, ctx) {
       await readState(member, false, true);
+      await ctx.pace();
       const full = (name: string) => findNamed(member.state.list('nodes'), name)?.uuid ?? name;
       const ask = { node: full(node), to: to === undefined ? null : full(to), mode, local_disks };
-      const plan = await planEvacuation(member.state, (wanted) => report(member, wanted), ask).catch(
+      const plan = await planEvacuation(member.state, (wanted) => report(member, ctx, wanted), ask).catch(
         rethrown,
       );
       return { plan, refused: evacuationRefusal(plan, allow_restart)?.message ?? null };
@@ -178,14 +208,15 @@ export const report_methods = {
   'ha.what-if': clusterMethod({
     params: z.object({ node: z.string().min(1).max(255) }),
     access: readsPlans,
-    async run(member, given): Promise<WhatIf> {
+    async run(member, given, ctx): Promise<WhatIf> {
       const { state } = member;
       await readState(member, false, true);
+      await ctx.pace();
       const node = needNode(member, given.node);
       const ask = { type: 'evacuation', node: node.uuid, to: null, mode: 'primary-only' } as const;
       const { voters } = member.replica.status().configuration;
       const place = (only: readonly string[], last_resorts: readonly string[]) =>
-        report(member, { ...ask, only, last_resorts }, node.uuid);
+        report(member, ctx, { ...ask, only, last_resorts }, node.uuid);
       return whatIfNodeFails(
         { state, voters, wall_s: member.env.wall_s(), live: member.liveNodes(), place },
         node,

@@ -1,5 +1,6 @@
 /** Metrics as rows of a table, from which both the answer to a scrape and the reference page are made. */
 import { Counter, Gauge, Registry } from 'prom-client';
+import { type Pace, unpaced } from '../../../base/api/request-scheduler.ts';
 
 export const exposition_type = 'text/plain; version=0.0.4; charset=utf-8';
 
@@ -30,14 +31,26 @@ export function metric<Facts>(
  * Prometheus's text format. Each scrape has a registry of its own, so a series ends with its guest, and clients with
  * different rights share nothing.
  */
-export function exposition<Facts>(metrics: readonly Metric<Facts>[], facts: Facts): Promise<string> {
-  const registry = new Registry();
+export async function exposition<Facts>(
+  metrics: readonly Metric<Facts>[],
+  facts: Facts,
+  pace: Pace = unpaced,
+): Promise<string> {
+  const texts: string[] = [];
   for (const row of metrics) {
+    await pace();
     const samples = row.samples(facts).filter(([, value]) => value !== null && value !== undefined);
     if (samples.length === 0) continue;
+    const registry = new Registry();
     const settings = { name: fullName(row), help: row.help, labelNames: row.labels, registers: [registry] };
     const family = isCounter(row) ? new Counter(settings) : new Gauge(settings);
-    for (const [labels, value] of samples) family.labels(...labels.map(String)).inc(Number(value));
+    for (const [labels, value] of samples) {
+      family.labels(...labels.map(String)).inc(Number(value));
+      await pace();
+    }
+    const text = await registry.metrics();
+    texts.push(text);
+    await pace(text.length);
   }
-  return registry.metrics();
+  return texts.join('\n');
 }

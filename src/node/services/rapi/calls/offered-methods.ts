@@ -1,7 +1,7 @@
 /** Which methods a remote client may call by name, and with which parameters. Pure. */
-import * as z from 'zod';
 import { ApiFailure } from '../../../base/api/api-server.ts';
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
+import { describeIssues, parseRequest } from '../../../base/api/parse-request.ts';
 import { api_methods } from '../../api/api-methods.ts';
 import type { ApiMethods } from '../../api/api-types.ts';
 import type { Dict } from '../request.ts';
@@ -31,7 +31,6 @@ export function checkParams(method: MethodName, params: Dict): void {
   const reserved = reserved_params.find((name) => Object.hasOwn(params, name));
   if (reserved) throw new HttpError(403, `Forbidden: the parameter ${reserved} is internal`);
   const { params: schema, help } = api_methods[method];
-  const { error } = schema.safeParse(params);
-  if (error)
-    throw new ApiFailure('invalid', `${method}: ${z.prettifyError(error).replaceAll('\n', ' ')}`, help);
+  const { error } = parseRequest<unknown>(schema, params);
+  if (error) throw new ApiFailure('invalid', `${method}: ${describeIssues(error)}`, help);
 }

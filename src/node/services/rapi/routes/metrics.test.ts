@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ApiFailure } from '../../../base/api/api-server.ts';
+import { unpaced } from '../../../base/api/request-scheduler.ts';
 import type { ClusterApi } from '../cluster-api.ts';
 import type { Dict, RapiRequest } from '../request.ts';
 import { clusterMetrics } from './metrics.ts';
@@ -32,7 +33,7 @@ function scrape(leader: 'answers' | 'hangs' | 'fails'): Promise<string> {
     if (leader === 'hangs') fn();
     return () => undefined;
   };
-  return clusterMetrics({ stale_ms: null } as RapiRequest, {
+  return clusterMetrics({ stale_ms: null, pace: unpaced } as RapiRequest, {
     call: call as unknown as ClusterApi['call'],
     after,
   });

@@ -2,6 +2,7 @@
 
 import { within } from '../../../../runtime/within.ts';
 import { HttpError } from '../../../base/api/http-error.ts';
+import { mapPaced } from '../../../base/api/paced.ts';
 import {
   type ClusterFacts,
   cluster_fields,
@@ -29,20 +30,23 @@ function noneIfForbidden(error: unknown): { readonly rows: readonly never[] } {
 }
 
 async function clusterFacts(
-  { signal }: RapiRequest,
+  { signal, pace }: RapiRequest,
   cluster: Cluster,
   stale: boolean,
 ): Promise<ClusterFacts> {
   async function ask(what: keyof typeof cluster_fields) {
     const fields = cluster_fields[what];
     const { data, stale_ms } = await cluster.call('query2', { what, fields, ganeti: true, stale }, signal);
-    const rows = data.map((row) =>
+    const rows = await mapPaced(data, pace, (row) =>
       Object.fromEntries(fields.map((name, at) => [name, row[at]?.[1] ?? null])),
     );
     return { rows, stale_ms };
   }
-  const [nodes, instances, jobs, projects, sites] = await Promise.all([
-    ask('node'),
+  // Only the short list has the time limit. The others may take longer on a busy node, which is no sign of a lost quorum.
+  const nodes = await (stale
+    ? ask('node')
+    : within(cluster.after, ask('node'), leader_timeout_ms, 'the leader'));
+  const [instances, jobs, projects, sites] = await Promise.all([
     ask('instance'),
     ask('job'),
     ask('project').catch(noneIfForbidden),
@@ -65,14 +69,12 @@ export async function clusterMetrics(request: RapiRequest, cluster: Cluster): Pr
   const facts =
     typeof request.stale_ms === 'number'
       ? fromReplica()
-      : within(cluster.after, clusterFacts(request, cluster, false), leader_timeout_ms, 'the leader').catch(
-          fromReplica,
-        );
-  return await exposition(cluster_metrics, await facts);
+      : clusterFacts(request, cluster, false).catch(fromReplica);
+  return await exposition(cluster_metrics, await facts, request.pace);
 }
 
-const nodeMetrics: Resource['answer'] = async ({ signal }, cluster) =>
-  exposition(node_metrics, await cluster.call('metrics.node', {}, signal));
+const nodeMetrics: Resource['answer'] = async ({ signal, pace }, cluster) =>
+  exposition(node_metrics, await cluster.call('metrics.node', {}, signal), pace);
 
 const endpoint = (path: string, about: string, answer: Resource['answer']): Resource => ({
   ...get(path, about, answer, { access: 'read', result: () => text }),

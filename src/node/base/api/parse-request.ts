@@ -1,0 +1,16 @@
+/** Checks what a client has sent against a schema. A large request may have a mistake in each of its many values. */
+import * as z from 'zod';
+import { isSmall } from './paced.ts';
+
+const max_issues = 20;
+/** This is the mode of `z.validate`, which stops at the first value of a wrong type. */
+const stop_early = { abortEarly: true } as z.core.ParseContext<z.core.$ZodIssue>;
+
+export function parseRequest<T>(schema: z.ZodType<T>, given: unknown): z.ZodSafeParseResult<T> {
+  return schema.safeParse(given, isSmall(given) ? undefined : stop_early);
+}
+
+/** The first mistakes, in one line. */
+export function describeIssues({ issues }: z.ZodError): string {
+  return z.prettifyError({ issues: issues.slice(0, max_issues) }).replaceAll('\n', ' ');
+}
