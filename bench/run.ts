@@ -35,6 +35,7 @@ import { placement } from './placement.ts';
 import { member_list } from './projects/member-list.ts';
 import { repairs } from './repair.ts';
 import { jsonLine, table, verdict, worstVerdict } from './report.ts';
+import { request_load } from './request-load/figure.ts';
 import { resync } from './resync.ts';
 import { outages, scale } from './scale.ts';
 import { sites } from './sites.ts';
@@ -47,6 +48,7 @@ const figures: readonly Figure[] = [
   failoverCut,
   list,
   member_list,
+  request_load,
   job,
   terraform,
   consensus,

@@ -13,12 +13,14 @@ import { until } from './clock.ts';
 /**
  * Runs `act` with a lab with default leases.
  * @param namespaces false: on loopback addresses, where this process reaches the agents' mesh
+ * @param daemon starts a host in place of bin/skeind
  */
 export async function withLab<T>(
   act: (lab: Lab) => Promise<T>,
   hypervisor: 'kvm' | 'fake' = 'fake',
   namespaces?: false,
   nodes = 3,
+  daemon?: readonly string[],
 ): Promise<T> {
   const parent = realpathSync(mkdtempSync(join(tmpdir(), 'skein-bench-')));
   const dir = join(parent, 'l');
@@ -26,6 +28,7 @@ export async function withLab<T>(
     const { lab } = await labUp({
       ...{ dir, nodes, lease: 'default', hypervisor },
       ...(namespaces === undefined ? {} : { namespaces }),
+      ...(daemon && { daemon }),
     });
     return await act(lab);
   } finally {

@@ -369,6 +369,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/release.test.ts': { seconds: 90, covers: ['consensus'] },
   'test/cluster/remote-commands.test.ts': { seconds: 20, covers: ['hooks'] },
   'test/cluster/renewal.test.ts': { seconds: 60, covers: ['consensus'] },
+  'test/cluster/request-load.test.ts': { seconds: 240, covers: ['api', 'jobs'], heavy: true },
   'test/cluster/step-program.test.ts': { seconds: 40, covers: ['os'] },
   'test/cluster/storage.test.ts': { seconds: 90, covers: ['file'], needs: ['bindfs'] },
   'test/cluster/torture.test.ts': { seconds: 70, covers: ['consensus'] },

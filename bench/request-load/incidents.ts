@@ -1,0 +1,39 @@
+/** What must not happen to a lab under the load. */
+import { readFileSync } from 'node:fs';
+import { setPriority } from 'node:os';
+import { agentStatus, logFile } from '../../cli/lab/host.ts';
+import type { Lab } from '../../cli/lab/lab.ts';
+import { findAgent } from '../../test/cluster/support.ts';
+
+const harm =
+  /killing a guest|paus(ed|ing) (a |the )?guest|lease ran out|lease was not renewed|lease had expired|agent ended|out of memory|uncaught exception|unhandled rejection|"role":"(pre-)?candidate"/;
+
+/** The clients of the load share the processors with the agents, which those of a real cluster do not. It needs root. */
+export function favorAgents(lab: Lab): void {
+  if (process.getuid?.() !== 0) return;
+  for (const { name } of lab.nodes) setPriority(findAgent(lab, name)!.pid, -10);
+}
+
+async function factsOf(lab: Lab): Promise<readonly string[]> {
+  const all = lab.nodes.map(async (node) => {
+    const { pid, term, leader, guests } = await agentStatus(node, 60_000);
+    const running = guests.filter(({ state }) => state === 'running').map(({ name }) => name);
+    return `${node.name}: agent ${pid}, term ${term}, leader ${leader}, running ${running.sort().join(' ')}`;
+  });
+  return Promise.all(all);
+}
+
+/** The returned function lists the elections, restarts, lost leases and paused or killed guests since this call. */
+export async function watchIncidents(lab: Lab): Promise<() => Promise<readonly string[]>> {
+  const before = await factsOf(lab);
+  const linesOf = () => lab.nodes.map((node) => readFileSync(logFile(node), 'utf8').split('\n'));
+  const known = linesOf().map((lines) => lines.length - 1);
+  return async () => {
+    const logged = linesOf().flatMap((lines, at) => lines.slice(known[at]).filter((line) => harm.test(line)));
+    const after = await factsOf(lab).catch((error: Error) => [error.message]);
+    return [
+      ...logged,
+      ...after.flatMap((now, at) => (now === before[at] ? [] : `${before[at]} became ${now}`)),
+    ];
+  };
+}

@@ -1,0 +1,49 @@
+/** The costliest permitted request of every method and route harms neither the leader nor its guests (bench/request-load). */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { favorAgents, watchIncidents } from '../../bench/request-load/incidents.ts';
+import { addInstances, cappedDaemon, heap_cap_mib } from '../../bench/request-load/large-cluster.ts';
+import { type CaseResult, Load } from '../../bench/request-load/load.ts';
+import { peakMemoryMib } from '../../bench/request-load/probe-records.ts';
+import { awaitRemoteApi } from '../../cli/lab/web.ts';
+import { installed } from './installation.ts';
+import { agentPid, leaderOf, withLab } from './support.ts';
+
+const mix_ms = 15_000;
+/** Buffers, threads and code are outside of the heap. */
+const resident_cap_mib = heap_cap_mib + 256;
+
+function mistakesOf({ title, expect, outcomes }: CaseResult): readonly string[] {
+  const failed = outcomes.find(({ code }) => ['broken', 'internal', '500'].includes(code));
+  if (failed) return [`${title}: ${failed.code}: ${failed.text}`];
+  if (outcomes.some(({ code }) => expect.includes(code))) return [];
+  return [`${title}: no caller got ${expect.join(' or ')}: ${outcomes[0]?.text}`];
+}
+
+test('no request causes an election, a pause or a restart', { timeout: 590_000 }, async (t) => {
+  const lab = await withLab(t, {
+    lease: 'default',
+    namespaces: false,
+    daemon: cappedDaemon(installed('skeind')),
+  });
+  const leader = lab.node(await leaderOf(lab));
+  await awaitRemoteApi(lab);
+  favorAgents(lab);
+  await addInstances(lab, leader);
+  const load = await Load.open(lab, leader);
+  t.after(() => load.close());
+  const incidents = await watchIncidents(lab);
+
+  // An incident explains more than the request that failed because of it.
+  const failure = await load
+    .run((sendMix) => sendMix(AbortSignal.timeout(mix_ms)))
+    .catch((error: Error) => error);
+  assert.deepEqual(await incidents(), [], `the last case was ${load.results.at(-1)?.title}`);
+  assert.ifError(failure);
+  assert.deepEqual(load.results.flatMap(mistakesOf), []);
+  for (const { name } of lab.nodes) {
+    const peak_mib = peakMemoryMib(agentPid(lab, name));
+    t.diagnostic(`${name} used ${Math.round(peak_mib)} MiB at most`);
+    assert.ok(peak_mib < resident_cap_mib, `${name} used ${peak_mib} MiB`);
+  }
+});
