@@ -42,6 +42,8 @@ export interface Traits {
   readonly expect?: readonly string[];
   /** How many of these requests each caller sends at once. */
   readonly copies?: number;
+  /** Only these callers send it, because each answer takes seconds. The default is all. */
+  readonly callers?: readonly string[];
   /** Root does not send it, because it would stop the agent, as it is meant to. */
   readonly remote_only?: true;
   /** The answer never ends, so the caller leaves after a moment. */

@@ -1,17 +1,15 @@
 /** What must not happen to a lab under the load. */
 import { readFileSync } from 'node:fs';
-import { setPriority } from 'node:os';
-import { agentStatus, logFile } from '../../cli/lab/host.ts';
+import { agentStatus, favorAgent, logFile } from '../../cli/lab/host.ts';
 import type { Lab } from '../../cli/lab/lab.ts';
-import { findAgent } from '../../test/cluster/support.ts';
+import { agentPid } from '../../test/cluster/support.ts';
 
 const harm =
   /killing a guest|paus(ed|ing) (a |the )?guest|lease ran out|lease was not renewed|lease had expired|agent ended|out of memory|uncaught exception|unhandled rejection|"role":"(pre-)?candidate"/;
 
-/** The clients of the load share the processors with the agents, which those of a real cluster do not. It needs root. */
+/** The clients of the load share the processors with the agents, which those of a real cluster do not. */
 export function favorAgents(lab: Lab): void {
-  if (process.getuid?.() !== 0) return;
-  for (const { name } of lab.nodes) setPriority(findAgent(lab, name)!.pid, -10);
+  for (const { name } of lab.nodes) favorAgent(agentPid(lab, name));
 }
 
 async function factsOf(lab: Lab): Promise<readonly string[]> {

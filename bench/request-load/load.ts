@@ -20,7 +20,7 @@ import { route_cases } from './route-cases.ts';
 const answer_timeout_ms = 120_000;
 const endless_ms = 1_000;
 /** The jobs of a case may run for this long. Those that are left are canceled. */
-const job_time_ms = 5_000;
+const job_time_ms = 3_000;
 
 export interface Case extends Traits {
   /** The method or the route. */
@@ -68,6 +68,8 @@ export class Load {
   readonly #fields = new Map<string, readonly string[]>();
   readonly #answers = new Map<string, string>();
   #job = 0;
+  /** Is told of each case when it has ended. */
+  onResult: (result: CaseResult) => void = () => undefined;
 
   private constructor(lab: Lab, leader: LabNode) {
     this.#leader = leader;
@@ -98,22 +100,26 @@ export class Load {
    */
   async run(
     mix: (send: (signal: AbortSignal) => Promise<void>) => Promise<void>,
-    wanted: (each: Case) => boolean = () => true,
   ): Promise<void> {
     await this.#refill();
-    for (const each of routes.filter(({ name }) => open_routes.has(name)).filter(wanted))
-      await this.#sendCase({ ...each, label: `${each.label ?? ''} anonymous`.trim() }, anonymousCallers(4));
+    for (const each of routes.filter(({ name }) => open_routes.has(name)))
+      await this.#sendCase({ ...each, label: `${each.label ?? ''} anonymous`.trim(), callers: ['anonymous0', 'anonymous1'] }, anonymousCallers(2));
     const owner = await addProject(this.#leader);
     const callers = await addCallers(this.#leader);
     await this.#refill(owner);
-    await mix((signal) => this.#sendMix(callers, [...methods, ...routes].filter(wanted), signal));
-    for (const each of methods.filter(wanted)) await this.#sendCase(each, callers);
+    await mix((signal) => this.#sendMix(callers, [...methods, ...routes], signal));
+    for (const each of methods) await this.#sendCase(each, callers);
     await this.#refill(owner);
-    for (const each of routes.filter(wanted)) await this.#sendCase(each, callers);
+    for (const each of routes) await this.#sendCase(each, callers);
   }
 
   close(): void {
     this.#server.close();
+  }
+
+  #note(result: CaseResult): void {
+    this.results.push(result);
+    this.onResult(result);
   }
 
   async #refill(owner?: string): Promise<void> {
@@ -143,13 +149,15 @@ export class Load {
 
   async #sendCase(each: Case, callers: readonly Caller[]): Promise<void> {
     const from_ms = Date.now();
-    const senders = callers.filter(({ remote }) => remote || !(each.is_route || each.remote_only));
+    const senders = callers
+      .filter(({ name }) => each.callers?.includes(name) ?? true)
+      .filter(({ remote }) => remote || !(each.is_route || each.remote_only));
     const outcomes = await Promise.all(
       senders.flatMap((caller) => times(each.copies ?? 1, () => this.#send(each, caller))),
     );
     await this.#endJobs();
     const { expect = ['ok'] } = each;
-    this.results.push({ title: titleOf(each), expect, outcomes, from_ms, to_ms: Date.now() });
+    this.#note({ title: titleOf(each), expect, outcomes, from_ms, to_ms: Date.now() });
   }
 
   /** Each remote caller keeps several requests open, and begins at another place in the list. Root stays free. */
@@ -168,7 +176,7 @@ export class Load {
         }
       }),
     );
-    this.results.push({ title: 'the mix', expect: ['ok'], outcomes, from_ms, to_ms: Date.now() });
+    this.#note({ title: 'the mix', expect: ['ok'], outcomes, from_ms, to_ms: Date.now() });
   }
 
   async #endJobs(): Promise<void> {

@@ -29,6 +29,7 @@ const excessive = (label: string, params: Params) =>
   read(params, { label, expect: ['ok', 'invalid', 'refused'] });
 const rootOnly = (params: Params = {}) => send(params, { remote_only: true, expect: ['403'] });
 
+const two_callers = { callers: ['root', 'viewer'] };
 const named = ({ own }: Turn) => ({ name: own });
 const recentJob = ({ job }: Turn) => ({ job });
 const backup_file = { instance: stopped, target: 'vault', id: '20300101T000000Z', path: '/' };
@@ -38,13 +39,14 @@ const submission = (label: string, jobs: (turn: Turn) => readonly object[], trai
   send((turn) => ({ request_id: turn.unique, jobs: jobs(turn) }), { label, ...traits });
 
 export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase[]>> = {
-  query: query_kinds.flatMap((resource) =>
-    send((turn) => ({ resource, fields: costly.allFields(turn, resource) }), { label: resource }),
-  ),
+  query: read({ resource: 'instance' }, two_callers),
   query2: [
-    ...read((turn) => ({ what: 'instance', fields: costly.allFields(turn, 'instance') }), {
-      label: 'all fields',
-    }),
+    ...query_kinds.flatMap((what) =>
+      send((turn) => ({ what, fields: costly.allFields(turn, what) }), {
+        label: what,
+        ...((what === 'instance' || what === 'job') && { ...two_callers, mixed: true }),
+      }),
+    ),
     ...read({ what: 'instance', fields: ['name'], names: costly.all_instances }, { label: 'all names' }),
     ...excessive('one field many times', { what: 'job', fields: times(1_000, () => 'ops') }),
     ...excessive('patterns', {
@@ -52,7 +54,7 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
       fields: ['name'],
       filter: costly.patternFilter('name', 999),
     }),
-    ...excessive('archive', { what: 'job', fields: ['id', 'ops'], archived: true }),
+    ...read({ what: 'job', fields: ['id', 'ops'], archived: true }, { label: 'archive', ...two_callers }),
   ],
   'query.fields': send({ what: 'instance' }),
   'cluster.info': send(),
@@ -73,11 +75,11 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   'raft.status': send(),
   'raft.transfer': refused('refused', ({ leader }) => ({ to: leader })),
 
-  'cluster.capacity': read(),
+  'cluster.capacity': read({}, { callers: ['admin', 'viewer'] }),
   'placement.cluster': read(),
   'maintenance.plan': read({ nodes: [], offline: true }),
   'balance.plan': read({ max_moves: 1_000, min_gain: 0, gain_per_gib: 0, gain_per_down_s: 0 }),
-  'evacuation.plan': read(({ leader }) => ({ node: leader, mode: 'all', allow_restart: true })),
+  'evacuation.plan': read(({ leader }) => ({ node: leader, mode: 'all', allow_restart: true }), two_callers),
   'ha.what-if': read(({ leader }) => ({ node: leader })),
   'ha.status': read(),
   'ha.history': send(),

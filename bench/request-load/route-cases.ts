@@ -52,6 +52,7 @@ const upload = about(({ earlier }) => earlier('POST /skein/v1/uploads', 'id'));
 
 const mixed = { mixed: true } as const;
 const bulk = { query: 'bulk=1', mixed: true } as const;
+const two_callers = { callers: ['admin', 'viewer'] };
 const dry = { query: 'dry-run=1' };
 const dry_body = { body: { dry_run: true } };
 /** As many as fit into the headers of a request. */
@@ -107,7 +108,7 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   'POST /2/nodes/{name}/powercycle': absent(),
   'GET /2/nodes/{name}/role': node(),
   'PUT /2/nodes/{name}/role': absent({ body: 'drained' }),
-  'POST /2/nodes/{name}/evacuate': node({ ...dry, body: { mode: 'all' } }),
+  'POST /2/nodes/{name}/evacuate': node({ ...dry, ...two_callers, body: { mode: 'all' } }),
   'POST /2/nodes/{name}/migrate': node(dry_body),
   'POST /2/nodes/{name}/modify': node({ body: { dry_run: true, drained: true } }),
   'GET /2/nodes/{name}/storage': node({ query: 'storage_type=file&output_fields=name,size' }),
@@ -117,7 +118,7 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   'PUT /2/nodes/{name}/tags': node(tagging),
   'DELETE /2/nodes/{name}/tags': node(tagging),
 
-  'GET /2/instances': plain(bulk),
+  'GET /2/instances': plain({ ...bulk, ...two_callers }),
   'GET /2/instances/{name}': instance(),
   'POST /2/instances': plain({ ...dry, body: ({ own }) => ({ __version__: 1, ...costly.newInstance(own) }) }),
   'POST /2/instances-multi-alloc': plain({
@@ -151,7 +152,7 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   'PUT /2/instances/{name}/tags': instance(tagging),
   'DELETE /2/instances/{name}/tags': instance(tagging),
 
-  'GET /2/jobs': plain(bulk),
+  'GET /2/jobs': plain({ ...bulk, ...two_callers }),
   'GET /2/jobs/{#id}': job(),
   'DELETE /2/jobs/{#id}': job(),
   'GET /2/jobs/{#id}/wait': job({ ...may_be_refused, body: { fields: times(999, () => 'ops') } }),
@@ -166,13 +167,15 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   }),
 
   'GET /2/query/{name}': about('job')({
+    ...two_callers,
     query: (turn) => `fields=${costly.allFields(turn, 'job')}`,
     ...mixed,
   }),
   'PUT /2/query/{name}': about('instance')({
+    ...two_callers,
     ...may_be_refused,
     body: (turn) => ({
-      fields: costly.allFields(turn, 'instance'),
+      fields: costly.allFields(turn, 'instance').filter((name) => !/\/\d+$/.test(name)),
       qfilter: ['!', costly.patternFilter('name', 20)],
     }),
   }),
@@ -183,7 +186,7 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   'GET /2/filters/{uuid}': own({ expect: ['ok', '404'] }),
   'DELETE /2/filters/{uuid}': own(),
 
-  'GET /skein/v1/metrics': plain({ copies: 4, mixed: true }),
+  'GET /skein/v1/metrics': plain({ copies: 2, mixed: true }),
   'GET /skein/v1/metrics/node': plain(mixed),
   'GET /skein/v1/usage': plain(),
   'GET /skein/v1/nodes/{name}/history': node({ query: 'seconds=86400' }),

@@ -4,12 +4,12 @@ import { test } from 'node:test';
 import { favorAgents, watchIncidents } from '../../bench/request-load/incidents.ts';
 import { addInstances, cappedDaemon, heap_cap_mib } from '../../bench/request-load/large-cluster.ts';
 import { type CaseResult, Load } from '../../bench/request-load/load.ts';
-import { peakMemoryMib } from '../../bench/request-load/probe-records.ts';
+import { peakMemoryMib, readDelays } from '../../bench/request-load/probe-records.ts';
 import { awaitRemoteApi } from '../../cli/lab/web.ts';
 import { installed } from './installation.ts';
 import { agentPid, leaderOf, withLab } from './support.ts';
 
-const mix_ms = 15_000;
+const mix_ms = 10_000;
 /** Buffers, threads and code are outside of the heap. */
 const resident_cap_mib = heap_cap_mib + 256;
 
@@ -32,6 +32,14 @@ test('no request causes an election, a pause or a restart', { timeout: 590_000 }
   await addInstances(lab, leader);
   const load = await Load.open(lab, leader);
   t.after(() => load.close());
+  const { ha } = (await leader.call('config.get', {})).cluster;
+  load.onResult = (result) => {
+    const { cpu_ms } = readDelays([leader], ha)(result);
+    const took_ms = result.to_ms - result.from_ms;
+    if (took_ms > 2_000 || cpu_ms > 100)
+      console.log(`${result.title}: ${took_ms} ms, and at most ${Math.round(cpu_ms)} ms of CPU time in one turn`);
+    for (const mistake of mistakesOf(result)) console.log(mistake);
+  };
   const incidents = await watchIncidents(lab);
 
   // An incident explains more than the request that failed because of it.

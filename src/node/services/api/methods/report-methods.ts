@@ -16,7 +16,7 @@ import {
   planEvacuation,
 } from '../../../../ops/planning/evacuation.ts';
 import { readLost } from '../../../../ops/planning/loss-query.ts';
-import { createPlacementViewer } from '../../../../ops/planning/placement-view.ts';
+import { createPlacementViewer, type PlacementViewer } from '../../../../ops/planning/placement-view.ts';
 import { mainLocalTemplate, reportsFor } from '../../../../ops/planning/pool-space.ts';
 import { OpError } from '../../../../ops/types.ts';
 import { type BalancePlan, balanceLines } from '../../../../placement/balance/balance-plan.ts';
@@ -49,6 +49,9 @@ interface Planned<Plan> {
   readonly out_of_sync?: readonly string[];
 }
 
+/** A viewer keeps the rows of the nodes that have not changed, which take long to make in a large cluster. */
+const viewers = new WeakMap<Member, PlacementViewer>();
+
 /** @param failed the uuid of a node that is shown as down */
 function viewNow(member: Member, failed?: string): PlacementView {
   const { state } = member;
@@ -58,7 +61,8 @@ function viewNow(member: Member, failed?: string): PlacementView {
   const choices = recordedChoices(state).filter(
     (choice) => choice.kind !== 'move' || state.get('instances', choice.instance)?.owner.node !== failed,
   );
-  return createPlacementViewer(state).view(reports, choices);
+  if (!viewers.has(member)) viewers.set(member, createPlacementViewer(state));
+  return viewers.get(member)!.view(reports, choices);
 }
 
 const queues = new WeakMap<Member, FairQueue>();
