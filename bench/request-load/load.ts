@@ -98,12 +98,13 @@ export class Load {
    * Sends every case. A cluster with projects has no anonymous readers, so these come first.
    * @param mix runs while the history is still full. It gets a function that sends the mix until its signal is aborted.
    */
-  async run(
-    mix: (send: (signal: AbortSignal) => Promise<void>) => Promise<void>,
-  ): Promise<void> {
+  async run(mix: (send: (signal: AbortSignal) => Promise<void>) => Promise<void>): Promise<void> {
     await this.#refill();
     for (const each of routes.filter(({ name }) => open_routes.has(name)))
-      await this.#sendCase({ ...each, label: `${each.label ?? ''} anonymous`.trim(), callers: ['anonymous0', 'anonymous1'] }, anonymousCallers(2));
+      await this.#sendCase(
+        { ...each, label: `${each.label ?? ''} anonymous`.trim(), callers: ['anonymous0', 'anonymous1'] },
+        anonymousCallers(2),
+      );
     const owner = await addProject(this.#leader);
     const callers = await addCallers(this.#leader);
     await this.#refill(owner);

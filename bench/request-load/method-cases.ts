@@ -107,6 +107,7 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   'job.cancel': send(recentJob),
   'job.priority': refused('refused', ({ job }) => ({ job, priority: 1 })),
   'job.hold': refused('invalid', ({ job }) => ({ job, why: 'load' })),
+  'job.archive': send(({ job }) => ({ jobs: times(7_000, (at) => job - 1_000 - (at % 500)) })),
   'queue.info': send(),
   'queue.drain': send({ drained: false }),
   'filter.set': [
@@ -119,15 +120,16 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   ],
   'filter.list': send(),
   submit: [
-    ...submission('small jobs', () => times(1_000, (at) => ({ ops: [costly.untag(1, instanceName(at))] }))),
-    ...submission('long jobs', () => times(100, () => ({ ops: times(100, () => costly.untag(0)) }))),
-    ...submission('large jobs', () => [{ ops: times(100, () => costly.untag(75)) }], { copies: 8 }),
+    // The later submissions push the jobs that it names out of the history.
     ...submission('dependencies', ({ job }) =>
       times(24, () => ({
         ops: [costly.untag(1)],
         depends: times(1_000, (at) => ({ job: job - at, states: [] })),
       })),
     ),
+    ...submission('small jobs', () => times(1_000, (at) => ({ ops: [costly.untag(1, instanceName(at))] }))),
+    ...submission('long jobs', () => times(100, () => ({ ops: times(100, () => costly.untag(0)) }))),
+    ...submission('large jobs', () => [{ ops: times(100, () => costly.untag(75)) }], { copies: 8 }),
     ...submission('mistakes', () => times(480, () => ({ ops: times(100, () => ({ OP_ID: '' })) })), {
       expect: ['invalid'],
       mixed: true,
@@ -220,7 +222,6 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   'test.propose': rootOnly(),
   'test.flush': send(),
 
-  // These come last, because they empty the history.
-  'job.archive': send(({ job }) => ({ jobs: times(7_000, (at) => job - (at % 500)) })),
+  // This comes last, because it empties the history.
   'job.autoarchive': send({ age_s: 0 }),
 };

@@ -95,7 +95,10 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   }),
   'PUT /2/networks/{name}/disconnect': network({ ...dry, body: { group_name: 'default' } }),
   'PUT /2/networks/{name}/modify': network({
-    body: { add_reserved_ips: times(9_990, (at) => `10.20.${100 + (at >> 7)}.${(2 * at) & 255}`) },
+    body: {
+      dry_run: true,
+      add_reserved_ips: times(9_990, (at) => `10.20.${100 + (at >> 7)}.${(2 * at) & 255}`),
+    },
   }),
   'PUT /2/networks/{name}/rename': network({ ...dry, body: { new_name: 'other' } }),
   'GET /2/networks/{name}/tags': network(),

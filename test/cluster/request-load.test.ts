@@ -1,13 +1,14 @@
 /** The costliest permitted request of every method and route harms neither the leader nor its guests (bench/request-load). */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { stopped } from '../../bench/request-load/case.ts';
 import { favorAgents, watchIncidents } from '../../bench/request-load/incidents.ts';
 import { addInstances, cappedDaemon, heap_cap_mib } from '../../bench/request-load/large-cluster.ts';
 import { type CaseResult, Load } from '../../bench/request-load/load.ts';
 import { peakMemoryMib, readDelays } from '../../bench/request-load/probe-records.ts';
 import { awaitRemoteApi } from '../../cli/lab/web.ts';
 import { installed } from './installation.ts';
-import { agentPid, leaderOf, withLab } from './support.ts';
+import { agentPid, cliOk, type Lab, leaderOf, sleep, withLab } from './support.ts';
 
 const mix_ms = 10_000;
 /** Buffers, threads and code are outside of the heap. */
@@ -18,6 +19,24 @@ function mistakesOf({ title, expect, outcomes }: CaseResult): readonly string[] 
   if (failed) return [`${title}: ${failed.code}: ${failed.text}`];
   if (outcomes.some(({ code }) => expect.includes(code))) return [];
   return [`${title}: no caller got ${expect.join(' or ')}: ${outcomes[0]?.text}`];
+}
+
+/** An administrator still gets the whole list while the others send their costliest requests. */
+async function listDuring(
+  lab: Lab,
+  node: string,
+  sendMix: (signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const signal = AbortSignal.timeout(mix_ms);
+  async function list(): Promise<void> {
+    while (!signal.aborted) {
+      await sleep(2_000);
+      const begun_ms = Date.now();
+      assert.ok((await cliOk(lab, node, ['instance', 'list'])).includes(stopped));
+      console.log(`instance list took ${Date.now() - begun_ms} ms`);
+    }
+  }
+  await Promise.all([sendMix(signal), list()]);
 }
 
 test('no request causes an election, a pause or a restart', { timeout: 590_000 }, async (t) => {
@@ -34,17 +53,18 @@ test('no request causes an election, a pause or a restart', { timeout: 590_000 }
   t.after(() => load.close());
   const { ha } = (await leader.call('config.get', {})).cluster;
   load.onResult = (result) => {
-    const { cpu_ms } = readDelays([leader], ha)(result);
+    const { cpu_ms, renewal_ms } = readDelays(lab.nodes, ha)(result);
     const took_ms = result.to_ms - result.from_ms;
-    if (took_ms > 2_000 || cpu_ms > 100)
-      console.log(`${result.title}: ${took_ms} ms, and at most ${Math.round(cpu_ms)} ms of CPU time in one turn`);
+    const figures = `longest turn ${cpu_ms.toFixed(0)} ms of CPU time, slowest renewal ${renewal_ms.toFixed(0)} ms`;
+    if (took_ms > 2_000 || cpu_ms > 100 || renewal_ms > 600)
+      console.log(`${result.title}: ${took_ms} ms, ${figures}`);
     for (const mistake of mistakesOf(result)) console.log(mistake);
   };
   const incidents = await watchIncidents(lab);
 
   // An incident explains more than the request that failed because of it.
   const failure = await load
-    .run((sendMix) => sendMix(AbortSignal.timeout(mix_ms)))
+    .run((sendMix) => listDuring(lab, leader.name, sendMix))
     .catch((error: Error) => error);
   assert.deepEqual(await incidents(), [], `the last case was ${load.results.at(-1)?.title}`);
   assert.ifError(failure);

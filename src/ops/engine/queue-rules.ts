@@ -42,7 +42,7 @@ const rate_limit = /^rate-limit:(\d{1,9}):/;
 const all_projects = 'all projects';
 const passes: Passage = { type: 'passes' };
 /** In one turn of the event loop: the sizes of the filters, times the opcodes and reasons that they are tried on. */
-const work_per_turn = 200_000;
+const work_per_turn = 20_000;
 
 /** In the order in which rules are looked at. */
 export function byPriority(a: JobFilter, b: JobFilter): number {
@@ -80,19 +80,22 @@ export function createQueueRules(
   const buckets = new Map<string, Set<number>>();
 
   /** By job, because one that is held is looked at again after every entry. */
-  const verdicts = new Map<number, JobFilter | undefined>();
+  const found = new Map<number, JobFilter>();
+  const next_rule = new Map<number, number>();
   let work = 0;
   let is_resting = false;
 
-  /** The first that says something, unless it is to go on. */
-  function ruleFor(job: Job): JobFilter | undefined {
-    if (rules.length === 0 || verdicts.has(job.id)) return verdicts.get(job.id);
-    const found = rules.find(({ filter, isAbout }) => {
+  /** The first that says something, unless it is to go on. It is `later` if the search must continue in another turn. */
+  function ruleFor(job: Job, may_rest: boolean): JobFilter | 'later' | undefined {
+    if (rules.length === 0) return undefined;
+    for (let at = next_rule.get(job.id) ?? 0; at < rules.length && !found.has(job.id); at++) {
+      if (may_rest && mustRest()) return 'later';
+      const { filter, isAbout } = rules[at]!;
       work += isAbout.size * (job.ops.length + job.reason.length);
-      return filter.action !== 'CONTINUE' && isAbout(job);
-    });
-    verdicts.set(job.id, found?.filter);
-    return found?.filter;
+      if (filter.action !== 'CONTINUE' && isAbout(job)) found.set(job.id, filter);
+      next_rule.set(job.id, at + 1);
+    }
+    return found.get(job.id);
   }
 
   function mustRest(): boolean {
@@ -124,7 +127,8 @@ export function createQueueRules(
       if (inside?.size === 0) buckets.delete(bucket);
     }
     limits_of.delete(id);
-    verdicts.delete(id);
+    found.delete(id);
+    next_rule.delete(id);
   }
 
   return {
@@ -132,14 +136,15 @@ export function createQueueRules(
       const now = state.list('filters');
       if (now === known) return false;
       known = now;
-      verdicts.clear();
+      found.clear();
+      next_rule.clear();
       rules = [...now].sort(byPriority).map((filter) => ({ filter, isAbout: compileStoredFilter(filter) }));
       return true;
     },
     pass(job) {
       if (isFree(job)) return passes;
-      if (!verdicts.has(job.id) && mustRest()) return { type: 'held', why: 'waits for the job filters' };
-      const rule = ruleFor(job);
+      const rule = ruleFor(job, true);
+      if (rule === 'later') return { type: 'held', why: 'waits for the job filters' };
       if (rule?.action === 'PAUSE') return { type: 'held', why: `is held by job filter ${rule.uuid}` };
       if (rule?.action === 'REJECT') return { type: 'rejected', why: `rejected by job filter ${rule.uuid}` };
       const limits = limitsOf(job, rule);
@@ -158,7 +163,9 @@ export function createQueueRules(
     },
     count(job) {
       leave(job.id);
-      if (!isFree(job)) enter(job.id, limitsOf(job, ruleFor(job)));
+      if (isFree(job)) return;
+      const rule = ruleFor(job, false);
+      if (rule !== 'later') enter(job.id, limitsOf(job, rule));
     },
     leave,
   };
