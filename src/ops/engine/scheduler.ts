@@ -17,6 +17,9 @@ const default_max_running = 20;
 /** Repairs run beside the limit: work that waits for a lost node must not keep that node's guests from being saved. */
 export const repair_slots = 8;
 
+/** After costly job filters. A write to the Raft log needs several turns of the event loop, which must be short ones. */
+const filter_pause_ms = 50;
+
 export interface Scheduler {
   readonly session: Session;
   /** The last progress message of each running job. */
@@ -45,7 +48,7 @@ export function createScheduler(
     state,
     (job) => isRepair(job) || waitsForJobs(opcodes, job),
     (act) =>
-      session.ports.after(1, () => {
+      session.ports.after(filter_pause_ms, () => {
         act();
         wake();
       }),
