@@ -65,10 +65,10 @@ export async function withoutAgents(
 ): Promise<void> {
   const onAll = (script: string) => Promise.all(hosts.map((host) => host.sh(script)));
   await onAll(`mv ${agent_bundle} /root/agent.mjs; echo 'process.exit(${status})' >${agent_bundle}`);
-  await onAll(
-    'kill -KILL $(grep --files-with-matches "dist/agent[.]mjs.--data" /proc/[0-9]*/cmdline | cut -d/ -f3 |' +
-      ' grep --invert-match --line-regexp "$(systemctl show --value --property MainPID skeind)")',
+  const agents = await Promise.all(
+    hosts.map(async (host) => ({ host, pid: JSON.parse(await host.run(['skein', 'status', '--json'])).pid })),
   );
+  await Promise.all(agents.map(({ host, pid }) => host.sh(`kill -KILL ${pid}`)));
   for (const host of hosts) await assert.rejects(host.run(['skein', 'node', 'list']));
   await sleep(away_ms);
   await onAll(`mv /root/agent.mjs ${agent_bundle}`);
