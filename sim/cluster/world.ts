@@ -85,6 +85,8 @@ export interface HostHabits {
   readonly watchdog_ms?: number;
   /** The hosts' firmware has no identity. */
   readonly no_machine_ids?: boolean;
+  /** The keepers hold no guest unless the agent asks, as those of earlier releases. */
+  readonly old_keepers?: boolean;
   /** DRBD has a network of its own, which no cut affects. */
   readonly drbd_own_network?: boolean;
 }

@@ -162,6 +162,7 @@ const cluster = z.strictObject({
       late_writes: z.exactOptional(z.number()),
       watchdog_ms: z.exactOptional(ms),
       no_machine_ids: z.exactOptional(z.boolean()),
+      old_keepers: z.exactOptional(z.boolean()),
       drbd_own_network: z.exactOptional(z.boolean()),
       raft_limits: z.exactOptional(
         z.strictObject({

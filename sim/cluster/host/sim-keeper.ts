@@ -315,7 +315,7 @@ export class SimKeeper {
       setPaused: (name, proven) =>
         request(() => {
           const guest = kernel.guests.get(name);
-          if (guest !== undefined) Object.assign(guest, afterProof(guest, proven, true));
+          if (guest !== undefined) Object.assign(guest, afterProof(guest, proven, !this.#deps.world.habits.old_keepers));
         }),
       hold: (name, fenced_io) =>
         request(() => {
@@ -472,7 +472,7 @@ export class SimKeeper {
 
   /** As Keeper.#holdGuests. */
   #holdGuests(now_ms: number): number | null {
-    if (!this.#armed) return null;
+    if (!this.#armed || this.#deps.world.habits.old_keepers) return null;
     const { hold, next_ms } = holdAction(now_ms, holdAtMs(this.#lease, this.#leased_ms), this.#fenceView());
     for (const name of hold) {
       const guest = this.#deps.kernel.guests.get(name)!;
@@ -500,7 +500,7 @@ export class SimKeeper {
   }
 
   #giveUp(guest: SimGuest): void {
-    this.#hold_oracle.killedByKeeper(guest);
+    if (!this.#deps.world.habits.old_keepers) this.#hold_oracle.killedByKeeper(guest);
     this.#given_up.add(guest.spec.name);
     this.#kill(guest);
   }
