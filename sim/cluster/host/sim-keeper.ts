@@ -315,7 +315,8 @@ export class SimKeeper {
       setPaused: (name, proven) =>
         request(() => {
           const guest = kernel.guests.get(name);
-          if (guest !== undefined) Object.assign(guest, afterProof(guest, proven, !this.#deps.world.habits.old_keepers));
+          if (guest !== undefined)
+            Object.assign(guest, afterProof(guest, proven, !this.#deps.world.habits.old_keepers));
         }),
       hold: (name, fenced_io) =>
         request(() => {
