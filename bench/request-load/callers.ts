@@ -30,6 +30,7 @@ export interface Target {
 
 const kept_bytes = 1_000;
 const api_port = 5080;
+const early_refusals: readonly string[] = ['401', '403', '404'];
 
 /** Keeps the beginning of each line. It stops at the first line for which `isLast` holds, or at the end. */
 async function readLines(
@@ -65,6 +66,20 @@ function failure(error: Error, signal: AbortSignal): Outcome {
 
 /** @param line such as `GET /version` @param body JSON, unless it is a buffer */
 export async function sendRequest(
+  target: Target,
+  caller: Caller,
+  line: string,
+  body: unknown,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const outcome = await sendOnce(target, caller, line, body, signal);
+  if (outcome.code !== 'broken' || body === undefined) return outcome;
+  // A server that refuses a caller closes the connection without reading the body, and its answer may then be lost.
+  const without_body = await sendOnce(target, caller, line, undefined, signal);
+  return early_refusals.includes(without_body.code) ? without_body : outcome;
+}
+
+async function sendOnce(
   { address: host }: Target,
   { remote }: Caller,
   line: string,

@@ -16,7 +16,7 @@ import type { ProbeReport } from './host-problems.ts';
 import type { PlacementQueue } from './placement-types.ts';
 import type { OpRights } from './rights.ts';
 import type { ImportOffer } from './verbs/export-verbs.ts';
-import type { NodeVerifyReport } from './verbs/host-verbs.ts';
+import type { NodeVerifyReport, NodeCopy } from './verbs/host-verbs.ts';
 import type { NodeVerbs, VerbName } from './verbs/node-verbs.ts';
 
 /** Identifies one step for ever: the node joins a second call with the same key to the first. */
@@ -138,17 +138,7 @@ export type BalloonState =
   | 'no-driver'
   | 'not-following';
 
-/** A host that has the key of a node, and is refused because it is not that node's machine. */
-export interface NodeCopy {
-  /** The UUID of the node. */
-  readonly node: string;
-  /** The name that the host gives itself. */
-  readonly name: string;
-  /** Where it connects from; '' if the host reports itself. */
-  readonly ip: string;
-  /** '' if the machine has no identity. */
-  readonly machine_id: string;
-}
+export type { NodeCopy };
 
 export interface LiveNode extends DiskSpace {
   readonly boot: number;

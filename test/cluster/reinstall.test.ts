@@ -127,6 +127,11 @@ test('a copy of a data directory is refused on another machine', { timeout: 300_
   await waitUntil(async () => /Another machine claims to be node n3/.test(await alerts()), 'the alert');
   assert.match(await alerts(), /n4 \(.*\) has the data directory of n3 \(/);
   assert.doesNotMatch(await alerts(), /--primary-ip/);
+  const { stdout, stderr } = await cli(lab, 'n1', ['cluster', 'verify']);
+  assert.match(
+    `${stdout}${stderr}`.replace(/\s+/g, ' '),
+    /n4, which has a copy of the data directory of node n3/,
+  );
   const copy = (await statusOf(lab, 'n4'))!;
   assert.deepEqual([copy.lease_valid, (await statusOf(lab, 'n3'))!.lease_valid], [false, true]);
   assert.doesNotMatch(copy.warnings.join(), /--primary-ip|renumber/);

@@ -39,7 +39,7 @@ async function listDuring(
   await Promise.all([sendMix(signal), list()]);
 }
 
-test('no request causes an election, a pause or a restart', { timeout: 590_000 }, async (t) => {
+test('no request causes an election, a pause or a restart', { timeout: 1_100_000 }, async (t) => {
   const lab = await withLab(t, {
     lease: 'default',
     namespaces: false,

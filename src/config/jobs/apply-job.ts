@@ -332,10 +332,25 @@ function dropOldestFinished(draft: Draft, ended: Job): void {
   const open = draft.find('jobs', 'open');
   const surplus = draft.count('jobs') - open.length - limits.finished_jobs;
   if (surplus <= 0) return;
-  const needed = new Set([jobKey(ended.id)]);
-  for (const { depends } of open) for (const { job } of depends) needed.add(jobKey(job));
-  const spare = draft.oldest('jobs', surplus + needed.size).filter((key) => !needed.has(key));
+  const dependent = open.filter(({ depends }) => depends.length > 0);
+  const isSpare = (key: string): boolean =>
+    key !== jobKey(ended.id) && !dependent.some(({ depends }) => keysOf(depends).has(key));
+  let spare: readonly string[] = [];
+  for (let count = surplus + 1; spare.length < surplus; count *= 4) {
+    const oldest = draft.oldest('jobs', count);
+    spare = oldest.filter(isSpare);
+    if (oldest.length < count) break;
+  }
   for (const key of spare.slice(0, surplus)) draft.delete('jobs', key);
+}
+
+const dependency_keys = new WeakMap<Job['depends'], ReadonlySet<string>>();
+
+/** They are remembered, because every job that ends asks again, and one job may depend on a thousand. */
+function keysOf(depends: Job['depends']): ReadonlySet<string> {
+  const keys = dependency_keys.get(depends) ?? new Set(depends.map(({ job }) => jobKey(job)));
+  dependency_keys.set(depends, keys);
+  return keys;
 }
 
 export function putJob(draft: Draft, job: Job): void {

@@ -177,7 +177,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   const server = await supervisor.inside(local_api, () =>
     startApiServer(
       join(options.run_dir, 'api.sock'),
-      auditedMethods(current, record, watchChanges),
+      auditedMethods(current, record, watchChanges, requests.nextTurn),
       env,
       () => (member ? haNotice(member) : ''),
       requests,

@@ -185,6 +185,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     version: deps.version,
     mayStart,
     outdated_keeper: keeper.is_outdated === true,
+    copies: deps.admission.copies,
     fenceTest: () => keeper.fenceTest(),
     adopt: (pid) => keeper.adopt(pid),
     stopping: ended_guests.stopping,

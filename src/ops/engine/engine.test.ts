@@ -34,6 +34,33 @@ test('a no-op job costs two commits after its submission; a hundred run at once'
   engine.stop();
 });
 
+test('a large submission is read in several turns, and a held job is not read again', async () => {
+  const world = createFakeWorld();
+  const delay = opcodes.get('OP_TEST_DELAY')!;
+  let parsed = 0;
+  const counting = {
+    ...delay,
+    parse(input) {
+      parsed += 1;
+      return delay.parse(input);
+    },
+  };
+  const filter = { uuid: 'all', priority: 0, predicates: [], action: 'PAUSE', reason_trail: [] };
+  world.apply({ type: 'filter-set', time: 1, filter });
+  const engine = createJobEngine(world.ports({}), new Map([['OP_TEST_DELAY', counting]]));
+  const ops = Array.from({ length: 100 }, () => ({ OP_ID: 'OP_TEST_DELAY', duration: 0 }));
+  const ids = world.submit(...Array.from({ length: 40 }, () => ops));
+  engine.start(1);
+  const at_first = parsed;
+  await settle(world, () => /held by job filter/.test(engine.why(ids.at(-1)) ?? ''));
+  const in_all = parsed;
+  assert.equal(at_first, in_all / 4);
+  engine.wake();
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(parsed, in_all);
+  engine.stop();
+});
+
 test('at most max_running_jobs run, urgent ones start first, then by id; why says what is waited for', async () => {
   const world = createFakeWorld();
   world.apply({ type: 'cluster-set', time: 1, changes: { max_running_jobs: 1 } });

@@ -54,7 +54,7 @@ export function createScheduler(
       }),
   );
   const running = createRunningJobs({ session, opcodes, locks, rules }, wake);
-  const waiting = createWaitingJobs({ session, opcodes, locks, rules }, running);
+  const waiting = createWaitingJobs({ session, opcodes, locks, rules }, running, wake);
   const interrupt = createInterruptions({ session, opcodes, locks, rules }, waiting.jobs, running);
   /** Jobs below this id are known. */
   let next_job = 1;

@@ -26,7 +26,17 @@ export interface Waiting {
   locks: readonly LockWish[];
   /** Whether the log has, or was asked to have, its status as `waiting`. */
   shown: boolean;
+  /** The job that it was last seen to wait for. Its other dependencies need no look until that one has ended. */
+  awaited?: number;
+  /** Its dependencies have ended and its opcodes are readable, so only the rules of the queue can still hold it. */
+  is_cleared?: boolean;
 }
+
+/** The opcodes that are read in one turn of the event loop, which also renews the lease. */
+const ops_per_turn = 1_000;
+/** Reading this many dependencies takes as long as reading one opcode. */
+const depends_per_op = 20;
+const rest_ms = 10;
 
 export interface WaitingJobs {
   readonly jobs: ReadonlyMap<number, Waiting>;
@@ -43,9 +53,12 @@ export interface WaitingJobs {
 export function createWaitingJobs(
   { session, opcodes, locks, rules }: SchedulerParts,
   running: Pick<RunningJobs, 'runners' | 'run'>,
+  wake: () => void,
 ): WaitingJobs {
   const { ports } = session;
   const jobs = new Map<number, Waiting>();
+  let ops_read = 0;
+  let is_resting = false;
 
   const locksOf = ({ urgent }: Waiting, job: Job): readonly LockWish[] =>
     urgent ? repairLocks({ opcodes, locks }, job, ports.state) : jobLocks(opcodes, job, ports.state);
@@ -76,7 +89,7 @@ export function createWaitingJobs(
         rules.leave(waiting.id);
         continue;
       }
-      const priority = priorityOf(job);
+      const priority = job === waiting.job ? waiting.priority : priorityOf(job);
       if (waiting.place === 'gate') found.push({ waiting, job });
       else if (priority !== waiting.priority) locks.request(waiting.id, priority, waiting.locks);
       waiting.priority = priority;
@@ -100,19 +113,53 @@ export function createWaitingJobs(
     }
   }
 
-  /** Moves a job at the gate on as far as it gets without a lock. */
-  function review(waiting: Waiting, job: Job): void {
+  /** Returns whether the job's dependencies and opcodes allow it to go on. If they never will, it ends. */
+  function clear(waiting: Waiting, job: Job): boolean {
+    const awaited =
+      waiting.awaited === undefined ? undefined : ports.state.get('jobs', jobKey(waiting.awaited));
+    if (awaited !== undefined && !isFinal(awaited.status)) return false;
+    ops_read += job.depends.length / depends_per_op;
     const gate = dependencyGate(ports.state, job);
     if (gate.type === 'wait') {
+      waiting.awaited = gate.job;
       waiting.why = `waits for job ${gate.job} to end`;
-      return;
+      return false;
     }
-    const error = gate.type === 'never' ? gate.error : unreadable(ports, opcodes, job);
-    if (error) {
-      jobs.delete(waiting.id);
-      running.run(job, [], error);
-      return;
-    }
+    if (gate.type === 'never') fail(waiting, job, gate.error);
+    waiting.is_cleared = gate.type === 'open' && isReadable(waiting, job);
+    return waiting.is_cleared;
+  }
+
+  /** A job that cannot be read ends. */
+  function isReadable(waiting: Waiting, job: Job): boolean {
+    ops_read += job.ops.length;
+    const error = unreadable(ports, opcodes, job);
+    if (error) fail(waiting, job, error);
+    return error === null;
+  }
+
+  function fail({ id }: Waiting, job: Job, error: OpError): void {
+    jobs.delete(id);
+    // It may have passed the rules of the queue, which count it from then on.
+    rules.leave(id);
+    running.run(job, [], error);
+  }
+
+  function mustRest(): boolean {
+    if (ops_read < ops_per_turn || is_resting) return is_resting;
+    is_resting = true;
+    ports.after(rest_ms, () => {
+      ops_read = 0;
+      is_resting = false;
+      wake();
+    });
+    return true;
+  }
+
+  /** Moves a job at the gate on as far as it gets without a lock. */
+  function review(waiting: Waiting, job: Job): void {
+    const was_cleared = waiting.is_cleared === true;
+    if (!was_cleared && !clear(waiting, job)) return;
     const outdated = waiting.urgent ? whyOutdated(ports.state, job) : null;
     const passage: Passage = outdated === null ? rules.pass(job) : { type: 'rejected', why: outdated };
     if (passage.type === 'held') {
@@ -124,6 +171,8 @@ export function createWaitingJobs(
       waiting.why = passage.why;
       return;
     }
+    // The state has changed since the job was read, and its locks depend on the state.
+    if (was_cleared && !isReadable(waiting, job)) return;
     waiting.why = null;
     waiting.place = 'queue';
     waiting.locks = locksOf(waiting, job);
@@ -157,7 +206,8 @@ export function createWaitingJobs(
 
   function advance(): void {
     takeNewRules();
-    for (const { waiting, job } of atGate()) review(waiting, job);
+    // During a rest only repairs go on, so the other jobs keep their order.
+    for (const { waiting, job } of atGate()) if (waiting.repair || !mustRest()) review(waiting, job);
   }
 
   return {

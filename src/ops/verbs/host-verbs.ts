@@ -12,6 +12,18 @@ import type { ProbeReport } from '../host-problems.ts';
 import type { PlacedDisk } from './disk-verbs.ts';
 import { verb } from './verb.ts';
 
+/** A host that has the key of a node, and is refused because it is not that node's machine. */
+export interface NodeCopy {
+  /** The UUID of the node. */
+  readonly node: string;
+  /** The name that the host gives itself. */
+  readonly name: string;
+  /** Where it connects from; '' if the host reports itself. */
+  readonly ip: string;
+  /** '' if the machine has no identity. */
+  readonly machine_id: string;
+}
+
 /** What a node's remote API proves itself by: the cluster's `current` or a `former` choice, or a file `given` to this node. Earlier releases do not report `starts`. */
 export type CertificateReport =
   | { readonly state: 'none' }
@@ -77,6 +89,8 @@ export interface NodeVerifyReport {
   readonly version: string;
   /** Its keeper was started before an upgrade. Absent: it is current, or the agent cannot tell. */
   readonly outdated_keeper?: boolean;
+  /** The copies of nodes that it refuses. Absent: none. */
+  readonly copies?: readonly NodeCopy[];
   /** Feature levels that its agent knows. Absent: the first. */
   readonly levels?: KnownLevels;
   readonly wall_time: number;

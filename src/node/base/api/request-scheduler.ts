@@ -162,6 +162,9 @@ export class RequestScheduler {
     this.#limits = { ...request_limits, ...limits };
   }
 
+  /** Lets the event loop run, for work that must be finished even if its client has gone. */
+  readonly nextTurn = (): Promise<void> => new Promise((resolve) => this.#soon(resolve));
+
   /** The request must be closed. @param signal aborted when the client has gone. @throws Overloaded */
   open({ key, is_admin }: RequestCaller, signal: AbortSignal): ScheduledRequest {
     const { requests, requests_of_caller } = this.#limits;

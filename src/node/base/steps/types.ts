@@ -6,7 +6,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { ProbeReport } from '../../../ops/host-problems.ts';
-import type { Progress } from '../../../ops/types.ts';
+import type { NodeCopy, Progress } from '../../../ops/types.ts';
 import type { AddressProblem, CertificateReport } from '../../../ops/verbs/host-verbs.ts';
 import type { NodeVerbs, VerbName } from '../../../ops/verbs/node-verbs.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -60,6 +60,7 @@ export interface ActionWorld {
   certificate(): Promise<CertificateReport | null>;
   /** The keeper was started before an upgrade. */
   readonly outdated_keeper?: boolean;
+  copies?(): readonly NodeCopy[];
   /** Why this node does not hold the master IP although it leads; '' if nothing is wrong. */
   masterIpProblem?(): Promise<string>;
   addressProblems?(): Promise<readonly AddressProblem[]>;

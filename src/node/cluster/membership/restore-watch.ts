@@ -128,7 +128,7 @@ export class RestoreWatch {
         id: 'restored',
         kind: 'data-directory-restored',
         severity: 'warning',
-        text: `had an old copy of its data directory, as if restored from a backup: ${record.proof}`,
+        text: `was probably restored from a backup: ${record.proof}`,
         remedy:
           'The node rejoins automatically; see "skein raft status". Check whether other files or disks of that host are old too.',
       },

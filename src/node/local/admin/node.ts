@@ -159,6 +159,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
     state_hash_at: world.hash(),
     version: world.version,
     ...(world.outdated_keeper === true && { outdated_keeper: true }),
+    ...(world.copies?.().length ? { copies: world.copies() } : {}),
     levels: world.env.levels ?? known_levels,
     wall_time: world.env.wall_s(),
     hypervisors,

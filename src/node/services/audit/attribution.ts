@@ -2,7 +2,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { jobKey } from '../../../config/keys.ts';
 import { limits } from '../../../config/limits.ts';
-import type { Job, Project } from '../../../config/model.ts';
+import type { Instance, Job, Project } from '../../../config/model.ts';
 import { findNamed, findNamedInstance } from '../../../ops/engine/full-names.ts';
 import { projectByUuid } from '../../../ops/members/scope.ts';
 import { fieldOf } from './describe.ts';
@@ -10,17 +10,27 @@ import type { AuditEvent } from './record.ts';
 
 /** The name of the project that an opcode or the parameters of a method refer to. */
 function ownerOf(state: StateView, source: unknown, member_of?: readonly string[]): string | undefined {
+  if (member_of?.length === 1) return member_of[0];
   const text = (...names: string[]): string =>
     names.map((name) => fieldOf(source, name)).find((value) => typeof value === 'string') ?? '';
   const word = text('kind') === 'instance' ? text('name') : text('instance_name', 'instance');
-  const own = member_of?.flatMap((name) => state.find('instances', `project ${name}`));
   const object =
-    (own ? findNamed(own, word) : findNamedInstance(state, word)) ??
+    (member_of ? findOwnInstance(state, word, member_of) : findNamedInstance(state, word)) ??
     state.get('images', text('image_name')) ??
     state.get('security_groups', text('firewall_name'));
   const name = text('project_name', 'project') || object?.project;
   if (member_of === undefined) return name;
-  return member_of.length === 1 ? member_of[0] : member_of.find((each) => each === name);
+  return member_of.find((each) => each === name);
+}
+
+/** A member's short names are resolved within their projects, which needs a search. Full names do not. */
+function findOwnInstance(state: StateView, word: string, member_of: readonly string[]): Instance | undefined {
+  const found = findNamedInstance(state, word);
+  if (found?.name === word && member_of.includes(found.project ?? '')) return found;
+  return findNamed(
+    member_of.flatMap((name) => state.find('instances', `project ${name}`)),
+    word,
+  );
 }
 
 function commonProject(
@@ -28,8 +38,10 @@ function commonProject(
   sources: readonly unknown[],
   member_of?: readonly string[],
 ): Project | undefined {
-  const [name, ...others] = new Set(sources.map((source) => ownerOf(state, source, member_of)));
-  return name === undefined || others.length > 0 ? undefined : state.get('projects', name);
+  const name = sources.length === 0 ? undefined : ownerOf(state, sources[0], member_of);
+  if (name === undefined || sources.some((source) => ownerOf(state, source, member_of) !== name))
+    return undefined;
+  return state.get('projects', name);
 }
 
 export function jobProject(state: StateView, job: Job): Project | undefined {

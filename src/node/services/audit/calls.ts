@@ -3,7 +3,7 @@
 import { local_source } from '../../../config/jobs/reason-trail.ts';
 import { type ApiHandler, toApiError } from '../../base/api/api-server.ts';
 import { HttpError } from '../../base/api/http-error.ts';
-import { describeCall, fieldOf, listOf } from './describe.ts';
+import { describeCall, fieldOf, listOf, subjectsOf } from './describe.ts';
 import { recorded_methods, unrecorded_methods } from './method-rules.ts';
 import type { Actor, ChangeWatcher, Recorder } from './record.ts';
 
@@ -20,7 +20,13 @@ const refusals = new Set([...Object.values(results_by_status), 'exists', 'refuse
 export const resultOf = (error: unknown): string =>
   error instanceof HttpError ? (results_by_status[error.status] ?? 'refused') : toApiError(error).code;
 
-/** @param watch without it, old and new values are not recorded */
+/** The opcodes of a submission that are described in one turn of the event loop. */
+const ops_per_turn = 200;
+
+/**
+ * @param watch without it, old and new values are not recorded
+ * @param rest lets the event loop run between the jobs of a large submission
+ */
 export async function recordCall(
   record: Recorder,
   actor: Actor,
@@ -28,6 +34,7 @@ export async function recordCall(
   params: object,
   run: () => Promise<unknown>,
   watch?: ChangeWatcher,
+  rest?: () => Promise<void>,
 ): Promise<unknown> {
   if (unrecorded_methods.has(method)) return run();
   const { kind = 'change', ends_agent } = recorded_methods[method] ?? {};
@@ -38,7 +45,7 @@ export async function recordCall(
   const findChanges = watch && (await watch(method, params));
   const answer = await run().catch(async (error: unknown) => {
     const result = resultOf(error);
-    const [subject = { action: method }] = describeCall(method, params, null);
+    const [subject = { action: method }] = subjectsOf(method, params, null);
     // A secret that was pasted in place of a name ends in one of these errors.
     const known = result === 'invalid' || result === 'not-found' ? { action: subject.action } : subject;
     await record({
@@ -54,11 +61,17 @@ export async function recordCall(
   const changes = await findChanges?.();
   const outcome = fieldOf(answer, 'canceled') === false ? 'no-effect' : 'success';
   const result = kind === 'job' ? 'submitted' : outcome;
-  await Promise.all(
-    describeCall(method, params, answer).map((subject, job) =>
-      record({ ...actor, ...subject, changes, sources: sourcesOf(job), kind, result }),
-    ),
-  );
+  const recorded: Promise<void>[] = [];
+  let ops = 0;
+  for (const subject of subjectsOf(method, params, answer)) {
+    const sources = sourcesOf(recorded.length);
+    recorded.push(record({ ...actor, ...subject, changes, sources, kind, result }));
+    ops += sources.length;
+    if (ops < ops_per_turn) continue;
+    ops = 0;
+    await rest?.();
+  }
+  await Promise.all(recorded);
   return answer;
 }
 
@@ -74,14 +87,19 @@ function localActor(params: object): Actor {
 type Methods = Pick<ReadonlyMap<string, ApiHandler>, 'get'>;
 
 /** The same methods, for the local socket. */
-export function auditedMethods(methods: Methods, record: Recorder, watch?: ChangeWatcher): Methods {
+export function auditedMethods(
+  methods: Methods,
+  record: Recorder,
+  watch?: ChangeWatcher,
+  rest?: () => Promise<void>,
+): Methods {
   return {
     get(name: string): ApiHandler | undefined {
       const handler = methods.get(name);
       return (
         handler &&
         ((params, context) =>
-          recordCall(record, localActor(params), name, params, () => handler(params, context), watch))
+          recordCall(record, localActor(params), name, params, () => handler(params, context), watch, rest))
       );
     },
   };

@@ -1,5 +1,6 @@
 /** Turns calls and jobs into events. Messages of errors are left out, because they may quote any input. */
 import { submitterOf } from '../../../config/jobs/reason-trail.ts';
+import { limits } from '../../../config/limits.ts';
 import type { Job } from '../../../config/model.ts';
 import { fillPhrase, objectParams, phraseOf } from '../../../text/audit/fill-phrase.ts';
 import { redactSecrets } from '../../../text/redact.ts';
@@ -21,16 +22,11 @@ export function actionOf(op: unknown): string {
 
 /** `a.b` is a field of a parameter. An instance or a node may be given by its UUID alone. */
 export function valuesOf(sources: readonly unknown[], name: string): readonly string[] {
-  const values = name
-    .split('.')
-    .reduce(
-      (outer, key) =>
-        outer.flatMap(
-          (source) =>
-            fieldOf(source, key) ?? fieldOf(source, key.replace(/^(instance|node)_name$/, '$1_uuid')),
-        ),
-      sources,
-    );
+  const values = name.split('.').reduce((outer, key) => {
+    const by_uuid = key.replace(/^(instance|node)_name$/, '$1_uuid');
+    const present = outer.map((source) => fieldOf(source, key) ?? fieldOf(source, by_uuid));
+    return present.filter((value) => value !== undefined).flat();
+  }, sources);
   const plain = values.filter((value) => ['string', 'number', 'boolean'].includes(typeof value));
   return [...new Set(plain.map(String))];
 }
@@ -81,17 +77,24 @@ function describeOps(ops: readonly unknown[]): Subject {
   return { action: names.join(',') || 'submit', ...described(opcode_rule, ops, actionOf) };
 }
 
-/** Returns one subject for each job of a submission, and one for any other call. */
-export function describeCall(method: string, params: unknown, result: unknown): readonly Subject[] {
+/** Yields one subject for each job of a submission, and one for any other call. Each is computed when it is asked for. */
+export function* subjectsOf(method: string, params: unknown, result: unknown): Generator<Subject, void> {
   const numberOf = (value: unknown): number | null => (Number.isSafeInteger(value) ? Number(value) : null);
   if (method !== 'submit') {
     const job = numberOf(fieldOf(params, 'job'));
-    return [{ action: method, job, ...described(recorded_methods[method] ?? {}, [params], () => method) }];
+    yield { action: method, job, ...described(recorded_methods[method] ?? {}, [params], () => method) };
+    return;
   }
-  return listOf(fieldOf(params, 'jobs')).map((job, index) => ({
-    ...describeOps(listOf(fieldOf(job, 'ops'))),
-    job: numberOf(listOf(fieldOf(result, 'jobs'))[index]),
-  }));
+  for (const [index, job] of listOf(fieldOf(params, 'jobs')).entries())
+    yield {
+      // A refused job may have any number of opcodes.
+      ...describeOps(listOf(fieldOf(job, 'ops')).slice(0, limits.ops_per_job)),
+      job: numberOf(listOf(fieldOf(result, 'jobs'))[index]),
+    };
+}
+
+export function describeCall(method: string, params: unknown, result: unknown): readonly Subject[] {
+  return [...subjectsOf(method, params, result)];
 }
 
 /** Its ID depends only on the job, so the records of all nodes count as one. */

@@ -4,6 +4,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { HttpError } from '../../base/api/http-error.ts';
+import type { RequestScheduler } from '../../base/api/request-scheduler.ts';
 import { recordCall, resultOf } from '../audit/calls.ts';
 import { fieldOf } from '../audit/describe.ts';
 import { unrecorded_methods } from '../audit/method-rules.ts';
@@ -16,6 +17,7 @@ import type { Resource } from './resource.ts';
 export interface AuditDeps extends Pick<AuthorizeDeps, 'sessions' | 'users'> {
   /** Without it nothing is recorded. */
   readonly audit?: Recorder;
+  readonly requests?: RequestScheduler;
   readonly watchChanges?: ChangeWatcher;
   readonly hasUsedAllowance?: (actor: Actor) => boolean;
 }
@@ -67,6 +69,7 @@ export class RequestAudit {
           return pass(params);
         },
         this.#deps.watchChanges,
+        this.#deps.requests?.nextTurn,
       );
     });
   }

@@ -21,7 +21,7 @@ import { QueryArgs, type RapiRequest } from './request.ts';
 import { type AuditDeps, RequestAudit } from './request-audit.ts';
 import { route } from './resources.ts';
 
-export interface ServeDeps extends AuthorizeDeps, AuditDeps, WatchDeps {
+export interface ServeDeps extends AuthorizeDeps, Omit<AuditDeps, 'requests'>, WatchDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'now_ms' | 'uuid' | 'wall_s'>;
   readonly requests: RequestScheduler;
   readonly notice?: RapiRequest['notice'];

@@ -170,6 +170,12 @@ export function verifyNodes(
       );
     for (const { is_primary, text, fix } of report.address_problems ?? [])
       say('ENODENET', `${text}; run ${fix}`, is_primary ? 'ERROR' : 'WARNING');
+    for (const copy of report.copies ?? [])
+      say(
+        'ENODENET',
+        `refuses the host ${copy.name}, which has a copy of the data directory of node ${state.get('nodes', copy.node)?.name ?? copy.node}; see skein alert list`,
+        'WARNING',
+      );
     for (const text of report.lacks?.links ?? []) say('ENODENET', text);
     for (const text of report.lacks?.guest_networks ?? []) say('ENODENET', text, 'WARNING');
     // Guests run without it; they cannot be installed anew.
