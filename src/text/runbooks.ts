@@ -87,6 +87,8 @@ export const runbooks = {
     kinds: ['instance-down', 'OP_INSTANCE_STARTUP', 'OP_INSTANCE_REBOOT'],
     texts: [/should be running on node/],
   },
+  // The others cannot tell a failing agent from a dead host, so the page of that case leads here.
+  'agent-fails': { title: 'An agent keeps failing', kinds: [], texts: [] },
   'site-lost': {
     title: 'A site is lost',
     kinds: ['site-unreachable', 'site-diverged'],
