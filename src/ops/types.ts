@@ -16,7 +16,7 @@ import type { ProbeReport } from './host-problems.ts';
 import type { PlacementQueue } from './placement-types.ts';
 import type { OpRights } from './rights.ts';
 import type { ImportOffer } from './verbs/export-verbs.ts';
-import type { NodeVerifyReport, NodeCopy } from './verbs/host-verbs.ts';
+import type { NodeCopy, NodeVerifyReport } from './verbs/host-verbs.ts';
 import type { NodeVerbs, VerbName } from './verbs/node-verbs.ts';
 
 /** Identifies one step for ever: the node joins a second call with the same key to the first. */
