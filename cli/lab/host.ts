@@ -136,8 +136,10 @@ export async function startHost(node: NodeLayout, daemon: readonly string[]): Pr
     node.run_dir,
     '--log',
     node.log_dir,
-    '--listen',
-    `/ip4/${node.address}/tcp/${mesh_port}`,
+    // Without a namespace, the default of all addresses would open the agent to this machine's networks.
+    ...(node.namespace === null || node.own_address_only
+      ? ['--listen', `/ip4/${node.address}/tcp/${mesh_port}`]
+      : []),
     '--name',
     node.name,
   ];

@@ -60,6 +60,8 @@ export interface LabOptions {
   readonly namespaces?: boolean;
   /** Instead of bin/skeind (tests). */
   readonly daemon?: readonly string[];
+  /** Gives each agent its address with `--listen`. That is the default with `daemon`, because the oldest release needs it. */
+  readonly own_address_only?: boolean;
   readonly log?: LabLog;
 }
 
@@ -138,7 +140,11 @@ function makeRecord(dir: string, options: LabOptions): LabRecord {
       `skein lab down --dir ${dir}`,
     );
   }
-  const nodes = Array.from({ length: count }, (_, at) => nodeLayout(dir, at + 1, namespaces));
+  const { own_address_only = options.daemon !== undefined } = options;
+  const nodes = Array.from({ length: count }, (_, at) => ({
+    ...nodeLayout(dir, at + 1, namespaces),
+    ...(own_address_only && { own_address_only }),
+  }));
   const master_ip = namespaces ? (options.master_ip ?? defaultMasterIp(count)) : '';
   const holder = nodes.find(({ address, address6 }) => namespaces && [address, address6].includes(master_ip));
   if (holder) {

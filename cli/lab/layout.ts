@@ -17,6 +17,8 @@ export interface NodeLayout {
   readonly address: string;
   /** '' without namespaces. */
   readonly address6: string;
+  /** Its agent listens only on `address`, although it has a namespace of its own. */
+  readonly own_address_only?: true;
   /** null without namespaces. */
   readonly namespace: string | null;
   /** Of its bridge; fixed, so that it does not change when guests' interfaces join. */

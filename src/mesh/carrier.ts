@@ -5,6 +5,7 @@
  */
 import type { ReplicaEnv } from '../consensus/types.ts';
 import type { MeshProtocol } from './limits.ts';
+import type { MeshNetwork } from './mesh-types.ts';
 
 /** Time, chance and the log, as handed to the replica. */
 export type MeshEnv = Pick<ReplicaEnv, 'now_ms' | 'after' | 'random' | 'log'>;
@@ -53,8 +54,13 @@ export interface CarrierEvents {
 export interface Carrier {
   readonly peer_id: string;
   readonly addresses: readonly string[];
-  /** Always a new connection. Rejects with {@link DialError}. */
-  dial(peer_id: string, address: string, signal: AbortSignal): Promise<CarrierConnection>;
+  /** Always a new connection. A dial does not wait for one on the other network. Rejects with {@link DialError}. */
+  dial(
+    peer_id: string,
+    address: string,
+    signal: AbortSignal,
+    network?: MeshNetwork,
+  ): Promise<CarrierConnection>;
   /** Whether a host accepts connections at the address. It needs no work from the process there. Never rejects. */
   probe(address: string, timeout_ms: number): Promise<boolean>;
   /** Ends every connection with a peer, tracked by the mesh or not. */

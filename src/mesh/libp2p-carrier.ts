@@ -21,12 +21,14 @@ import { Libp2pConnection, Libp2pStream } from './libp2p-connection.ts';
 import { withFastPath } from './libp2p-fast-path.ts';
 import {
   join_protocol,
+  link_protocols,
   type MeshProtocol,
   mesh_limits,
   raft_protocol,
   rpc_protocol,
   stream_protocol,
 } from './limits.ts';
+import type { MeshNetwork } from './mesh-types.ts';
 import { probeTcp } from './tcp-probe.ts';
 import { errorText } from './wire.ts';
 
@@ -34,12 +36,16 @@ import { errorText } from './wire.ts';
 const max_inbound_streams: Readonly<Record<MeshProtocol, number>> = {
   [raft_protocol]: 4,
   [rpc_protocol]: 4,
+  [link_protocols.secondary.raft]: 4,
+  [link_protocols.secondary.rpc]: 4,
   [stream_protocol]: mesh_limits.max_byte_streams,
   [join_protocol]: mesh_limits.join_max_active,
 };
 
 /** The timeouts of libp2p cannot be changed later, so each dial also has a signal with its own deadline. */
 const longest_dial_ms = mesh_limits.dial_timeout_ms * mesh_limits.max_timeout_factor;
+
+const wrong_peer_text = 'a different host answers at this address (its peer ID does not match)';
 
 export interface Libp2pCarrierOptions {
   readonly private_key: PrivateKey;
@@ -116,7 +122,7 @@ class Libp2pCarrier implements Carrier {
 
   async begin(): Promise<this> {
     this.#node.addEventListener('connection:open', (event) => this.#opened(event.detail));
-    for (const protocol of [raft_protocol, rpc_protocol, stream_protocol, join_protocol] as const) {
+    for (const protocol of Object.keys(max_inbound_streams) as MeshProtocol[]) {
       const handler = (stream: Stream, connection: Connection) => {
         this.#events.stream(this.#wrap(connection), protocol, new Libp2pStream(stream, this.#env));
       };
@@ -129,10 +135,17 @@ class Libp2pCarrier implements Carrier {
     return this;
   }
 
-  async dial(peer_id: string, address: string, signal: AbortSignal): Promise<CarrierConnection> {
+  async dial(
+    peer_id: string,
+    address: string,
+    signal: AbortSignal,
+    network: MeshNetwork = 'primary',
+  ): Promise<CarrierConnection> {
     let connection: Connection;
     try {
-      const target = multiaddr(address).encapsulate(`/p2p/${peer_id}`);
+      // libp2p merges dials that name the same peer, and tries their addresses in turn. A dial on the secondary network
+      // would then wait for one that hangs on the primary network, so it names no peer and is checked below.
+      const target = multiaddr(network === 'primary' ? `${address}/p2p/${peer_id}` : address);
       // force: a connection that stands may be the one being replaced.
       connection = await this.#node.dial(target, { signal, force: true });
     } catch (error) {
@@ -143,6 +156,10 @@ class Libp2pCarrier implements Carrier {
       throw new DialError('timeout', 'gave up connecting');
     }
     const wrapped = this.#wrap(connection);
+    if (wrapped.peer_id !== peer_id) {
+      wrapped.abort('another host was expected');
+      throw new DialError('wrong-peer', wrong_peer_text);
+    }
     wrapped.claimed = true;
     return wrapped;
   }
@@ -185,10 +202,7 @@ function dialError(error: unknown, signal: AbortSignal): DialError {
   const text = errorText(error);
   if (signal.aborted) return new DialError('timeout', 'connection timed out');
   if (/does not match expected remote identity/.test(text)) {
-    return new DialError(
-      'wrong-peer',
-      'a different host answers at this address (its peer ID does not match)',
-    );
+    return new DialError('wrong-peer', wrong_peer_text);
   }
   if (/Remote closed connection during opening|ECONNRESET|UnexpectedEOF|closed before/.test(text)) {
     return new DialError('refused', `the peer closed the connection (${text})`);

@@ -58,6 +58,21 @@ export const mesh_limits = {
   silence_ms: 6000,
   /** With long leases, the dial, hello and silence timeouts of a non-voter's links are up to this many times longer. */
   max_timeout_factor: 3,
+  /** With two networks, both connections are tested when a frame has had no reply for this long. It exceeds the renewal interval. */
+  doubt_ms: 1200,
+  /** The same between voters. It exceeds Raft's heartbeat, and leaves time to switch within an election timeout. */
+  voter_doubt_ms: 400,
+  /** The pause between two pings of that test. */
+  network_look_ms: 100,
+  /** After this many answers on one network and none on the other, the silent one is no longer used. */
+  answers_to_switch: 2,
+  /** After this many, its connection ends, so that its calls can be repeated. */
+  answers_to_end: 12,
+  /** The primary network is used again when it has worked this long. The time doubles if it keeps failing. */
+  return_min_ms: 10_000,
+  return_max_ms: 320_000,
+  /** A caller that has waited this long for the primary network has the secondary one dialled too. */
+  second_dial_ms: 250,
   /** Connections of peers that are no members (joiners), at a time and how long each. */
   max_visitors: 32,
   visitor_ms: 15_000,
@@ -88,11 +103,13 @@ export const raft_protocol = '/skein/raft/1';
 export const rpc_protocol = '/skein/rpc/1';
 export const stream_protocol = '/skein/stream/1';
 export const join_protocol = '/skein/join/1';
-export type MeshProtocol =
-  | typeof raft_protocol
-  | typeof rpc_protocol
-  | typeof stream_protocol
-  | typeof join_protocol;
+/** The secondary network has its own names, so that release 0.2.0 refuses them instead of replacing its connection. */
+export const link_protocols = {
+  primary: { raft: raft_protocol, rpc: rpc_protocol },
+  secondary: { raft: '/skein/secondary/raft/1', rpc: '/skein/secondary/rpc/1' },
+} as const;
+export type LinkProtocol = (typeof link_protocols)[keyof typeof link_protocols]['raft' | 'rpc'];
+export type MeshProtocol = LinkProtocol | typeof stream_protocol | typeof join_protocol;
 
 /** Version of what is said inside the protocols; sent in the first rpc frame. */
 export const mesh_version = 1;

@@ -30,6 +30,8 @@ export interface LinkSessionParts {
   readonly timeoutFactor: () => number;
   /** The peer has refused a release, so the session can be used again. */
   readonly onKept: (session: LinkSession) => void;
+  /** The peer has found its other connection to this host silent. */
+  readonly onPreferred?: () => void;
   readonly onOpen: (session: LinkSession) => void;
   readonly onRaft: (frame: Uint8Array) => void;
   readonly onEnd: (session: LinkSession, reason: string) => void;
@@ -81,7 +83,7 @@ export class LinkSession {
         return this.#rpc_channel.send(frame);
       },
       control: (frame) => this.#rpc_channel.send(frame),
-      onSignal: (kind) => this.#signaled(kind),
+      onSignal: (kind) => (kind === 'prefer' ? parts.onPreferred?.() : this.#signaled(kind)),
       answer: (frame) => {
         this.#sending();
         const sent = this.#rpc_channel.send(frame, mesh_limits.rpc_hard_queue_bytes);
@@ -141,6 +143,11 @@ export class LinkSession {
     return this.#heard_ms;
   }
 
+  /** When the first frame since `heard_ms` was sent; null if none was. */
+  get unanswered_ms(): number | null {
+    return this.#unanswered_ms;
+  }
+
   get opened_ms(): number {
     return this.#opened_ms;
   }
@@ -180,6 +187,11 @@ export class LinkSession {
   challenge(): void {
     this.#sending();
     this.rpc.ping();
+  }
+
+  /** Tells the peer to use this connection instead of its other one. */
+  prefer(): void {
+    this.#rpc_channel.send(encodeRpcFrame({ kind: 'prefer' }));
   }
 
   /** Sets the timer again after the kind of the link has changed. */

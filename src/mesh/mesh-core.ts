@@ -1,5 +1,5 @@
 /**
- * The mesh over any carrier: who is let in, at most one link per member, the calls, streams and joiners on top. Guarantees:
+ * The mesh over any carrier: who is let in, the links to each member, the calls, streams and joiners on top. Guarantees:
  * whoever is not in the last `setPeers` reaches nothing but the join protocol, and that only while it is open; a
  * member is reported up only while both its streams are open, and down at once when either fails.
  */
@@ -10,18 +10,11 @@ import type { Carrier, CarrierConnection, CarrierEvents, CarrierStream, MeshEnv 
 import { DialQueue } from './dial-queue.ts';
 import { forward_method, forwarded_methods, forwardHandler } from './forwarded-calls.ts';
 import { type JoinHandler, JoinService, requestJoin } from './join-service.ts';
-import {
-  join_protocol,
-  type MeshProtocol,
-  mesh_limits,
-  raft_protocol,
-  rpc_protocol,
-  stream_protocol,
-} from './limits.ts';
+import { join_protocol, type MeshProtocol, mesh_limits, stream_protocol } from './limits.ts';
 import type { LinkSession } from './link-session.ts';
-import type { CallOptions, MeshPeer } from './mesh-types.ts';
+import { MemberLinks } from './member-links.ts';
+import type { CallOptions, MeshPeer, PeerNetworks } from './mesh-types.ts';
 import { type ByteStream, type MeshCluster, type RawMesh, RpcError, type RpcHandler } from './mesh-types.ts';
-import { PeerLink } from './peer-link.ts';
 import { first_generation } from './rpc/rpc-frame.ts';
 import { loopbackSession, type RpcSession } from './rpc/rpc-session.ts';
 import { type LinkKind, standingLinks, type Topology } from './standing-links.ts';
@@ -48,7 +41,7 @@ export class MeshCore implements RawMesh, CarrierEvents {
   readonly #handlers = new Map<string, RpcHandler>();
   readonly #stream_handlers = new Map<string, ByteStreamHandler>();
   /** A link is made when it is first needed. */
-  readonly #links = new Map<number, PeerLink>();
+  readonly #links = new Map<number, MemberLinks>();
   #others: PeerIndex = { by_member: new Map(), by_id: new Map() };
   #topology: Topology = { kind: 'full' };
   #standing: ReadonlyMap<number, LinkKind> = new Map();
@@ -115,7 +108,7 @@ export class MeshCore implements RawMesh, CarrierEvents {
     for (const [member, link] of this.#links) {
       const peer = others.by_member.get(member);
       if (peer?.peer_id === link.peer_id) {
-        link.setAddresses(peer.addresses);
+        link.setPeer(peer);
         continue;
       }
       this.#links.delete(member);
@@ -141,6 +134,22 @@ export class MeshCore implements RawMesh, CarrierEvents {
 
   isUp(member: number): boolean {
     return (this.#links.get(member)?.session ?? null) !== null;
+  }
+
+  networksTo(member: number): PeerNetworks {
+    const secondary = this.#others.by_member.get(member)?.secondary_address === undefined ? null : false;
+    return (
+      this.#links.get(member)?.networks ?? {
+        primary: false,
+        secondary,
+        in_use: null,
+        has_secondary_worked: false,
+      }
+    );
+  }
+
+  testNetworks(member: number): void {
+    this.#linkTo(member)?.testNetworks();
   }
 
   isStanding(member: number): boolean {
@@ -233,7 +242,7 @@ export class MeshCore implements RawMesh, CarrierEvents {
     if (link === undefined) this.#visitors.add(connection);
     else link.arrived(connection);
     const cancel = this.#env.after(mesh_limits.visitor_ms, () => {
-      if (this.#linkOf(peer_id)?.session?.connection !== connection)
+      if (this.#linkOf(peer_id)?.sessionOf(connection) === undefined)
         connection.abort('the connection is not used');
     });
     connection.onClose(() => {
@@ -252,17 +261,13 @@ export class MeshCore implements RawMesh, CarrierEvents {
       connection.abort('not a member');
       return;
     }
-    switch (protocol) {
-      case raft_protocol:
-      case rpc_protocol:
-        link.adopt(connection, protocol, stream);
-        return;
-      case stream_protocol: {
-        const held = link.session === null ? stream : watchStream(stream, link.session.hold());
-        acceptByteStream(this.#env, link.member, held, this.#stream_handlers);
-        return;
-      }
+    if (protocol !== stream_protocol) {
+      link.adopt(connection, protocol, stream);
+      return;
     }
+    const session = link.sessionOf(connection) ?? link.session;
+    const held = session === null ? stream : watchStream(stream, session.hold());
+    acceptByteStream(this.#env, link.member, held, this.#stream_handlers);
   }
 
   // ---------------------------------------------------------------- within
@@ -279,18 +284,18 @@ export class MeshCore implements RawMesh, CarrierEvents {
     for (const [member, link] of this.#links) link.setKind(this.#standing.get(member) ?? 'on-demand');
   }
 
-  #linkOf(peer_id: string): PeerLink | undefined {
+  #linkOf(peer_id: string): MemberLinks | undefined {
     const peer = this.#others.by_id.get(peer_id);
     return peer && this.#linkTo(peer.member);
   }
 
   /** Undefined if the member is no peer of this host. */
-  #linkTo(member: number): PeerLink | undefined {
+  #linkTo(member: number): MemberLinks | undefined {
     const known = this.#links.get(member);
     if (known !== undefined) return known;
     const peer = this.#others.by_member.get(member);
     if (peer === undefined || this.#closed) return undefined;
-    const link = new PeerLink(peer, {
+    const link = new MemberLinks(peer, {
       env: this.#env,
       carrier: this.#carrier,
       generation: this.#generation,
@@ -361,9 +366,11 @@ export class MeshCore implements RawMesh, CarrierEvents {
     this.#linkTo(to)?.sendRaft(bytes);
   }
 
-  /** The first address that answers decides. */
+  /** The first address that answers decides. A secondary address counts only if the mesh could continue there. */
   #probe(member: number, timeout_ms: number): Promise<boolean> {
-    const addresses = this.#peers.find((peer) => peer.member === member)?.addresses ?? [];
+    const peer = this.#peers.find((each) => each.member === member);
+    const secondary = this.#links.get(member)?.networks.secondary ? peer?.secondary_address : undefined;
+    const addresses = [...(peer?.addresses ?? []), ...(secondary === undefined ? [] : [secondary])];
     if (addresses.length === 0) return Promise.resolve(true);
     return new Promise((resolve) => {
       const probes = addresses.map(async (address) => {
@@ -398,6 +405,7 @@ function samePeer(a: MeshPeer, b: MeshPeer): boolean {
     a === b ||
     (a.member === b.member &&
       a.peer_id === b.peer_id &&
+      a.secondary_address === b.secondary_address &&
       (a.addresses === b.addresses || a.addresses.join() === b.addresses.join()))
   );
 }

@@ -9,6 +9,21 @@ export interface MeshPeer {
   readonly member: number;
   readonly peer_id: string;
   readonly addresses: readonly string[];
+  /** Its multiaddr on the secondary network. Without it, the peer is reached on one network only. */
+  readonly secondary_address?: string;
+}
+
+export type MeshNetwork = 'primary' | 'secondary';
+
+/** On which networks a connection to a member is open. */
+export interface PeerNetworks {
+  readonly primary: boolean;
+  /** Null if the two hosts do not try a secondary network. */
+  readonly secondary: boolean | null;
+  /** The network that carries new calls; null if the member is not connected. */
+  readonly in_use: MeshNetwork | null;
+  /** Whether this agent has ever been connected to the member's present secondary address. */
+  readonly has_secondary_worked: boolean;
 }
 
 /** Which life of its cluster a host is a member of: `cluster recover` begins a new one (docs/internals/consensus.md). */
@@ -37,6 +52,7 @@ export interface HostGreeting {
 export interface Arrival extends HostGreeting {
   readonly peer_id: string;
   readonly address: string;
+  /** Whether this host has dialled it at one of the member's primary addresses. */
   readonly is_dialled: boolean;
   /** The open connection to a host with the same key. */
   readonly connected: {
@@ -83,13 +99,20 @@ export interface RawMesh {
   setTopology(topology: Topology): void;
   /** Whether a connection is open. Without one, a member is down only if its link is standing. */
   isUp(member: number): boolean;
+  /**
+   * Over which networks this host reaches the member now. A network that is in use is known to have failed within 3 s.
+   * An idle one takes 6 s between voters and over a minute otherwise, unless it is tested.
+   */
+  networksTo(member: number): PeerNetworks;
+  /** Dials and pings both networks. If only one of them works, `networksTo` shows that within 2 s. */
+  testNetworks(member: number): void;
   /** Whether this host keeps a connection to the member even when it has nothing to send. */
   isStanding(member: number): boolean;
   /** Starts an attempt to connect, unless a connection is open. */
   connect(member: number): void;
   /** The number of members to which a connection is open. */
   connectionCount(): number;
-  /** Reports each connection that opens, and each that fails. Closing an idle connection is not reported. */
+  /** Reports each member that connects or changes networks, and each that fails. Closing an idle connection is not reported. */
   onPeer(handler: (member: number, up: boolean) => void): () => void;
   /**
    * Calls `method` on a member (itself too, without the network). Rejects with {@link RpcError}. `onNote` gets what the

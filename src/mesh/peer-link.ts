@@ -1,5 +1,5 @@
 /**
- * The link to one member: it gets a connection when its kind or a caller asks for one (docs/internals/mesh.md).
+ * The link to one member on one network: it gets a connection when its kind or a caller asks for one (docs/internals/mesh.md).
  *
  * In a full mesh only the lower peer ID dials. The other side may *knock*: an authenticated connection that carries
  * nothing and means "dial me now", so that a restarted host does not wait for the end of a back-off. Otherwise either
@@ -18,10 +18,9 @@ import {
   type MeshEnv,
 } from './carrier.ts';
 import type { DialQueue } from './dial-queue.ts';
-import { mesh_limits, raft_protocol, rpc_protocol } from './limits.ts';
-import { LinkBacklog, notConnected, type SessionUse } from './link-backlog.ts';
+import { link_protocols, mesh_limits } from './limits.ts';
 import { LinkSession } from './link-session.ts';
-import type { CallOptions, MeshCluster, MeshPeer, RpcHandler, Verdict } from './mesh-types.ts';
+import type { MeshCluster, MeshNetwork, MeshPeer, RpcHandler, Verdict } from './mesh-types.ts';
 import type { LinkKind } from './standing-links.ts';
 import { errorText } from './wire.ts';
 
@@ -37,12 +36,33 @@ export interface PeerLinkParts {
   readonly spread_ms: () => number;
   readonly timeoutFactor: () => number;
   readonly onRaft: (member: number, frame: Uint8Array) => void;
-  readonly onPeer: (member: number, up: boolean) => void;
 }
+
+/** What a link needs from the holder of both links to a member, and what it reports to it. */
+export interface LinkOwner {
+  readonly network: MeshNetwork;
+  /** The open session on the other network. */
+  readonly otherSession: () => LinkSession | null;
+  /** Whether calls or frames wait for a connection. */
+  readonly isAwaited: () => boolean;
+  readonly onUsable: (session: LinkSession) => void;
+  /** No connection is open or under way. */
+  readonly onFailed: () => void;
+  readonly onUp: (session: LinkSession) => void;
+  /** It is not called when an idle connection is closed. */
+  readonly onDown: () => void;
+  readonly onPreferred: () => void;
+}
+
+const isSameAgent = (a: LinkSession, b: LinkSession): boolean =>
+  a.peer_generation === b.peer_generation &&
+  a.peer_host?.claim.machine.boot_id === b.peer_host?.claim.machine.boot_id;
 
 interface Half {
   raft: CarrierStream | null;
   rpc: CarrierStream | null;
+  /** The connection belongs to the link on the other network. */
+  is_foreign?: true;
 }
 
 export class PeerLink {
@@ -54,7 +74,7 @@ export class PeerLink {
   readonly #backoff: Backoff;
   readonly #halves = new Map<CarrierConnection, Half>();
   readonly #greeting = new Set<LinkSession>();
-  readonly #backlog: LinkBacklog;
+  readonly #owner: LinkOwner;
   #kind: LinkKind = 'on-demand';
   #addresses: readonly string[];
   readonly #made_ms: number;
@@ -77,7 +97,7 @@ export class PeerLink {
   #cancelPatience: () => void = () => undefined;
   #closed = false;
 
-  constructor(peer: MeshPeer, parts: PeerLinkParts) {
+  constructor(peer: MeshPeer, parts: PeerLinkParts, owner: LinkOwner) {
     this.peer_id = peer.peer_id;
     this.member = peer.member;
     this.#lower = parts.carrier.peer_id < peer.peer_id;
@@ -85,7 +105,7 @@ export class PeerLink {
     this.#parts = parts;
     this.#made_ms = parts.env.now_ms();
     this.#backoff = new Backoff(mesh_limits.redial_min_ms, mesh_limits.redial_max_ms, parts.env.random);
-    this.#backlog = new LinkBacklog(parts.env, peer.member);
+    this.#owner = owner;
   }
 
   /** The open session; null while the link is down. */
@@ -100,7 +120,7 @@ export class PeerLink {
     if (kind === 'on-demand') return;
     if (!this.#knocks) this.#dialIn(this.#courtesy_ms());
     else {
-      this.#backlog.fail();
+      this.#owner.onFailed();
       this.#knockIn(this.#courtesy_ms());
     }
   }
@@ -110,22 +130,6 @@ export class PeerLink {
     if (addresses === this.#addresses || addresses.join() === this.#addresses.join()) return;
     this.#addresses = addresses;
     this.#dialNow();
-  }
-
-  /** Runs `use` now, or when the link has opened. Rejects with `unreachable` if it never ran. */
-  use<T>(options: CallOptions, use: SessionUse<T>): Promise<T> {
-    if (this.#current?.released === false) return use(this.#current, options.timeout_ms);
-    this.want();
-    return this.#worth_waiting ? this.#backlog.add(options, use) : Promise.reject(notConnected(this.member));
-  }
-
-  sendRaft(frame: Uint8Array): void {
-    if (this.#current?.released === false) {
-      this.#current.sendRaft(frame);
-      return;
-    }
-    this.want();
-    if (this.#worth_waiting) this.#backlog.addFrame(frame);
   }
 
   /** Asks for one attempt to connect, as soon as the back-off allows. */
@@ -159,9 +163,15 @@ export class PeerLink {
     this.#retry_ms = now_ms + mesh_limits.young_dial_ms;
     const half = this.#halfOf(connection);
     connection.onClose(() => {
+      if (half.is_foreign) return;
       // It was a knock, from a peer that still expects a full mesh.
       if (this.#lower && half.raft === null && half.rpc === null) this.want();
     });
+  }
+
+  /** The connection that has arrived is for the other network. */
+  forget(connection: CarrierConnection): void {
+    this.#halfOf(connection).is_foreign = true;
   }
 
   /** This side must not dial, because a released agent would refuse its streams. */
@@ -170,7 +180,7 @@ export class PeerLink {
   }
 
   /** A caller does not wait for a standing link that is known to be down. */
-  get #worth_waiting(): boolean {
+  get worth_waiting(): boolean {
     if (this.#current !== null || this.#kind === 'on-demand') return true;
     return this.#kind !== 'full' && this.#down_since_ms === null;
   }
@@ -196,17 +206,12 @@ export class PeerLink {
   }
 
   /** A raft or rpc stream that the peer opened. */
-  adopt(
-    connection: CarrierConnection,
-    protocol: typeof raft_protocol | typeof rpc_protocol,
-    stream: CarrierStream,
-  ): void {
+  adopt(connection: CarrierConnection, key: 'raft' | 'rpc', stream: CarrierStream): void {
     if (this.#closed) {
       connection.abort('the link is closed');
       return;
     }
     const half = this.#halfOf(connection);
-    const key = protocol === raft_protocol ? 'raft' : 'rpc';
     if (half[key] !== null) {
       connection.abort(`a second ${key} stream`);
       return;
@@ -233,7 +238,6 @@ export class PeerLink {
     this.#cancelTimer();
     this.#cancelKnock();
     this.#cancelPatience();
-    this.#backlog.fail();
     this.#dialing?.abort();
     this.#knocking?.abort(reason);
     // One without streams may carry the request of this very peer to join again.
@@ -259,7 +263,7 @@ export class PeerLink {
     is_dialled: boolean,
   ): LinkSession {
     const { env, generation, cluster, handlers } = this.#parts;
-    const connected_to = this.#current?.peer_host?.claim.machine.boot_id ?? '';
+    const connected_to = this.#open_sessions[0]?.peer_host?.claim.machine.boot_id ?? '';
     const session = new LinkSession(connection, raft, rpc, {
       env,
       member: this.member,
@@ -270,7 +274,8 @@ export class PeerLink {
       handlers,
       kind: () => this.#kind,
       timeoutFactor: this.#parts.timeoutFactor,
-      onKept: (kept) => this.#backlog.sendOn(kept),
+      onKept: this.#owner.onUsable,
+      onPreferred: this.#owner.onPreferred,
       onOpen: (opened) => this.#opened(opened, is_dialled),
       onRaft: (frame) => this.#parts.onRaft(this.member, frame),
       onEnd: (ended, reason) => this.#ended(ended, reason),
@@ -279,44 +284,54 @@ export class PeerLink {
     return session;
   }
 
+  /** The open sessions to the member on both networks, that of the primary network first. */
+  get #open_sessions(): readonly LinkSession[] {
+    const both = [this.#current, this.#owner.otherSession()];
+    return (this.#owner.network === 'primary' ? both : both.reverse()).filter((each) => each !== null);
+  }
+
   #judge({ peer_host, connection }: LinkSession, is_dialled: boolean): Verdict {
     const { hosts } = this.#parts.cluster;
     if (hosts === undefined || peer_host === undefined) return 'admit';
-    const current = this.#current;
+    const sessions = this.#open_sessions;
+    const [current] = sessions;
     const connected = current?.peer_host
       ? {
           claim: current.peer_host.claim,
           address: current.connection.remote_address,
-          heard_ms: current.heard_ms,
+          heard_ms: Math.max(...sessions.map(({ heard_ms }) => heard_ms)),
         }
       : null;
     return hosts.admit({
       ...peer_host,
       peer_id: this.peer_id,
       address: connection.remote_address,
-      is_dialled,
+      // A copy that was given a new primary address may still have the secondary address of its original.
+      is_dialled: is_dialled && this.#owner.network === 'primary',
       connected,
     });
   }
 
   #opened(session: LinkSession, is_dialled: boolean): void {
-    const former = this.#current;
+    const earlier = this.#open_sessions;
     const verdict = this.#judge(session, is_dialled);
     if (verdict === 'refuse') {
       session.end('another host has the place of this member');
       // Either finds out whether the original still answers.
-      if (former !== null) former.challenge();
-      else if (!is_dialled) this.want();
+      for (const each of earlier) each.challenge();
+      if (earlier.length === 0 && !is_dialled) this.want();
       return;
     }
-    if (verdict === 'admit' && former !== null && session.peer_generation < former.peer_generation) {
+    const newer = earlier.find(({ peer_generation }) => session.peer_generation < peer_generation);
+    if (verdict === 'admit' && newer !== undefined) {
       session.end(
-        `a connection from before the peer restarted (generation ${session.peer_generation}, now ${former.peer_generation})`,
+        `a connection from before the peer restarted (generation ${session.peer_generation}, now ${newer.peer_generation})`,
       );
       return;
     }
     // Down before up: calls on the former connection have ended, and both sides must know.
-    former?.end('replaced by a newer connection');
+    for (const each of earlier.toReversed())
+      if (each === this.#current || !isSameAgent(each, session)) each.end('replaced by a newer connection');
     this.#greeting.delete(session);
     if (session.state !== 'open' || this.#closed) return;
     this.#current = session;
@@ -328,8 +343,8 @@ export class PeerLink {
       member: this.member,
       address: session.connection.remote_address,
     });
-    this.#backlog.sendOn(session);
-    this.#parts.onPeer(this.member, true);
+    this.#owner.onUsable(session);
+    this.#owner.onUp(session);
   }
 
   #ended(session: LinkSession, reason: string): void {
@@ -345,13 +360,15 @@ export class PeerLink {
     if (env.now_ms() - session.opened_ms >= mesh_limits.stable_ms) this.#backoff.reset();
     if (session.released) {
       env.log('debug', 'closed an idle connection', { member: this.member });
-      if (!this.#backlog.empty || this.#kind !== 'on-demand') this.want();
+      if (this.#owner.isAwaited() || this.#kind !== 'on-demand') this.want();
       return;
     }
-    env.log('info', 'peer is down', { member: this.member, reason });
+    const is_down = this.#owner.otherSession() === null;
+    const text = is_down ? 'peer is down' : `the connection on the ${this.#owner.network} network has ended`;
+    env.log('info', text, { member: this.member, reason });
     this.#down_since_ms = env.now_ms();
     this.#failed();
-    this.#parts.onPeer(this.member, false);
+    this.#owner.onDown();
   }
 
   get #dial_timeout_ms(): number {
@@ -368,7 +385,7 @@ export class PeerLink {
     const now_ms = this.#parts.env.now_ms();
     this.#down_since_ms ??= now_ms;
     this.#wanted = false;
-    this.#backlog.fail();
+    this.#owner.onFailed();
     if (this.#knocks) return;
     const backoff_ms = this.#backoff.next();
     this.#retry_ms = now_ms + backoff_ms;
@@ -415,11 +432,12 @@ export class PeerLink {
     let connection: CarrierConnection | null = null;
     const attempt = async () => {
       if (address === undefined) throw new DialError('unreachable', 'the member has no address');
-      connection = await carrier.dial(this.peer_id, address, deadline.signal);
+      const { network } = this.#owner;
+      connection = await carrier.dial(this.peer_id, address, deadline.signal, network);
       // One round trip for both. The rpc stream second, so that its hello finds the raft stream open.
       const [raft, rpc] = await Promise.all([
-        connection.openStream(raft_protocol, deadline.signal),
-        connection.openStream(rpc_protocol, deadline.signal),
+        connection.openStream(link_protocols[network].raft, deadline.signal),
+        connection.openStream(link_protocols[network].rpc, deadline.signal),
       ]);
       if (deadline.signal.aborted) throw new DialError('timeout', 'gave up connecting');
       return { connection, raft, rpc };

@@ -25,6 +25,12 @@ export interface HostProblem {
   readonly remedy: string;
   /** The UUID of the node at the other end of a path. The problem is not shown while that node is down. */
   readonly peer?: string;
+  /** The network that this path uses. If that has failed between the two nodes, the two are shown as one problem. */
+  readonly over?: 'primary' | 'secondary';
+  /** The agents of these peers, by their UUIDs, can be reached only over the other network. */
+  readonly network?: { readonly name: 'primary' | 'secondary'; readonly peers: readonly string[] };
+  /** Nothing has failed. `cluster verify` and `host check` show it, but it is no problem of the cluster's health. */
+  readonly is_hint?: true;
   /** A failover prefers other nodes. */
   readonly avoid?: true;
   /** The UUIDs of networks in which guests on this node cannot reach all others. */

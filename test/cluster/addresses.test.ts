@@ -24,7 +24,7 @@ async function askApi(lab: Lab, options: object): Promise<{ status: number; auth
 }
 
 test('hosts change their addresses and names', { timeout: 600_000 }, async (t) => {
-  const lab = await withLab(t, { hypervisor: 'kvm', lease });
+  const lab = await withLab(t, { hypervisor: 'kvm', lease, own_address_only: true });
   const skein = (line: string) => cliOk(lab, 'n3', line.split(' '));
   const refusal = async (line: string) => {
     const { code, stderr } = await cli(lab, 'n3', line.split(' '));
@@ -135,7 +135,7 @@ test('hosts change their addresses and names', { timeout: 600_000 }, async (t) =
 test('an agent starts and says so although --listen names an address that is gone', {
   timeout: 200_000,
 }, async (t) => {
-  const lab = await withLab(t, { nodes: 2, lease });
+  const lab = await withLab(t, { nodes: 2, lease, own_address_only: true });
   await labPowerOffAll(lab, ['n2']);
   await resetHostNetwork({ ...lab.node('n2'), address: '10.77.0.32' });
   await labPowerOn(lab, 'n2');

@@ -51,6 +51,25 @@ export function whyUnfitAddress(
   return holder === undefined ? null : no(`node ${holder.name} has it`);
 }
 
+/** The multiaddr of the node's agent on the secondary network, with the port of its mesh. Undefined if it has one network. */
+export function secondaryAddress({ primary_ip, secondary_ip, addresses }: NodeAddresses): string | undefined {
+  const port = /^\/ip[46]\/[^/]+\/tcp\/(\d+)$/.exec(addresses[0] ?? '')?.[1];
+  if (port === undefined || secondary_ip === '' || isSameIp(primary_ip, secondary_ip)) return undefined;
+  const listed = addresses.find((address) => isSameIp(ipOfMultiaddr(address), secondary_ip));
+  if (listed !== undefined) return addresses.length > 1 ? listed : undefined;
+  return `/${secondary_ip.includes(':') ? 'ip6' : 'ip4'}/${secondary_ip}/tcp/${port}`;
+}
+
+/** Whether an agent with these `--listen` multiaddrs accepts connections at the multiaddr. */
+export function listensAt(listen: readonly string[], address: string): boolean {
+  const [, family, ip = '', , port] = address.split('/');
+  return listen.some((each) => {
+    const [, own_family, own_ip = '', , own_port] = each.split('/');
+    const covers = own_ip === '0.0.0.0' || own_ip === '::' || isSameIp(own_ip, ip);
+    return own_family === family && own_port === port && covers;
+  });
+}
+
 /** The IP addresses that a host must have. Behind NAT, the mesh's address takes the place of the primary IP. */
 export function neededIps({ primary_ip, secondary_ip, addresses }: NodeAddresses): readonly string[] {
   const secondary = isSameIp(primary_ip, secondary_ip) ? [] : [secondary_ip];

@@ -28,7 +28,9 @@ export type RpcFrame =
   | { readonly kind: 'pong'; readonly nonce: number }
   /** Since feature level 3: the sender no longer needs the connection. The receiver closes it, or answers `keep`. */
   | { readonly kind: 'release' }
-  | { readonly kind: 'keep' };
+  | { readonly kind: 'keep' }
+  /** Only between hosts with two connections: the other one is silent, so the receiver should use this one too. */
+  | { readonly kind: 'prefer' };
 
 export class RpcFrameError extends Error {
   override readonly name = 'RpcFrameError';
@@ -48,6 +50,7 @@ const tag = {
   pong: 7,
   release: 8,
   keep: 9,
+  prefer: 10,
 } as const;
 
 export function encodeRpcFrame(frame: RpcFrame): Uint8Array {
@@ -78,6 +81,7 @@ export function encodeRpcFrame(frame: RpcFrame): Uint8Array {
       return encodeWire([tag.pong, frame.nonce]);
     case 'release':
     case 'keep':
+    case 'prefer':
       return encodeWire([tag[frame.kind]]);
   }
 }
@@ -119,6 +123,8 @@ export function decodeRpcFrame(bytes: Uint8Array): RpcFrame {
       return { kind: 'release' };
     case tag.keep:
       return { kind: 'keep' };
+    case tag.prefer:
+      return { kind: 'prefer' };
     default:
       throw new RpcFrameError(`rpc frame of unknown kind ${String(at[0])}`);
   }

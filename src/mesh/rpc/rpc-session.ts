@@ -21,8 +21,8 @@ export interface RpcSessionParts {
   readonly answer: (frame: Uint8Array) => void;
   /** Frames about the link itself, which do not count as a use of it. */
   readonly control: (frame: Uint8Array) => void;
-  /** A request, `release` or `keep` has arrived. */
-  readonly onSignal: (kind: 'request' | 'release' | 'keep') => void;
+  /** A request, `release`, `keep` or `prefer` has arrived. */
+  readonly onSignal: (kind: 'request' | 'release' | 'keep' | 'prefer') => void;
   readonly onHello: (
     version: number,
     generation: number,
@@ -115,6 +115,7 @@ export class RpcSession {
         return;
       case 'release':
       case 'keep':
+      case 'prefer':
         this.#parts.onSignal(frame.kind);
         return;
       case 'pong':

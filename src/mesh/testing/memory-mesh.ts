@@ -12,7 +12,7 @@ import {
   type MeshEnv,
 } from '../carrier.ts';
 import { MeshCore } from '../mesh-core.ts';
-import type { MeshCluster } from '../mesh-types.ts';
+import type { MeshCluster, MeshNetwork } from '../mesh-types.ts';
 import { MemoryConnection } from './memory-connection.ts';
 import { MemoryPipe } from './memory-pipe.ts';
 
@@ -25,6 +25,8 @@ export interface MemoryMeshOptions {
   readonly self_member: number;
   /** Where others dial it; `/memory/PEER` if not given. */
   readonly addresses?: readonly string[];
+  /** Where it also listens on the secondary network. */
+  readonly secondary_address?: string;
   readonly generation: number;
   readonly cluster?: MeshCluster;
   /** This host's own clock and chance; the network's if not given. */
@@ -38,6 +40,8 @@ export interface MemoryNetwork {
   /** Undoes all cuts between the two; what was held back arrives. */
   heal(a: string, b: string): void;
   healAll(): void;
+  /** Holds back everything between the host and one network, or ends that. A cut between two hosts affects both networks. */
+  setUnplugged(name: string, network: MeshNetwork, is_unplugged: boolean): void;
   /** One-way delay between two hosts, asked for each packet. Without it: the network's default. */
   setDelay(a: string, b: string, delay_ms: () => number): void;
   /** The host's process is gone. `silent`: with it the power, so that nobody is told; otherwise its kernel resets its connections. */
@@ -52,6 +56,7 @@ interface Host {
   readonly name: string;
   readonly peer_id: string;
   readonly addresses: readonly string[];
+  readonly secondary_address: string | undefined;
   /** Of a host that is dead: {@link nobody}, so that connections that others still have do not keep all of its life. */
   events: CarrierEvents;
   readonly connections: Set<MemoryConnection>;
@@ -75,6 +80,7 @@ class Network implements MemoryNetwork {
   /** By address, the newest last. */
   readonly #listening = new Map<string, Host[]>();
   readonly #cuts = new Set<string>();
+  readonly #unplugged = { primary: new Set<string>(), secondary: new Set<string>() };
   readonly #delays = new Map<string, () => number>();
   /** By direction, see {@link pairKey}. */
   readonly #pipes = new Map<string, Set<MemoryPipe>>();
@@ -88,11 +94,19 @@ class Network implements MemoryNetwork {
   }
 
   createMesh(options: MemoryMeshOptions): MeshCore {
-    const { peer_id, name = peer_id } = options;
+    const { peer_id, name = peer_id, secondary_address } = options;
     if (this.#hosts.get(name)?.state === 'alive') throw new Error(`a host ${name} is alive already`);
     const core = new MeshCore({ ...options, env: options.env ?? this.#env });
     const addresses = options.addresses ?? [`/memory/${peer_id}`];
-    const host: Host = { name, peer_id, addresses, events: core, connections: new Set(), state: 'alive' };
+    const host: Host = {
+      name,
+      peer_id,
+      addresses,
+      secondary_address,
+      events: core,
+      connections: new Set(),
+      state: 'alive',
+    };
     this.#listen(host);
     const carrier: Carrier = {
       peer_id,
@@ -117,14 +131,14 @@ class Network implements MemoryNetwork {
    * hold the former life, which holds the one before.
    */
   #listen(host: Host): void {
-    const { name, addresses } = host;
+    const { name } = host;
     const former = this.#hosts.get(name);
     this.#hosts.set(name, host);
-    for (const address of former?.addresses ?? []) {
+    for (const address of former ? addressesOf(former) : []) {
       const left = this.#listening.get(address)!.filter((one) => one !== former);
       this.#listening.set(address, left);
     }
-    for (const address of addresses)
+    for (const address of addressesOf(host))
       this.#listening.set(address, [...(this.#listening.get(address) ?? []), host]);
   }
 
@@ -140,6 +154,12 @@ class Network implements MemoryNetwork {
 
   healAll(): void {
     for (const key of [...this.#cuts]) this.#mend(key);
+  }
+
+  setUnplugged(name: string, network: MeshNetwork, is_unplugged: boolean): void {
+    if (is_unplugged) this.#unplugged[network].add(name);
+    else if (this.#unplugged[network].delete(name))
+      for (const pipes of this.#pipes.values()) for (const pipe of pipes) pipe.healed();
   }
 
   setDelay(a: string, b: string, delay_ms: () => number): void {
@@ -177,8 +197,9 @@ class Network implements MemoryNetwork {
       if (from.state !== 'alive') return fail('unreachable', 'this host is dead');
       const target = this.#hostAt(address);
       if (target === undefined) return fail('unreachable', `nothing at ${address}`);
-      const there = this.#pipe(from.name, target.name);
-      const back = this.#pipe(target.name, from.name);
+      const network = networkOf(target, address);
+      const there = this.#pipe(from.name, target.name, network);
+      const back = this.#pipe(target.name, from.name, network);
       const drop = () => {
         this.#drop(from.name, target.name, there);
         this.#drop(target.name, from.name, back);
@@ -201,7 +222,8 @@ class Network implements MemoryNetwork {
         if (!target.events.admit(from.peer_id)) return refuse('refused', 'the peer closed the connection');
         const near = new MemoryConnection(to, address, there, (...args) => from.events.stream(...args));
         // Who listens nowhere comes from an address all the same: joiners are counted by it.
-        const source = from.addresses[0] ?? `/memory/${from.peer_id}`;
+        const source =
+          (network === 'primary' ? from.addresses[0] : from.secondary_address) ?? `/memory/${from.peer_id}`;
         const far = new MemoryConnection(from.peer_id, source, back, (...args) =>
           target.events.stream(...args),
         );
@@ -227,7 +249,11 @@ class Network implements MemoryNetwork {
   #probe(from: string, address: string, timeout_ms: number): Promise<boolean> {
     const target = this.#hostAt(address);
     const passes = (a: string, b: string) => !this.#cuts.has(pairKey(a, b)) || this.#isStall(a, b);
-    const answers = target?.state === 'alive' && passes(from, target.name) && passes(target.name, from);
+    const answers =
+      target?.state === 'alive' &&
+      this.#isPlugged(from, target.name, networkOf(target, address)) &&
+      passes(from, target.name) &&
+      passes(target.name, from);
     const delay_ms = answers
       ? 2 * (this.#delays.get(pairKey(from, target.name)) ?? this.#default_delay_ms)()
       : timeout_ms;
@@ -247,10 +273,15 @@ class Network implements MemoryNetwork {
     connection.onClose(() => host.connections.delete(connection));
   }
 
-  #pipe(from: string, to: string): MemoryPipe {
+  #isPlugged(a: string, b: string, network: MeshNetwork): boolean {
+    const unplugged = this.#unplugged[network];
+    return unplugged.size === 0 || !(unplugged.has(a) || unplugged.has(b));
+  }
+
+  #pipe(from: string, to: string, network: MeshNetwork): MemoryPipe {
     const key = pairKey(from, to);
     const pipe = new MemoryPipe(this.#env, {
-      cut: () => this.#cuts.has(key),
+      cut: () => this.#cuts.has(key) || !this.#isPlugged(from, to, network),
       delay_ms: () => (this.#delays.get(key) ?? this.#default_delay_ms)(),
     });
     const present = this.#pipes.get(key);
@@ -275,6 +306,12 @@ class Network implements MemoryNetwork {
 }
 
 const nobody: CarrierEvents = { admit: () => false, inbound: () => undefined, stream: () => undefined };
+
+const addressesOf = ({ addresses, secondary_address }: Host): readonly string[] =>
+  secondary_address === undefined ? addresses : [...addresses, secondary_address];
+
+const networkOf = (host: Host, address: string): MeshNetwork =>
+  address === host.secondary_address ? 'secondary' : 'primary';
 
 function pairKey(from: string, to: string): string {
   return `${from} ${to}`;

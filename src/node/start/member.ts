@@ -122,6 +122,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     mesh,
     state,
     remembered: file.peers,
+    listen: opened.options.listen,
     member: file.member,
     status: () => replica.status(),
     ownNumber: (member) => core.own_number.take(member),

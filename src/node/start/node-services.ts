@@ -55,7 +55,7 @@ const propose_timeout_ms = 8_000;
 export interface NodeServicesDeps {
   readonly env: Env;
   readonly options: AgentOptions;
-  readonly host: Pick<Host, 'measures' | 'sealer'>;
+  readonly host: Pick<Host, 'measures' | 'sealer' | 'membership'>;
   readonly keeper: KeeperClient;
   readonly drivers: HostDrivers;
   readonly file: Pick<MemberFile, 'node_uuid' | 'member'>;
@@ -236,7 +236,8 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
 
   probes = startProbeLoop(
     probe_factories.flatMap(
-      (create) => create({ ...world, options, mesh, runningSteps: steps.running }) ?? [],
+      (create) =>
+        create({ ...world, options, mesh, records: host.membership, runningSteps: steps.running }) ?? [],
     ),
     {
       env,

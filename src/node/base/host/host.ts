@@ -27,6 +27,9 @@ export interface Records {
   pathOf(name: string): string;
 }
 
+/** Among the records of the membership: the peers to which the secondary network has carried the mesh. */
+export const secondary_network_file = 'secondary-network.json';
+
 /** In MiB. `free`: what could be given away. */
 export interface Space {
   readonly total: number;

@@ -7,6 +7,7 @@ import { haParams } from '../../../config/ha/ha-settings.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { KeeperClient } from '../../../keeper/keeper-client.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
+import type { Mesh } from '../../base/typed-mesh.ts';
 import type { RestoreWatch } from '../membership/restore-watch.ts';
 import type { Disarm } from './disarm.ts';
 import { createDisarm } from './disarm.ts';
@@ -22,8 +23,9 @@ import { releaseUrl } from './who-server.ts';
 export interface NodeLeaseDeps
   extends Pick<
     LeaseLoopDeps,
-    'env' | 'replica' | 'mesh' | 'node_uuid' | 'self_member' | 'peers' | 'facts' | 'changed' | 'machine'
+    'env' | 'replica' | 'node_uuid' | 'self_member' | 'peers' | 'facts' | 'changed' | 'machine'
   > {
+  readonly mesh: LeaseLoopDeps['mesh'] & Pick<Mesh, 'networksTo'>;
   readonly state: StateView;
   readonly keeper: KeeperClient;
   readonly drivers: Pick<Drivers, 'hypervisors' | 'storage'>;
@@ -43,7 +45,7 @@ export interface NodeLease {
 }
 
 export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
-  const { env, state, keeper, drivers, replica, node_uuid, propose } = deps;
+  const { env, state, keeper, drivers, replica, mesh, node_uuid, propose } = deps;
   let guard: Guard | null = null;
   const level = (): number => state.get('cluster', 'cluster')?.feature_level ?? 1;
   const loop = createLeaseLoop({
@@ -64,10 +66,11 @@ export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
 
   function updateKeeperPeers(): void {
     const others = state.list('nodes').filter(({ uuid }) => uuid !== node_uuid);
-    keeper.setPeers(
-      node_uuid,
-      others.map(({ primary_ip }) => releaseUrl(primary_ip)),
+    // The keeper tries them in this order and in growing waves, so each secondary address follows its primary one.
+    const ips = others.flatMap(({ member, primary_ip, secondary_ip }) =>
+      mesh.networksTo(member).secondary === null ? [primary_ip] : [primary_ip, secondary_ip],
     );
+    keeper.setPeers(node_uuid, ips.map(releaseUrl));
   }
   updateKeeperPeers();
 

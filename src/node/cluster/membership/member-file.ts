@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import type { Command } from '../../../config/commands.ts';
-import type { Records } from '../../base/host/host.ts';
+import { type Records, secondary_network_file } from '../../base/host/host.ts';
 
 const origin = { generation: z.number().int(), recovered_s: z.number(), recovered_by: z.string() };
 
@@ -19,7 +19,14 @@ const schema = z.object({
   begin_anew: z.literal(true).optional(),
   node_uuid: z.string(),
   node_name: z.string(),
-  peers: z.array(z.object({ member: z.number().int(), peer_id: z.string(), addresses: z.array(z.string()) })),
+  peers: z.array(
+    z.object({
+      member: z.number().int(),
+      peer_id: z.string(),
+      addresses: z.array(z.string()),
+      secondary_address: z.exactOptional(z.string()),
+    }),
+  ),
   /** The first member only: proposed at start until the state has a cluster. */
   pending_init: z.unknown().nullable(),
   /** A recovery that was ordered here: each start first completes it, then clears this (recover-store.ts). */
@@ -61,6 +68,7 @@ export const witness_file = 'witnessed.json';
 
 export async function removeMemberFile(records: Records): Promise<void> {
   const names = await records.list();
-  for (const other of [restore_file, witness_file]) if (names.includes(other)) await records.remove(other);
+  for (const other of [restore_file, witness_file, secondary_network_file])
+    if (names.includes(other)) await records.remove(other);
   await records.remove(name);
 }

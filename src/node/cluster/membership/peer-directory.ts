@@ -16,6 +16,7 @@ import type { StateView } from '../../../config/api.ts';
 import { cluster_key, meta_key } from '../../../config/keys.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Node } from '../../../config/model.ts';
+import { listensAt, secondaryAddress } from '../../../config/nodes/node-addresses.ts';
 import type { ReplicaStatus } from '../../../consensus/api.ts';
 import type { Configuration } from '../../../consensus/types.ts';
 import type { MeshPeer } from '../../../mesh/mesh-types.ts';
@@ -29,6 +30,8 @@ export interface PeerDirectoryDeps {
   readonly state: Pick<StateView, 'index' | 'list' | 'get'>;
   /** Of `member.json`. They count while the state is from before this host joined. */
   readonly remembered: readonly MeshPeer[];
+  /** The multiaddrs on which this agent listens. Without them it uses no secondary network. */
+  readonly listen?: readonly string[];
   /** This host's number in `member.json`. */
   readonly member: number;
   status(): Pick<ReplicaStatus, 'id' | 'faulty' | 'leader'>;
@@ -73,6 +76,7 @@ const answered = z.object({
         member: z.number().int().positive(),
         peer_id: z.string().min(1),
         addresses: z.array(z.string()),
+        secondary_address: z.exactOptional(z.string()),
       }),
     )
     .nullable(),
@@ -98,7 +102,9 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   const peerOf = (node: Node): MeshPeer => {
     const known = peer_of.get(node);
     if (known !== undefined) return known;
-    const peer = { member: node.member, peer_id: node.peer_id, addresses: node.addresses };
+    const { member, peer_id, addresses } = node;
+    const secondary_address = secondaryAddress(node);
+    const peer = { member, peer_id, addresses, ...(secondary_address && { secondary_address }) };
     peer_of.set(node, peer);
     return peer;
   };
@@ -120,9 +126,18 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     return addresses ? { ...peer, addresses: [...new Set([...addresses, ...peer.addresses])] } : peer;
   }
 
+  /** An agent that `--listen` keeps off the secondary network does not dial there either. */
+  function allowedPeers(): readonly MeshPeer[] {
+    const all = peers();
+    if (all.every(({ secondary_address }) => secondary_address === undefined)) return all;
+    const address = all.find(({ peer_id }) => peer_id === mesh.peer_id)?.secondary_address;
+    if (address !== undefined && listensAt(deps.listen ?? [], address)) return all;
+    return all.map(({ secondary_address: _, ...peer }) => peer);
+  }
+
   function setPeers(): void {
     if (cancelReconnect) mesh.setPeers(peers().filter(({ peer_id }) => peer_id === mesh.peer_id));
-    else mesh.setPeers(tried.size === 0 ? peers() : peers().map(withTried));
+    else mesh.setPeers(tried.size === 0 ? allowedPeers() : allowedPeers().map(withTried));
   }
 
   function disconnect(duration_ms: number): string | null {

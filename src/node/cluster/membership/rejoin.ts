@@ -82,6 +82,7 @@ export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
       member: peer.peer_id === deps.host.peer_id ? own : peer.member,
       peer_id: peer.peer_id,
       addresses: [...peer.addresses],
+      ...(peer.secondary_address && { secondary_address: peer.secondary_address }),
     }));
 
   /** Only what is current: while a log is replayed the nodes are those of long ago. */

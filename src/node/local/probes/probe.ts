@@ -2,6 +2,7 @@
 
 import type { HostProblem } from '../../../ops/host-problems.ts';
 import type { AgentOptions } from '../../base/agent-options.ts';
+import type { Records } from '../../base/host/host.ts';
 import type { ActProgress } from '../../base/steps/running-acts.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
@@ -9,6 +10,8 @@ import type { Mesh } from '../../base/typed-mesh.ts';
 export interface ProbeWorld extends ActionWorld {
   readonly options: AgentOptions;
   readonly mesh: Mesh;
+  /** The files beside `member.json`. */
+  readonly records: Records;
   runningSteps(): readonly ActProgress[];
 }
 

@@ -4,6 +4,7 @@ import { createDirectoryProbe } from './host/directories.ts';
 import { createFirewallProbe } from './host/firewall-probe.ts';
 import { createSettingsProbe } from './host/settings.ts';
 import { createSyncProbe } from './host/sync-probe.ts';
+import { createNetworkProbe } from './paths/network-probe.ts';
 import { createPortProbe } from './paths/port-probe.ts';
 import { createShareProbe } from './paths/share-probe.ts';
 import { createTargetProbe } from './paths/target-probe.ts';
@@ -19,6 +20,7 @@ export const probe_factories: readonly ProbeFactory[] = [
   createSyncProbe,
   startProbe,
   createPortProbe,
+  createNetworkProbe,
   createTunnelProbe,
   createShareProbe,
   createTargetProbe,

@@ -2,6 +2,7 @@
 import type { Node } from '../../../config/model.ts';
 import type { HostProblem, HostProblemKind } from '../../../ops/host-problems.ts';
 import { type Facts, type Finding, reportOf } from './facts.ts';
+import { networkProblems } from './network-problems.ts';
 
 /** These name no other object, because some readers may know only the node. */
 export const probe_summaries: Readonly<Record<HostProblemKind, string>> = {
@@ -36,12 +37,15 @@ export function probeProblems(facts: Facts): readonly Finding[] {
   // A node that is down or shutting down is a problem of its own, and not one of the paths to it.
   const isUp = (node: Node | undefined): boolean =>
     node !== undefined && node.returns === undefined && reportOf(facts, node) !== undefined;
-  return facts.state
+  const all = facts.state
     .list('nodes')
     .filter(isUp)
     .flatMap((node) =>
       (reportOf(facts, node)?.probes?.problems ?? [])
+        .filter(({ is_hint }) => !is_hint)
         .filter(({ peer }) => peer === undefined || isUp(facts.state.get('nodes', peer)))
-        .map((problem, at) => toFinding(node, problem, at)),
+        .map((problem, at) => ({ node, problem, at })),
     );
+  const { findings, others } = networkProblems(facts, all, isUp);
+  return [...findings, ...others.map(({ node, problem, at }) => toFinding(node, problem, at))];
 }

@@ -5,7 +5,7 @@ import type { ProbeWorld } from '../probe.ts';
 
 export interface PathWorld extends Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'ask'> {
   readonly drivers: Pick<ProbeWorld['drivers'], 'paths' | 'keeper'>;
-  readonly mesh: Pick<Mesh, 'handle' | 'isUp'>;
+  readonly mesh: Pick<Mesh, 'handle' | 'isUp' | 'networksTo'>;
 }
 
 export const every_ms = 60_000;

@@ -53,7 +53,11 @@ async function twoNodes(t: TestContext, changes: Partial<Node> = {}, instances: 
     createPortProbe({
       ...{ state, node_uuid, env: createTestEnv() },
       drivers: { paths: { ports }, keeper: { list: async () => [] } },
-      mesh: { isUp: () => true, handle: handlers.set.bind(handlers) },
+      mesh: {
+        isUp: () => true,
+        networksTo: () => ({ secondary: null }),
+        handle: handlers.set.bind(handlers),
+      },
       ask: async (_node: string, method: string, params: unknown) => handlers.get(method)!(1, params),
     } as unknown as PathWorld),
   );

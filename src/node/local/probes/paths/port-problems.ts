@@ -40,7 +40,7 @@ export function portProblem(
   failure: Failure,
   range?: readonly [first: number, last: number],
 ): HostProblem {
-  const { name, uuid } = path.peer;
+  const { name, uuid, primary_ip, secondary_ip } = path.peer;
   const { use, severity } = services[path.service];
   const ports = range ? `ports ${range[0]} to ${range[1]}` : `port ${port}`;
   return {
@@ -50,5 +50,6 @@ export function portProblem(
     text: `cannot reach TCP port ${port} of ${name} (${host}), which is for ${use}: ${failure_texts[failure]}`,
     remedy: `Open TCP ${ports} in the firewall of ${name} and on the way to it, and check the route to ${host}.`,
     peer: uuid,
+    ...(primary_ip !== secondary_ip && { over: host === secondary_ip ? 'secondary' : 'primary' }),
   };
 }

@@ -9,8 +9,12 @@ import { isInService } from './peers.ts';
 import { isFailure, type Path, portProblem, type Verdict } from './port-problems.ts';
 
 /** One of them must work. */
-function addressesOf({ service, peer }: Path): readonly Address[] {
-  if (service === 'keeper') return [{ host: peer.primary_ip, port: who_port }];
+function addressesOf({ service, peer }: Path, has_two_networks: boolean): readonly Address[] {
+  if (service === 'keeper')
+    return [peer.primary_ip, ...(has_two_networks ? [peer.secondary_ip] : [])].map((host) => ({
+      host,
+      port: who_port,
+    }));
   return peer.addresses.flatMap((address) => {
     const [, host, port] = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)$/.exec(address) ?? [];
     if (host === undefined) return [];
@@ -42,7 +46,9 @@ function listens(world: PathWorld, { service, peer }: Path, port: number): Promi
 }
 
 export async function tryStandingPort(world: PathWorld, ports: PortDriver, path: Path): Promise<Verdict> {
-  const addresses = addressesOf(path);
+  // The agents then reach each other, and the probe of the two networks reports a failed primary one.
+  if (path.service === 'agent' && world.mesh.networksTo(path.peer.member).secondary) return null;
+  const addresses = addressesOf(path, world.mesh.networksTo(path.peer.member).secondary !== null);
   const results = await Promise.all(addresses.map((to) => ports.connect(to, connect_timeout_ms)));
   const [address] = addresses;
   if (address === undefined || results.includes('open')) return null;

@@ -95,5 +95,6 @@ export function receptionProblems(
     .map((one) => ({
       ...lossProblem(`tunnel/${one.peer.name}`, self, networks, [one]),
       peer: one.peer.uuid,
+      ...(self.secondary_ip !== self.primary_ip && { over: 'secondary' as const }),
     }));
 }

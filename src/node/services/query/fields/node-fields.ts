@@ -362,7 +362,7 @@ const skeins_own: readonly Field<NodeRow>[] = [
     'Problems',
     'other',
     'Kinds of the problems that the probes of the node have found, one for each problem',
-    ({ probes }) => (probes?.problems ?? []).map(({ kind }) => kind),
+    ({ probes }) => (probes?.problems ?? []).flatMap(({ kind, is_hint }) => (is_hint ? [] : kind)),
   ),
   reported(
     'start_checks_age',
