@@ -4,7 +4,7 @@ import type { SystemdHost } from '../support/systemd-hosts.ts';
 import { lostCommits } from './client.ts';
 import type { Role, Roles } from './cluster.ts';
 import { Guest } from './guest.ts';
-import { reboot, withFullStorage, withoutAgents, withoutPower } from './hosts.ts';
+import { reboot, restartNetworking, withFullStorage, withoutAgents, withoutPower } from './hosts.ts';
 import type { Site } from './site.ts';
 
 /** The site, and its hosts by the roles that they had when the event began. */
@@ -173,6 +173,12 @@ export const events: readonly Event[] = [
     leader: 'third',
     connection: 'survives',
     happen: ({ cluster }) => withoutAgents(cluster.hosts, 70, 120_000),
+  },
+  {
+    name: 'restart of networking on the primary',
+    leader: 'primary',
+    connection: 'survives',
+    happen: ({ primary }) => restartNetworking(primary),
   },
   { name: 'full disk on the primary', leader: 'third', connection: 'survives', happen: fillPrimary },
   { name: 'full disk on the secondary', leader: 'third', connection: 'survives', happen: fillSecondary },

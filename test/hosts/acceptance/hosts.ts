@@ -26,7 +26,8 @@ export async function installHosts(
   lan: Switch,
   cleanup: AsyncDisposableStack,
 ): Promise<readonly SystemdHost[]> {
-  const root = await debianRoot('trixie', dependenciesOf(join(share, buildRepository(share))));
+  const dependencies = dependenciesOf(join(share, buildRepository(share)));
+  const root = await debianRoot('trixie', [...dependencies, 'ifupdown', 'bridge-utils']);
   const hosts = [1, 2, 3].map((number) => {
     const options = { name: `host${number}`, root, share, switch: lan, disk_gib: 8 };
     return cleanup.adopt(new SystemdHost(`192.0.2.1${number}`, options), (host) => host.remove());
@@ -43,6 +44,23 @@ export async function reboot(host: SystemdHost): Promise<void> {
   await host.run(['systemctl', 'reboot']).catch(() => undefined);
   await host.poweredOff(slow_ms);
   await host.boot();
+}
+
+/** Runs `systemctl restart networking` with the tutorial's configuration, which deletes the bridge and creates it again. */
+export async function restartNetworking(host: SystemdHost): Promise<void> {
+  const readBridge = async (): Promise<{ ifindex: number; address: string }> =>
+    JSON.parse(await host.run(['ip', '-j', 'link', 'show', 'br0']))[0];
+  const before = await readBridge();
+  const file = '/etc/network/interfaces.d/br0';
+  // Without udev, a new bridge would get another MAC address.
+  const options = ['bridge_ports eth0', 'bridge_stp off', 'bridge_fd 0', `bridge_hw ${before.address}`];
+  const lines = ['auto br0', 'iface br0 inet static', `address ${host.address}/24`, ...options];
+  await host.run(['sh', '-c', `printf '%s\\n' "$@" >${file}`, 'sh', ...lines]);
+  // The container booted with the bridge, so ifupdown must first be told that it is up.
+  await host.run(['ifup', '--ignore-errors', 'br0']);
+  await host.run(['systemctl', 'restart', 'networking'], slow_ms);
+  await host.run(['rm', file]);
+  assert.notEqual((await readBridge()).ifindex, before.ifindex, 'the restart did not replace the bridge');
 }
 
 /** The host stays off until `meanwhile` has ended. */
