@@ -33,3 +33,46 @@ test('a forward chain is reported only if none of its rules could accept the tra
     assert.equal(judge('drop', `ct state ${states} accept`, 'br0'), null, states);
   assert.equal(judge('accept', 'return', 'br0'), null);
 });
+
+function listing(chains) {
+  const script = 'nft "$0" && nft --terse list ruleset';
+  return execFileSync('unshare', ['--net', 'sh', '-c', script, `table inet own {\n${chains}\n}`], {
+    encoding: 'utf8',
+  });
+}
+
+const accepting = (...rules) => `chain passing {
+  type filter hook forward priority 10; policy accept
+  ${rules.join('\n')}
+}`;
+
+test('a last rule that refuses everything counts like a policy of drop', { skip }, () => {
+  const blocks = (...rules) => droppingChain(listing(accepting(...rules)), 'sknat7') !== null;
+  for (const last of [
+    'drop',
+    'reject',
+    'counter log prefix "accept: " reject with icmpx admin-prohibited comment "x"',
+  ])
+    assert.ok(blocks('ct state established,related accept', last), last);
+  assert.ok(blocks('drop', 'accept'));
+  for (const last of [
+    'tcp dport 25 reject',
+    'iifname "eth0" drop',
+    'reject with tcp reset',
+    'limit rate 5/second drop',
+  ])
+    assert.ok(!blocks(last), last);
+  assert.ok(!blocks('iifname "sknat*" accept', 'reject'));
+  assert.ok(!blocks('ip saddr 240.0.0.0/8 return', 'reject'));
+});
+
+test('zones are followed as firewalld arranges them', { skip }, () => {
+  const zones = (allowed) =>
+    listing(`chain allowed { ${allowed}; }
+      chain zone { jump allowed; reject with icmpx admin-prohibited; }
+      ${accepting('ct status dnat accept', 'iifname "lo" accept', 'ct state invalid drop', 'goto zone')}`);
+  assert.equal(droppingChain(zones('counter'), 'sknat7', ['eth0']), 'passing of the table inet own');
+  assert.equal(droppingChain(zones('oifname "eth0" accept'), 'sknat7', ['eth0']), null);
+  assert.notEqual(droppingChain(zones('oifname "eth1" accept'), 'sknat7', ['eth0']), null);
+  assert.notEqual(droppingChain(zones('iifname "eth0" oifname "eth0" accept'), 'sknat7', ['eth0']), null);
+});

@@ -1,39 +1,88 @@
 /**
- * Finds host firewalls that drop all forwarded traffic of guests, as Docker and ufw do by default. A rule that might accept
- * some of it is taken for the administrator's intent. Rules of iptables are seen if it uses nftables, as on Debian.
+ * Finds host firewalls that drop all forwarded traffic of guests, as Docker, ufw and firewalld do by default. A rule that
+ * might accept some of it is taken for the administrator's intent.
+ * Rules of iptables are seen if it uses nftables, as on Debian.
  */
 import { readFile } from 'node:fs/promises';
 import { findProgram } from '../process/program-path.ts';
-import { run } from './host-commands.ts';
+import { listed, run } from './host-commands.ts';
+import { host_transit_prefix } from './overlay/names.ts';
 
-/** Rules that are about replies or ICMP let no new connection through. */
-const opens_nothing = /ct state (?!!=|.*\bnew\b)|icmp/;
+/** Rules that are about replies, port forwards or ICMP let no new connection of a guest through. */
+const opens_nothing = /ct state (?!!=|.*\bnew\b)|ct status dnat|icmp/;
+/** What a rule may do to every packet before its verdict. */
+const side_effects =
+  /\b(counter( packets \d+ bytes \d+| name "[^"]*")?|log( (prefix "[^"]*"|(level|flags|group) \S+))*|comment "[^"]*")/g;
+const refuses_all = /^(drop|reject( with icmpx? .*)?|xt target "?REJECT"?)$/;
 
-function mayConcern(rule: string, device: string): boolean {
-  const names = [...rule.matchAll(/\b[io]if(?:name)? "([^"]+)"/g)].map(([, name]) => name!);
-  const matches = (name: string): boolean =>
-    name.endsWith('*') ? device.startsWith(name.slice(0, -1)) : name === device;
-  return !opens_nothing.test(rule) && (names.length === 0 || names.some(matches));
+type Chains = ReadonlyMap<string, readonly string[]>;
+
+/** The device of the guests, and those through which their packets may leave the host. */
+interface Path {
+  readonly device: string;
+  readonly exits: readonly string[];
 }
 
-/** The name of a chain in the output of `nft list ruleset` that drops whatever is forwarded through `device`, or null. */
-export function droppingChain(ruleset: string, device: string): string | null {
+function mayConcern(rule: string, { device, exits }: Path): boolean {
+  const named = [...rule.matchAll(/\b([io])if(?:name)? "([^"]+)"/g)];
+  const matches = (pattern: string, name: string): boolean =>
+    pattern.endsWith('*') ? name.startsWith(pattern.slice(0, -1)) : pattern === name;
+  const leaves = named.every(
+    ([, side, pattern]) => side === 'o' && exits.some((name) => matches(pattern!, name)),
+  );
+  return !opens_nothing.test(rule) && (leaves || named.some(([, , pattern]) => matches(pattern!, device)));
+}
+
+/** What a chain does with the packets of a path: it may accept some, drops all, or else returns some to its caller. */
+function outcome(
+  chains: Chains,
+  name: string,
+  path: Path,
+  callers: readonly string[],
+): 'accepts' | 'drops' | 'returns' {
+  // The kernel refuses loops, but a name in a comment could look like one.
+  if (callers.includes(name)) return 'returns';
+  let may_return = false;
+  for (const line of chains.get(name) ?? []) {
+    const rule = line.replace(side_effects, '').trim();
+    if (refuses_all.test(rule)) return may_return ? 'returns' : 'drops';
+    if (rule.startsWith('type ') || !mayConcern(rule, path)) continue;
+    if (/\b(accept|queue)\b|vmap @/.test(rule)) return 'accepts';
+    may_return ||= /\breturn\b/.test(rule);
+    for (const [whole, verb, next] of rule.matchAll(/\b(jump|goto) ([^\s,]+)/g)) {
+      const inner = outcome(chains, next!, path, [...callers, name]);
+      if (inner === 'accepts') return inner;
+      if (inner === 'drops' && whole === rule) return may_return ? 'returns' : 'drops';
+      may_return ||= verb === 'goto' && inner === 'returns';
+    }
+  }
+  return 'returns';
+}
+
+/**
+ * The name of a chain in the output of `nft list ruleset` that drops whatever is forwarded through `device`, or null.
+ * @param exits a rule that names only these as the outgoing interface concerns the device too
+ */
+export function droppingChain(ruleset: string, device: string, exits: readonly string[] = []): string | null {
   for (const [, table, body] of ruleset.matchAll(/^table ((?:ip|inet) \S+) \{(.*?)^\}/gms)) {
     const found = [...body!.matchAll(/^\tchain (\S+) \{(.*?)^\t\}/gms)];
     const chains = new Map(found.map(([, name, rules]) => [name!, rules!.split('\n')]));
     for (const [name, lines] of chains) {
-      if (!lines.some((line) => /hook forward .*policy drop/.test(line))) continue;
-      const reached = new Set([name]);
-      let may_accept = false;
-      for (const chain of reached)
-        for (const rule of chains.get(chain)?.filter((line) => mayConcern(line, device)) ?? []) {
-          may_accept ||= /\b(accept|queue)\b|vmap @/.test(rule);
-          for (const [, next] of rule.matchAll(/\b(?:jump|goto) ([^\s,]+)/g)) reached.add(next!);
-        }
-      if (!may_accept) return `${name} of the table ${table}`;
+      const hook = lines.find((line) => /^\s*type .* hook forward /.test(line));
+      if (hook === undefined) continue;
+      const result = outcome(chains, name, { device, exits }, []);
+      if (result === 'drops' || (result === 'returns' && hook.includes('policy drop')))
+        return `${name} of the table ${table}`;
     }
   }
   return null;
+}
+
+/** NAT sends the packets of guests along the host's default routes. */
+async function defaultExits(): Promise<readonly string[]> {
+  return (await listed<{ dev?: string }>('ip', '-4', 'route', 'show', 'default')).flatMap(
+    ({ dev }) => dev ?? [],
+  );
 }
 
 export interface HostFirewall {
@@ -49,6 +98,7 @@ export const host_firewall: HostFirewall = {
   async read() {
     // The start checks report a missing nft where guests need it.
     const ruleset = (await findProgram('nft')) ? await run('nft', '--terse', 'list', 'ruleset') : '';
-    return (device) => droppingChain(ruleset, device);
+    const exits = ruleset === '' ? [] : await defaultExits();
+    return (device) => droppingChain(ruleset, device, device.startsWith(host_transit_prefix) ? exits : []);
   },
 };

@@ -34,7 +34,7 @@ export const createFirewallProbe: ProbeFactory = ({ state, node_uuid, measures }
           kind: 'path-failing',
           severity: 'warning',
           text: `blocks ${what}: ${reason}`,
-          remedy: `Accept packets from and to ${device} in that chain. Docker and ufw drop them by default.`,
+          remedy: `Accept packets from and to ${device} in that chain. Docker, ufw and firewalld block them by default.`,
           unmet: { key, reason },
         },
       ];
