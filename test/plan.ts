@@ -493,6 +493,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/numa.test.ts': { seconds: 490, covers: ['memory'], needs: ['kernel'], heavy: true },
   'test/hosts/overlay.test.ts': { seconds: 20, covers: ['networks'], needs: ['socat'] },
   'test/hosts/qemu-versions.test.ts': { seconds: 255, covers: ['kvm', 'capture'], needs: ['qemu10'], heavy: true },
+  'test/hosts/restore-nics.test.ts': { seconds: 15, covers: ['networks'], needs: ['openvswitch'] },
   'test/hosts/rbd.test.ts': { seconds: 150, covers: ['rbd'], needs: ['ceph'], heavy: true },
   'test/hosts/rbd-backups.test.ts': { seconds: 70, covers: ['rbd', 'backups'], needs: ['ceph'], heavy: true },
   'test/hosts/rbd-disk-moves.test.ts': { seconds: 40, covers: ['rbd'], needs: ['ceph'] },

@@ -10,6 +10,7 @@ import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
 import type { StandbyCheck, StandbyQuestion, SwitchQuestion } from '../config/sites/standby-check.ts';
 import type { StorageHang } from '../drivers/hypervisor/storage-hangs.ts';
+import type { BrokenNic } from '../drivers/network/types.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
 import type { ProbeReport } from './host-problems.ts';
@@ -223,6 +224,8 @@ export interface LiveNode extends DiskSpace {
   readonly storage_problems?: readonly string[];
   /** Filters and network services that fail, or were just repaired. Absent: none. */
   readonly network_problems?: readonly string[];
+  /** The NICs of its running guests that it cannot restore. Absent: none. */
+  readonly broken_nics?: readonly BrokenNic[];
   /** The copies of other nodes that it has refused. Absent: none. */
   readonly copies?: readonly NodeCopy[];
   /** Earlier releases have no probes. */

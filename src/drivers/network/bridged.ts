@@ -3,8 +3,9 @@ import { findProgram } from '../process/program-path.ts';
 import { DriverError } from '../types.ts';
 import { type Vlans, vlanIds } from '../vlan.ts';
 import { listed, mtuOf, run } from './host-commands.ts';
+import { type Device, isUp, type Listing } from './restore/listing.ts';
 import { createTapDriver, isGuestInterface, type TapOptions, vlansOf } from './tap.ts';
-import type { BridgeState, Bridges, NetworkDriver, NicLink, NicSpec } from './types.ts';
+import type { BridgeState, Bridges, Fault, NetworkDriver, NicLink, NicSpec } from './types.ts';
 
 interface Link {
   readonly ifname: string;
@@ -62,13 +63,18 @@ async function vlansOn(port: string): Promise<readonly number[]> {
   return found?.vlans.map(({ vlan }) => vlan) ?? [];
 }
 
+const change = (verb: string, port: string, id: number, ...flags: readonly string[]) =>
+  run('bridge', 'vlan', verb, 'dev', port, 'vid', String(id), ...flags);
+
 async function joinVlans(tap: string, bridge: string, vlans: Vlans): Promise<void> {
-  const change = (verb: string, port: string, id: number, ...flags: readonly string[]) =>
-    run('bridge', 'vlan', verb, 'dev', port, 'vid', String(id), ...flags);
   // Every new port is in the bridge's default VLAN, which is often the hosts' own.
   for (const id of await vlansOn(tap)) await change('del', tap, id);
   if (vlans.untagged !== null) await change('add', tap, vlans.untagged, 'pvid', 'untagged');
   for (const id of vlans.tagged) await change('add', tap, id);
+  await carryOnUplinks(bridge, vlans);
+}
+
+async function carryOnUplinks(bridge: string, vlans: Vlans): Promise<void> {
   for (const port of await listed<Link>('ip', '-d', 'link', 'show', 'master', bridge)) {
     if (isGuestInterface(port)) continue;
     // Added again, a VLAN that an uplink carries untagged would become tagged, and cut the host off.
@@ -78,7 +84,10 @@ async function joinVlans(tap: string, bridge: string, vlans: Vlans): Promise<voi
 }
 
 async function attach(tap: string, nic: NicSpec): Promise<void> {
-  const { mtu } = await findBridge(nic);
+  await join(tap, nic, (await findBridge(nic)).mtu);
+}
+
+async function join(tap: string, nic: NicSpec, mtu: number): Promise<void> {
   // Off its former bridge it loses the VLANs that it had there.
   await run('ip', 'link', 'set', 'dev', tap, 'down', 'nomaster');
   await run('ip', 'link', 'set', 'dev', tap, 'mtu', String(mtu), 'master', nic.link);
@@ -86,10 +95,68 @@ async function attach(tap: string, nic: NicSpec): Promise<void> {
   await run('ip', 'link', 'set', 'dev', tap, 'up');
 }
 
+interface PortVlans {
+  readonly ifname: string;
+  readonly vlans: readonly { readonly vlan: number; readonly flags?: readonly string[] }[];
+}
+
+async function vlansListed(port: string, host: Listing): Promise<PortVlans['vlans']> {
+  return (await host.rows<PortVlans>('bridge', 'vlan show', 'ifname')).get(port)?.[0]?.vlans ?? [];
+}
+
+/** Whether a port is in these VLANs and in no other. Pure. */
+export function isInVlans(present: PortVlans['vlans'], vlans: Vlans): boolean {
+  const ids = new Set(vlanIds(vlans));
+  const isRight = ({ vlan, flags = [] }: PortVlans['vlans'][number]): boolean => {
+    // A VLAN that is listed both ways was last added as a tagged one.
+    const is_untagged = vlan === vlans.untagged && !vlans.tagged.includes(vlan);
+    return ids.has(vlan) && ['PVID', 'Egress Untagged'].every((flag) => flags.includes(flag) === is_untagged);
+  };
+  return present.length === ids.size && present.every(isRight);
+}
+
+async function uplinksCarry({ link }: NicSpec, vlans: Vlans, host: Listing): Promise<boolean> {
+  const ports = await host.rows<Link>('ip', `-d link show master ${link}`, 'master');
+  for (const port of ports.get(link) ?? []) {
+    if (isGuestInterface(port)) continue;
+    const has = await vlansListed(port.ifname, host);
+    if (!vlanIds(vlans).every((id) => has.some(({ vlan }) => vlan === id))) return false;
+  }
+  return true;
+}
+
+async function inspect(tap: Device, nic: NicSpec, host: Listing): Promise<readonly Fault[]> {
+  const { link } = nic;
+  const bridge = await host.device(link);
+  if (bridge === undefined) return [{ text: `bridge ${link} does not exist` }];
+  const faults: Fault[] = isUp(bridge) ? [] : [{ text: `bridge ${link} is down` }];
+  const is_joined = tap.master === link && isUp(tap);
+  const text = tap.master === link ? `${tap.ifname} was down` : `it was not on bridge ${link}`;
+  if (nic.vlan === '') {
+    const restore = () => run('ip', 'link', 'set', 'dev', tap.ifname, 'master', link, 'up');
+    return is_joined ? faults : [...faults, { text, restore }];
+  }
+  // Without filtering, the guest would be in every VLAN.
+  const [details] = (await host.rows<Link>('ip', '-d link show type bridge', 'ifname')).get(link) ?? [];
+  if (details?.linkinfo?.info_data?.vlan_filtering !== 1)
+    return [{ text: `VLAN filtering is not enabled on bridge ${link}` }];
+  const vlans = vlansOf(nic);
+  const restore = async () => join(tap.ifname, nic, (await mtuOf(tap.ifname)) ?? bridge.mtu);
+  if (!is_joined) faults.push({ text, restore });
+  else if (!isInVlans(await vlansListed(tap.ifname, host), vlans))
+    faults.push({ text: 'its VLANs were changed', restore });
+  else if (!(await uplinksCarry(nic, vlans, host)))
+    faults.push({
+      text: `an uplink of ${link} lacked its VLANs`,
+      restore: () => carryOnUplinks(link, vlans),
+    });
+  return faults;
+}
+
 /** Creates the driver of NIC mode `bridged`. */
 export function createBridgedNetworkDriver(options: TapOptions = {}): NetworkDriver {
   return {
-    ...createTapDriver({ mode: 'bridged', check: findBridge, attach }, options),
+    ...createTapDriver({ mode: 'bridged', check: findBridge, attach, inspect, has_link_mtu: true }, options),
     mtuOf,
     bridges: () => bridges(options),
   };

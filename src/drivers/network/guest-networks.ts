@@ -5,10 +5,13 @@ import { addConnections, readConnections } from './filter/connections.ts';
 import { FilterReports } from './filter/filter-reports.ts';
 import { FilteredNics } from './filter/filtered-nics.ts';
 import type { AttachedNic, FilterPlan } from './filter/types.ts';
+import { host_network } from './namespace.ts';
 import { OverlayHostService } from './overlay/host-service.ts';
 import { HostSetup } from './overlay/host-setup.ts';
+import { default_survey_ms } from './overlay/survey.ts';
 import type { HostPlan } from './overlay/types.ts';
 import { NetworkProblems } from './problems.ts';
+import { NicWatch } from './restore/nic-watch.ts';
 import { NetworkSites, type RegisteredService } from './services/sites.ts';
 import type { NetworkPlan } from './services/types.ts';
 import { createTapDriver, tapName } from './tap.ts';
@@ -44,7 +47,10 @@ export const no_plans: Plans = {
 function createOverlayMode(): NetworkDriver {
   const attach = () =>
     Promise.reject(new DriverError('not-found', 'the private network of a NIC does not exist'));
-  return createTapDriver({ mode: 'overlay', check: async () => undefined, attach }, {});
+  return createTapDriver(
+    { mode: 'overlay', check: async () => undefined, attach, inspect: async () => [] },
+    {},
+  );
 }
 
 export class GuestNetworks {
@@ -55,6 +61,7 @@ export class GuestNetworks {
   readonly #host: HostSetup;
   readonly #sites: NetworkSites;
   readonly #nics: FilteredNics;
+  readonly #watch: NicWatch;
   #plans = no_plans;
 
   constructor({ run_dir, modes, services, onWarning }: GuestNetworksOptions) {
@@ -63,7 +70,7 @@ export class GuestNetworks {
     this.problems = problems;
     this.#host = new HostSetup({
       marker: join(run_dir, 'private-networks'),
-      service: new OverlayHostService(),
+      service: new OverlayHostService(host_network, default_survey_ms, (text) => problems.restored(text)),
       problems,
       plan: () => this.#plans.host(),
     });
@@ -82,6 +89,7 @@ export class GuestNetworks {
       problems,
       planOf: (attached) => this.#plans.filter(attached),
     });
+    this.#watch = new NicWatch(this.#nics, problems);
     this.reports = new FilterReports(this.#nics);
     this.modes = new Map([...unfiltered].map(([mode, driver]) => [mode, this.#nics.wrap(driver)]));
   }
@@ -119,8 +127,22 @@ export class GuestNetworks {
   }
 
   /** The part of {@link repair} that needs no current state. Outdated rules on the host could keep it from getting a lease. */
-  repairHost(): Promise<void> {
-    return this.#host.repair();
+  async repairHost(): Promise<void> {
+    await this.#host.repair();
+    await this.#sites.repairInherited();
+  }
+
+  /** Restores the NICs of running guests. It needs no current state, and never rejects. See {@link NicWatch.restore}. */
+  async restoreNics(running: () => Promise<readonly AttachedNic[]>): Promise<void> {
+    const uuids = async () => new Set((await running()).map(({ nic }) => nic.uuid));
+    await this.problems.attempt('restore', 'cannot check the NICs of the running guests', () =>
+      this.#watch.restore(uuids),
+    );
+  }
+
+  /** Removes what the NICs of an earlier boot have left. It rejects if that must be tried again. */
+  async removeLeftovers(): Promise<void> {
+    for (const mode of this.modes.values()) await mode.removeLeftovers?.();
   }
 
   enforced(): readonly EnforcedNic[] {

@@ -3,10 +3,13 @@ import { requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
 
 const timeout_ms = 5_000;
+/** The detailed list of a thousand interfaces exceeds the default. */
+const max_output_bytes = 64 * 2 ** 20;
 
 /** What a program of the host's network prints. */
 export async function run(program: string, ...args: readonly string[]): Promise<string> {
-  return (await runCommand([await requireProgram(program), ...args], { timeout_ms })).stdout;
+  return (await runCommand([await requireProgram(program), ...args], { timeout_ms, max_output_bytes }))
+    .stdout;
 }
 
 /** What a program of iproute2 lists. */

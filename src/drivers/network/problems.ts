@@ -1,18 +1,55 @@
 /** What is wrong with the filters and networks of this host's guests. The node reports it, and the leader raises an alert. */
 
+import type { BrokenNic } from './types.ts';
+
 /** A repair is reported for this long, so that its alert is sent and seen. */
 const notice_ms = 120_000;
 const most_texts = 10;
 const most_chars = 400;
 
+/** Something that happened to the network of the instance with this name, or else to that of the host. */
+export interface NetworkEvent {
+  readonly text: string;
+  readonly instance?: string;
+}
+
 export class NetworkProblems {
   readonly #failures = new Map<string, string>();
   /** When each text expires. */
   readonly #notices = new Map<string, number>();
+  /** By the name of the tap. */
+  readonly #broken = new Map<string, BrokenNic>();
   readonly #onWarning: (text: string) => void;
+  #onEvent: (event: NetworkEvent) => void = () => undefined;
 
   constructor(onWarning: (text: string) => void) {
     this.#onWarning = onWarning;
+  }
+
+  onEvent(listener: (event: NetworkEvent) => void): void {
+    this.#onEvent = listener;
+  }
+
+  /** Records a repair that needs no alert. */
+  restored(text: string, instance?: string): void {
+    this.#onWarning(instance === undefined ? text : `${instance}: ${text}`);
+    this.#onEvent({ text, ...(instance !== undefined && { instance }) });
+  }
+
+  /** @param whole null if the NIC works, or is gone */
+  setBroken(tap: string, whole: BrokenNic | null): void {
+    if (whole === null) return void this.#broken.delete(tap);
+    const broken = { ...whole, reason: whole.reason.slice(0, most_chars) };
+    if (this.#broken.get(tap)?.reason !== broken.reason) {
+      const text = `cannot restore NIC ${broken.nic}: ${broken.reason}`;
+      this.#onWarning(`${broken.instance}: ${text}`);
+      this.#onEvent({ text, instance: broken.instance });
+    }
+    this.#broken.set(tap, broken);
+  }
+
+  brokenNics(): readonly BrokenNic[] {
+    return [...this.#broken.values()];
   }
 
   /** Remembers a failure of `act` until it succeeds under the same key, and passes the error on. */
@@ -48,7 +85,10 @@ export class NetworkProblems {
 
   notice(whole: string): void {
     const text = whole.slice(0, most_chars);
-    if (!this.#notices.has(text)) this.#onWarning(text);
+    if (!this.#notices.has(text)) {
+      this.#onWarning(text);
+      this.#onEvent({ text });
+    }
     this.#notices.set(text, performance.now() + notice_ms);
   }
 

@@ -11,6 +11,7 @@ import { DriverError } from '../types.ts';
 import { interfaceExists, listed, removeInterface, run } from './host-commands.ts';
 import { noLinkLocal } from './ipv6.ts';
 import type { NetworkCommands } from './namespace.ts';
+import { isUp, type Listing } from './restore/listing.ts';
 import type { NicRates } from './types.ts';
 
 /** Linux 6.1 lists the u32 filters of both directions together if they have the same priority. */
@@ -92,6 +93,22 @@ export async function limitInterface(ifname: string, rates: NicRates | undefined
     const bit_s = rates?.[`${direction}_bit_s`];
     await (bit_s === undefined ? unlimit(ifname, direction) : limit(ifname, direction, bit_s));
   }
+}
+
+/** Whether the limits that {@link limitInterface} has set are still in force. */
+export async function hasLimits(
+  ifname: string,
+  rates: NicRates | undefined,
+  host: Listing,
+): Promise<boolean> {
+  for (const direction of directions) {
+    const bit_s = rates?.[`${direction}_bit_s`];
+    if (bit_s === undefined) continue;
+    const ifb = ifbName(ifname, direction);
+    const is_working = isUp(await host.device(ifb)) && (await host.isLimitedTo(ifb, bit_s));
+    if (!is_working || !(await host.redirectTargets()).has(ifb)) return false;
+  }
+  return true;
 }
 
 /** Sets or removes the limit of what a device sends. Nobody else may manage the device's queue. */

@@ -4,6 +4,7 @@ import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import { DriverError } from '../types.ts';
 import { listed, run } from './host-commands.ts';
 import { hasIpv6 } from './ipv6.ts';
+import { membersOf, readTables } from './ovs-tables.ts';
 import { type HostInterface, planSwitch, type SwitchPort, uplink_mark } from './switch-plan.ts';
 import { isGuestInterface } from './tap.ts';
 import type { SwitchDriver } from './types.ts';
@@ -18,29 +19,13 @@ interface Link {
   readonly addr_info: readonly { readonly local: string }[];
 }
 
-/** The members of a set or map in OVSDB's JSON, where a set of one is written as its member. */
-function membersOf(cell: unknown): readonly string[] {
-  const is_list = Array.isArray(cell) && (cell[0] === 'set' || cell[0] === 'map');
-  return (is_list ? (cell[1] as unknown[]) : [cell]).map(String);
-}
-
-/** Reads all tables in one transaction. `errors` has Open vSwitch's complaint about each interface that it cannot use. */
+/** `errors` has Open vSwitch's complaint about each interface that it cannot use. */
 async function readSwitches() {
-  const tables = {
+  const [bridges = [], port_rows = [], interfaces = []] = await readTables({
     Bridge: 'name,ports',
     Port: '_uuid,name,interfaces,external_ids',
     Interface: '_uuid,name,error',
-  };
-  const lists = Object.entries(tables).flatMap(([table, columns]) => [
-    '--',
-    `--columns=${columns}`,
-    'list',
-    table,
-  ]);
-  const [bridges = [], port_rows = [], interfaces = []] = (await run('ovs-vsctl', '--format=json', ...lists))
-    .trim()
-    .split('\n')
-    .map((line) => (JSON.parse(line) as { data: unknown[][] }).data);
+  });
   const names = new Map(interfaces.map(([uuid, name]) => [String(uuid), String(name)]));
   const ports = port_rows.map(
     ([uuid, name, members, ids]): SwitchPort => ({

@@ -8,10 +8,11 @@ import { closeSync, existsSync, openSync, statSync } from 'node:fs';
 import { findProgram } from '../process/program-path.ts';
 import { DriverError } from '../types.ts';
 import { parseVlans, type Vlans, vlan_grammar } from '../vlan.ts';
-import { interfaceExists, removeInterface, run } from './host-commands.ts';
+import { interfaceExists, listed, removeInterface, run } from './host-commands.ts';
 import { noLinkLocal } from './ipv6.ts';
-import { checkCanLimit, forgetLimits, limitInterface } from './rate-limit.ts';
-import type { NetworkDriver, NicLink, NicSpec } from './types.ts';
+import { checkCanLimit, forgetLimits, hasLimits, limitInterface } from './rate-limit.ts';
+import { type Device, isUp, type Listing } from './restore/listing.ts';
+import type { Fault, NetworkDriver, NicLink, NicSpec } from './types.ts';
 import { runVifScript } from './vif-script.ts';
 
 /** What a mode does with a tap. Each may be done twice. */
@@ -22,6 +23,10 @@ export interface Wiring {
   check(link: NicLink): Promise<unknown>;
   /** Leaves it up. */
   attach(tap: string, nic: NicSpec): Promise<void>;
+  /** How the tap differs from what {@link attach} set up, apart from its MTU. */
+  inspect(tap: Device, nic: NicSpec, host: Listing): Promise<readonly Fault[]>;
+  /** Whether the NIC's `link` is a device whose MTU the tap gets. */
+  readonly has_link_mtu?: true;
   /** Removes what does not go with the tap by itself. */
   forget?(tap: string): Promise<void>;
 }
@@ -77,6 +82,13 @@ export async function makeTap(instance_name: string, nic: NicSpec): Promise<{ re
   return { ifname: tap };
 }
 
+/** The hypervisor cannot be given a new tap for a NIC that the guest already has. */
+export const deletedTap = (tap: string): Fault => ({
+  text: `its tap ${tap} was deleted, so the instance must be migrated or rebooted`,
+});
+
+const largest_tap_mtu = 65_521;
+
 /** The major number 10 and the minor number 200. */
 const tun_device = (10 << 8) | 200;
 
@@ -94,15 +106,76 @@ export function checkTun(): void {
 /** The driver of a mode. Needs root and /dev/net/tun. */
 export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDriver {
   const ownScript = async () => (options.script === undefined ? null : findProgram(options.script));
+  /** Each interface as it was once it had been connected, or when this agent first saw it. */
+  const connected = new Map<string, Device>();
+  const readDevice = async (ifname: string): Promise<Device> =>
+    (await listed<Device>('ip', 'address', 'show', 'dev', ifname))[0]!;
 
   async function connect(ifname: string, instance_name: string, nic: NicSpec, tags: readonly string[]) {
+    connected.delete(ifname);
     const script = await ownScript();
     if (script === null) await wiring.attach(ifname, nic);
     else await runVifScript(script, ifname, instance_name, nic, tags);
     await limitInterface(ifname, nic.rates);
+    connected.set(ifname, await readDevice(ifname));
   }
 
+  /** Only the script knows what is right, so it runs again only if the tap has plainly lost what the script gave it. */
+  async function scriptFaults(
+    tap: Device,
+    host: Listing,
+    rerun: () => Promise<void>,
+  ): Promise<readonly Fault[]> {
+    const before = connected.get(tap.ifname)!;
+    const hasLeft = ({ master }: Device): boolean => before.master !== undefined && master === undefined;
+    if (!hasLeft(tap) && (isUp(tap) || !isUp(before))) {
+      // Another program may finish the script's work later.
+      connected.set(tap.ifname, tap);
+      return [];
+    }
+    async function restore(): Promise<void> {
+      await rerun();
+      const after = await readDevice(tap.ifname);
+      if (hasLeft(after)) throw new DriverError('failed', `${options.script} did not connect ${tap.ifname}`);
+      connected.set(tap.ifname, after);
+    }
+    if (!hasLeft(tap)) return [{ text: `${tap.ifname} was down`, restore }];
+    // A script may create its bridges, so it is also tried while the bridge is missing.
+    const exists = (await host.device(before.master!)) !== undefined;
+    return [{ text: exists ? `it was not on ${before.master}` : `${before.master} was removed`, restore }];
+  }
+
+  /**
+   * The MTU is only ever raised. A bridge takes the lowest MTU of its ports, so lowering that of a tap could end jumbo
+   * frames for the host, and a bridge that has followed a tap down does not show what is right.
+   */
+  async function mtuFaults({ ifname, mtu }: Device, nic: NicSpec, host: Listing): Promise<readonly Fault[]> {
+    const link = wiring.has_link_mtu ? await host.device(nic.link) : undefined;
+    const wanted = Math.max(connected.get(ifname)!.mtu, Math.min(link?.mtu ?? 0, largest_tap_mtu));
+    if (mtu >= wanted) return [];
+    const restore = () => run('ip', 'link', 'set', 'dev', ifname, 'mtu', String(wanted));
+    return [{ text: `its MTU was ${mtu} instead of ${wanted}`, restore }];
+  }
+
+  const inspect: NonNullable<NetworkDriver['inspect']> = async (ifname, instance_name, nic, tags, host) => {
+    const tap = await host.device(ifname);
+    if (tap === undefined) return [deletedTap(ifname)];
+    if (!connected.has(ifname)) connected.set(ifname, tap);
+    const limits = (await hasLimits(ifname, nic.rates, host))
+      ? []
+      : [{ text: 'its rate limit was changed', restore: () => limitInterface(ifname, nic.rates) }];
+    const script = await host.once(`script of ${wiring.mode}`, ownScript);
+    if (script === null)
+      return [...limits, ...(await mtuFaults(tap, nic, host)), ...(await wiring.inspect(tap, nic, host))];
+    const rerun = async (): Promise<void> => {
+      await runVifScript(script, ifname, instance_name, nic, tags);
+      await limitInterface(ifname, nic.rates);
+    };
+    return [...limits, ...(await scriptFaults(tap, host, rerun))];
+  };
+
   async function disconnect(ifname: string): Promise<void> {
+    connected.delete(ifname);
     // What is left carries nothing without its interface, so a stop must not fail for it.
     for (const forget of [wiring.forget, forgetLimits])
       await forget?.(ifname).catch((error: Error) =>
@@ -145,5 +218,6 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
     connect,
     disconnect,
     limit: limitInterface,
+    inspect,
   };
 }

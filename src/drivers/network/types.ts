@@ -3,6 +3,7 @@
 import type { NicRates } from '../../config/networks/nic-rates.ts';
 import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import type { Capabilities } from '../types.ts';
+import type { Listing } from './restore/listing.ts';
 
 export type { NicRates };
 
@@ -78,6 +79,31 @@ export interface NetworkDriver {
   disconnect?(ifname: string): Promise<void>;
   /** Replaces the rate limits of a connected interface. */
   limit?(ifname: string, rates: NicRates | undefined): Promise<void>;
+  /** How an interface differs from what {@link connect} set up, in the order in which to restore it. Changes nothing. */
+  inspect?(
+    ifname: string,
+    instance_name: string,
+    nic: NicSpec,
+    tags: readonly string[],
+    host: Listing,
+  ): Promise<readonly Fault[]>;
+  /** Removes what this mode still has of interfaces that no longer exist, as after a power cut. */
+  removeLeftovers?(): Promise<void>;
+}
+
+/** Something that was set up for a NIC, and is no longer as it should be. */
+export interface Fault {
+  /** A clause about the NIC, such as "it was not on bridge br0". */
+  readonly text: string;
+  /** Absent if only the administrator can remove the cause. */
+  readonly restore?: () => Promise<unknown>;
+}
+
+/** A NIC of a running guest that its host cannot restore. */
+export interface BrokenNic {
+  readonly instance: string;
+  readonly nic: number;
+  readonly reason: string;
 }
 
 /** What a host enforces for a NIC. */

@@ -13,6 +13,7 @@ import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
 import type { GuestDetails, MigrationEndpoint, SpiceEndpoint } from '../../drivers/hypervisor/types.ts';
 import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import type { CounterReport, DropReport } from '../../drivers/network/filter/types.ts';
+import type { NetworkEvent } from '../../drivers/network/problems.ts';
 import type { Bridges, EnforcedNic } from '../../drivers/network/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
@@ -37,6 +38,15 @@ type None = Record<string, never>;
 /** `instance` is a UUID. */
 type OfInstance = { instance: string };
 type OfDraft = { name: string; attempt: string };
+
+export interface MasterIpAnswer {
+  /** Why the node could not serve the master IP; '' if nothing is known against it. */
+  readonly problem: string;
+  /** The members that it reaches over the network of the master IP. Null if it has no node address in that network. */
+  readonly reached: readonly number[] | null;
+  /** It has been the leader, and could not serve the address then. */
+  readonly has_failed: boolean;
+}
 
 export interface PeerMethods {
   // Only the leader answers these; any other member rejects with the code `not-leader`.
@@ -84,6 +94,12 @@ export interface PeerMethods {
   };
   'member.removed': { params: None; result: null };
   'recover.ask': { params: None; result: RecoverAnswer };
+
+  /** `is_on_interface` is false if an operator's script does not use the master netdev. Releases up to 0.2.0 lack it. */
+  'master-ip.can-serve': {
+    params: { members: readonly number[]; is_on_interface: boolean };
+    result: MasterIpAnswer;
+  };
 
   // Planned shutdowns. Older releases lack these methods.
   'shutdown.status': { params: None; result: ShutdownStatus };
@@ -144,6 +160,8 @@ export interface PeerMethods {
     params: { index: number };
     result: { nics: readonly EnforcedNic[]; problems: readonly string[] };
   };
+  /** Gives the node a copy of what the caller has restored for its guests. Releases up to 0.2.0 lack it. */
+  'network.events': { params: { events: readonly NetworkEvent[] }; result: null };
   /** Whether the node sees that marker file in a backup target; null if it has no such directory. */
   'probe.target-marker': { params: { target: string; name: string }; result: boolean | null };
   /** What the node last saw of its bridges. With `fresh`, it looks again. */

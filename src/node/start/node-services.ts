@@ -37,6 +37,7 @@ import { createMirrorLoop, type MirrorLoop, relayedDisks } from '../local/mirror
 import { startPacer } from '../local/mirror/pace/host-pacer.ts';
 import { PowerOffs } from '../local/mirror/power-offs.ts';
 import { createStoppedLoop } from '../local/mirror/stopped-loop.ts';
+import { recordNetworkEvents } from '../local/networks/network-events.ts';
 import { type NetworkLoop, startNetworkLoop } from '../local/networks/network-loop.ts';
 import { type ProbeLoop, startProbeLoop } from '../local/probes/probe-loop.ts';
 import { probe_factories } from '../local/probes/registry.ts';
@@ -169,6 +170,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const recordCpus = createCpuRecord({ ...node, isCurrent, propose });
   const remains = createRemainsLoop({ ...node, isCurrent });
   const stale_snapshots = createStaleCopyRemover({ ...node, isCurrent, propose });
+  if (drivers.guest_networks) recordNetworkEvents({ ...deps, node_uuid }, drivers.guest_networks.problems);
   const networks =
     drivers.guest_networks && startNetworkLoop({ ...deps, node_uuid, isCurrent }, drivers.guest_networks);
   const runWatcherHooks = createWatcherHooks(env, state, drivers.hooks);

@@ -5,7 +5,7 @@ import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import type { StorageProblem } from '../../drivers/health/types.ts';
 import type { HookReport } from '../../drivers/hooks/types.ts';
 import type { GuestPlatform, HostAccelerator } from '../../drivers/hypervisor/types.ts';
-import type { FoundName, NicLink } from '../../drivers/network/types.ts';
+import type { BrokenNic, FoundName, NicLink } from '../../drivers/network/types.ts';
 import type { OobCommand, OobPayload } from '../../drivers/power/types.ts';
 import type { LvmFinding } from '../../drivers/storage/lvm/types.ts';
 import type { ProbeReport } from '../host-problems.ts';
@@ -83,6 +83,7 @@ export interface NodeVerifyReport {
   readonly lacks?: Readonly<Record<'links' | 'os' | 'oob_programs', readonly string[]>> & {
     /** Filters and network services that fail, or were just repaired. */
     readonly guest_networks?: readonly string[];
+    readonly broken_nics?: readonly BrokenNic[];
   };
   readonly applied_index: number;
   readonly state_hash_at: { index: number; hash: string };

@@ -6,13 +6,15 @@ import { isDeepStrictEqual } from 'node:util';
 import { requireProgram } from '../../process/program-path.ts';
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
-import { interfaceExists } from '../host-commands.ts';
-import { type NetworkNamespace, namespacesIn } from '../namespace.ts';
+import { interfaceExists, run } from '../host-commands.ts';
+import { host_network, type NetworkNamespace, namespacesIn } from '../namespace.ts';
 import type { NetworkProblems } from '../problems.ts';
 import { limitInterface } from '../rate-limit.ts';
+import type { Listing } from '../restore/listing.ts';
 import type { NetworkSites } from '../services/sites.ts';
-import { makeTap, nicLabel, tapName } from '../tap.ts';
-import type { NetworkDriver, NicRates, NicSpec } from '../types.ts';
+import { deletedTap, makeTap, nicLabel, tapName } from '../tap.ts';
+import type { Fault, NetworkDriver, NicRates, NicSpec } from '../types.ts';
+import { type FilterScene, innerFaults, outerFaults } from './filter-faults.ts';
 import { checkCanFilter } from './kernel-support.ts';
 import { NicFilter } from './nic-filter.ts';
 import { type AttachedNic, type FilterPlan, hasServicePort } from './types.ts';
@@ -78,14 +80,101 @@ export class FilteredNics {
   /** Takes over the NICs that an earlier agent connected, and removes the filters whose taps are gone. */
   async adopt(running: readonly AttachedNic[]): Promise<void> {
     const by_uuid = new Map(running.map((attached) => [attached.nic.uuid, attached]));
-    for (const uuid of new Set([...by_uuid.keys(), ...namespacesIn(this.#deps.dir)])) {
+    const uuids = new Set([...by_uuid.keys(), ...namespacesIn(this.#deps.dir)]);
+    const has_taps = running.some(({ nic }) => this.#modeOf(nic).connect !== undefined);
+    const present = new Set(has_taps ? await host_network.interfaces() : []);
+    for (const uuid of uuids) {
       const [tap, attached] = [tapName(uuid), by_uuid.get(uuid)];
       await this.#turns.take(tap, async () => {
         if (this.#known.has(tap)) return;
         const has_tap = attached === undefined || this.#modeOf(attached.nic).connect !== undefined;
-        if (has_tap && !(await interfaceExists(tap))) await this.filterOf(uuid).remove();
-        else if (attached !== undefined) this.#known.set(tap, attached);
+        if (!has_tap || present.has(tap) || (await interfaceExists(tap))) {
+          if (attached !== undefined) this.#known.set(tap, attached);
+          return;
+        }
+        await this.filterOf(uuid).remove();
+        if (attached === undefined) return;
+        const about = { instance: attached.instance_name, nic: attached.nic.index };
+        this.#deps.problems.setBroken(tap, { ...about, reason: deletedTap(tap).text });
       });
+    }
+  }
+
+  /** The NICs that should be fully connected, because nothing is working on them and their guests are here. */
+  settled(): readonly KnownNic[] {
+    return [...this.#known].flatMap(([tap, known]) => {
+      const { inspect, prepare } = this.#modeOf(known.nic);
+      return inspect === undefined || (known.incoming && prepare) || this.#turns.busy(tap) ? [] : known;
+    });
+  }
+
+  /**
+   * Calls `mend` with the NIC's faults, while no start, stop or update can touch it. Does nothing if one of those has
+   * come in between, because `host` may then be outdated.
+   * @param is_thorough also looks inside a filter that seems to work
+   */
+  async inspect(
+    known: KnownNic,
+    host: Listing,
+    is_thorough: boolean,
+    mend: (faults: readonly Fault[]) => Promise<void>,
+  ): Promise<void> {
+    const tap = tapName(known.nic.uuid);
+    await host.devices();
+    await this.#turns.take(tap, async () => {
+      if (this.#known.get(tap) === known) await mend(await this.#faults(known, host, is_thorough));
+    });
+  }
+
+  async #faults(known: KnownNic, host: Listing, is_thorough: boolean): Promise<readonly Fault[]> {
+    const { instance_name, nic, tags, applied } = known;
+    const { problems, planOf, sites } = this.#deps;
+    const [mode, filter] = [this.#modeOf(nic), this.filterOf(nic.uuid)];
+    if ((await host.device(filter.tap)) === undefined) return [deletedTap(filter.tap)];
+    const is_failing = problems.failure(filter.tap) !== null;
+    if (!applied && !filter.has('built')) {
+      const faults = await mode.inspect!(filter.tap, instance_name, nic, tags, host);
+      const needs_filter = faults.length > 0 && (is_failing || filter.isPresent() || Boolean(planOf(known)));
+      return needs_filter ? [{ text: 'it stays disconnected until its filter has been set up' }] : faults;
+    }
+    // The failed update is being repeated, and will connect it.
+    if (is_failing && !filter.has('connected')) return [{ text: 'its filter cannot be set up' }];
+    const scene: FilterScene = {
+      filter,
+      nic,
+      host,
+      site: nic.network === undefined ? null : sites.site(nic.network.uuid).namespace,
+      is_private: applied?.overlay ?? nic.mode === 'overlay',
+      renew: (extent) => this.#renew(known, extent),
+    };
+    const outer = await outerFaults(scene);
+    if (outer[0]?.is_total) return outer;
+    const { rates: _in_the_filter, ...unlimited } = nic;
+    const link = scene.is_private
+      ? []
+      : await mode.inspect!(filter.port, instance_name, unlimited, tags, host);
+    // The filter is checked and restored first, so that the guest is never connected without its rules.
+    const will_connect = [...outer, ...link].some(({ restore }) => restore !== undefined);
+    const inner = is_thorough || will_connect ? await innerFaults(scene) : [];
+    return inner[0]?.is_total ? inner : [...inner, ...outer, ...link];
+  }
+
+  async #renew(known: KnownNic, extent: Parameters<FilterScene['renew']>[0]): Promise<void> {
+    const filter = this.filterOf(known.nic.uuid);
+    try {
+      const plan = known.applied ?? (await filter.storedPlan());
+      if (plan === undefined) throw new Error('its rules are unknown until this node has a lease');
+      // A rebuild removes the stored plan.
+      this.#known.set(filter.tap, { ...known, applied: plan });
+      if (extent === 'rebuild') await filter.record('built', false);
+      // The network is taken as it is, because the state may be outdated.
+      const networkOf = async () => this.#deps.sites.site(known.nic.network!.uuid).namespace;
+      await this.#filter(known, plan, extent !== 'reload', networkOf);
+    } catch (error) {
+      // A filter without rules passes everything. The next attempt, or the next update, connects the guest again.
+      await run('ip', 'link', 'set', 'dev', filter.tap, 'down');
+      if (filter.isPresent()) await filter.record('connected', false);
+      throw error;
     }
   }
 
@@ -132,6 +221,7 @@ export class FilteredNics {
         throw error;
       }
       this.#known.set(tap, { ...attached, applied: plan });
+      this.#deps.problems.setBroken(tap, null);
       return { ifname: has_tap ? tap : null };
     });
   }
@@ -141,6 +231,7 @@ export class FilteredNics {
     await mode.down(instance_name, nic);
     this.#known.delete(filter.tap);
     this.#deps.problems.forget(filter.tap);
+    this.#deps.problems.setBroken(filter.tap, null);
     // A filter without a tap carries nothing, so a stop must not fail because of it.
     await filter
       .remove(async () => mode.disconnect?.(filter.port))
@@ -160,8 +251,16 @@ export class FilteredNics {
     await filter.remove(connect);
   }
 
-  /** @param reconnect false keeps the connections of a filter that is in place */
-  async #filter(attached: AttachedNic, plan: FilterPlan, reconnect: boolean): Promise<void> {
+  /**
+   * @param reconnect false keeps the connections of a filter that is in place
+   * @param networkOf gives the namespace of the NIC's network, if the plan needs that
+   */
+  async #filter(
+    attached: AttachedNic,
+    plan: FilterPlan,
+    reconnect: boolean,
+    networkOf = () => this.#updatedNetwork(attached.nic),
+  ): Promise<void> {
     const { nic } = attached;
     const filter = this.filterOf(nic.uuid);
     if (this.#modeOf(nic).connect === undefined)
@@ -169,20 +268,20 @@ export class FilteredNics {
     if (reconnect) await filter.record('connected', false);
     await filter.load(plan);
     const is_connected = filter.has('connected');
-    if (!is_connected) await this.#connectFilter(attached, plan, filter);
+    if (!is_connected) await this.#connectFilter(attached, plan.overlay ? await networkOf() : null, filter);
     const is_served = hasServicePort(plan);
     if (is_served !== filter.has('served') || (is_served && !is_connected))
-      await filter.serveFrom(
-        is_served ? await this.#networkOf(nic) : null,
-        nicLabel(attached.instance_name, nic),
-      );
+      await filter.serveFrom(is_served ? await networkOf() : null, nicLabel(attached.instance_name, nic));
     await filter.record('connected', true);
   }
 
-  async #connectFilter(attached: AttachedNic, { overlay }: FilterPlan, filter: NicFilter): Promise<void> {
+  async #connectFilter(
+    attached: AttachedNic,
+    network: NetworkNamespace | null,
+    filter: NicFilter,
+  ): Promise<void> {
     const { instance_name, nic, tags, incoming } = attached;
     const mode = this.#modeOf(nic);
-    const network = overlay ? await this.#networkOf(nic) : null;
     await makeTap(instance_name, nic);
     const label = nicLabel(instance_name, nic);
     await filter.takeTap(label);
@@ -197,7 +296,7 @@ export class FilteredNics {
     }
   }
 
-  async #networkOf({ network }: NicSpec): Promise<NetworkNamespace> {
+  async #updatedNetwork({ network }: NicSpec): Promise<NetworkNamespace> {
     await this.#deps.sites.update(network!.uuid);
     return this.#deps.sites.site(network!.uuid).namespace;
   }

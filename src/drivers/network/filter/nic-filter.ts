@@ -6,12 +6,14 @@
  * The tap is connected to nothing else, so a filter that is missing or half built passes nothing.
  */
 
+import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { listed, removeInterface, run } from '../host-commands.ts';
 import { noLinkLocal } from '../ipv6.ts';
 import { host_network, NetworkNamespace } from '../namespace.ts';
+import { max_output_bytes } from '../overlay/listing.ts';
 import { limitSending } from '../rate-limit.ts';
 import { lan_bridge, service_mac } from '../services/types.ts';
 import { tapMac, tapName } from '../tap.ts';
@@ -33,7 +35,10 @@ export class NicFilter {
   readonly tap: string;
   /** It takes the tap's place on the link. */
   readonly port: string;
-  readonly #relay: string;
+  /** The host's end of the veth pair between the tap and the filter. */
+  readonly relay: string;
+  /** The end of the service port in the network's namespace. */
+  readonly service_end: string;
   readonly #uuid: string;
   readonly #dir: string;
 
@@ -43,7 +48,8 @@ export class NicFilter {
     this.namespace = new NetworkNamespace(join(this.#dir, 'namespace'));
     this.tap = tapName(nic_uuid);
     this.port = tapName(`${nic_uuid} port`);
-    this.#relay = tapName(`${nic_uuid} relay`);
+    this.relay = tapName(`${nic_uuid} relay`);
+    this.service_end = tapName(`${nic_uuid} service`);
   }
 
   /** Whether any part of it may exist. */
@@ -80,9 +86,37 @@ export class NicFilter {
       'net/netfilter/nf_conntrack_tcp_be_liberal': 1,
     });
     await this.namespace.batch('ip', [`link add name ${bridge} up type bridge mcast_snooping 0`]);
-    await this.#addPort(guest, [this.#relay, 'mtu', largest_mtu]);
+    await this.#addPort(guest, [this.relay, 'mtu', largest_mtu]);
     await this.record(family, true);
     await this.record('built', true);
+  }
+
+  /** The plan that was loaded last, for an agent that has no current state yet. Releases up to 0.2.0 did not store it. */
+  async storedPlan(): Promise<FilterPlan | undefined> {
+    try {
+      return JSON.parse(await readFile(join(this.#dir, 'plan.json'), 'utf8')) as FilterPlan;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Whether the rules are as they were at the first call after they had been loaded. */
+  async hasItsRules(): Promise<boolean> {
+    const all = await this.namespace.run(['nft', '--stateless', '--terse', 'list', 'ruleset'], {
+      max_output_bytes,
+    });
+    const own = (all.match(/^table \w+ skein \{.*?^\}/gms) ?? []).join('\n');
+    // They may have been flushed even before that call. Every filter has the first of these rules, and every policy the second.
+    if (
+      !/meta mark != \w+ drop/.test(own) ||
+      own.includes('goto exemptions') !== own.includes('goto incoming')
+    )
+      return false;
+    const path = join(this.#dir, 'digest');
+    const digest = createHash('sha256').update(own).digest('hex');
+    if (existsSync(path)) return (await readFile(path, 'utf8')) === digest;
+    await writeFile(path, digest);
+    return true;
   }
 
   reporting(): Reporting {
@@ -92,6 +126,7 @@ export class NicFilter {
   /** A kernel that cannot log or count must still filter, so a refused script is tried again with less. */
   async #loadRules(plan: FilterPlan, family: TrackingFamily): Promise<void> {
     const path = join(this.#dir, 'counters');
+    await rm(join(this.#dir, 'digest'), { force: true });
     const former = existsSync(path) ? counterLines(await readFile(path, 'utf8')) : [];
     for (const reporting of reporting_levels) {
       const script = filterScript(plan, family, reporting);
@@ -104,6 +139,7 @@ export class NicFilter {
         continue;
       }
       await writeFile(path, counters.join('\n'));
+      await writeFile(join(this.#dir, 'plan.json'), JSON.stringify(plan));
       for (const level of reporting_levels) await this.record(level, level === reporting);
       return;
     }
@@ -114,13 +150,13 @@ export class NicFilter {
     const { tap } = this;
     await this.releaseTap();
     await host_network.batch('tc', [
-      `qdisc replace dev ${this.#relay} clsact`,
-      `qdisc del dev ${this.#relay} clsact`,
-      ...redirect(this.#relay, tap),
-      ...redirect(tap, this.#relay),
+      `qdisc replace dev ${this.relay} clsact`,
+      `qdisc del dev ${this.relay} clsact`,
+      ...redirect(this.relay, tap),
+      ...redirect(tap, this.relay),
     ]);
-    await run('ip', 'link', 'set', 'dev', this.#relay, 'alias', `${label} guest side of filter`);
-    await host_network.batch('ip', [this.#relay, tap].flatMap(silentAndUp));
+    await run('ip', 'link', 'set', 'dev', this.relay, 'alias', `${label} guest side of filter`);
+    await host_network.batch('ip', [this.relay, tap].flatMap(silentAndUp));
   }
 
   /** Leaves the tap down and connected to nothing. */
@@ -136,7 +172,7 @@ export class NicFilter {
   /** Each end of the veth pair between the tap and the bridge limits what it sends. */
   async limit(rates: NicRates | undefined): Promise<void> {
     if (!this.has('built')) return;
-    await limitSending(host_network, this.#relay, rates?.out_bit_s);
+    await limitSending(host_network, this.relay, rates?.out_bit_s);
     await limitSending(this.namespace, guest, rates?.in_bit_s);
   }
 
@@ -166,7 +202,7 @@ export class NicFilter {
     await this.record('served', false);
     await this.#removePort(service);
     if (network === null) return;
-    const far_end = tapName(`${this.#uuid} service`);
+    const far_end = this.service_end;
     await this.#addPort(service, [far_end, 'netns', network.path]);
     await this.namespace.batch('bridge', [
       `link set dev ${service} flood off`,
@@ -187,7 +223,7 @@ export class NicFilter {
     await this.#removePort(guest, outside, service);
     await this.namespace.remove();
     // These remain for a moment if someone else has removed the namespace.
-    for (const name of [this.#relay, this.port]) await removeInterface(name);
+    for (const name of [this.relay, this.port]) await removeInterface(name);
     await last?.();
     await rm(this.#dir, { recursive: true, force: true });
   }

@@ -19,6 +19,13 @@ interface Rule {
   readonly iif?: string;
 }
 
+export interface Forwarding {
+  /** The interfaces that forward only to transit links. */
+  readonly guarded: readonly string[];
+  /** Those whose setting or rule had to be changed. */
+  readonly changed: readonly string[];
+}
+
 const isUplink = (device: string): boolean =>
   !/^(lo$|sk[\da-f]{12}|skdns|vif)/.test(device) && !device.startsWith(host_transit_prefix);
 
@@ -39,8 +46,15 @@ export async function guardedDevices(host: NetworkCommands): Promise<readonly st
   return rules.flatMap((rule) => (rule.protocol === protocol ? (rule.iif ?? []) : []));
 }
 
-/** Interfaces on which the administrator has turned forwarding on are left alone. */
-export async function setForwarding(host: NetworkCommands, is_wanted: boolean): Promise<void> {
+/**
+ * Interfaces on which the administrator has turned forwarding on are left alone.
+ * @param earlier the interfaces that the last call guarded. If their rules were removed, they would look like those.
+ */
+export async function setForwarding(
+  host: NetworkCommands,
+  is_wanted: boolean,
+  earlier: readonly string[] = [],
+): Promise<Forwarding> {
   const rules = (await list<Rule>(host, 'ip', '-4 -d rule show')).filter(
     (rule) => rule.protocol === protocol,
   );
@@ -51,18 +65,22 @@ export async function setForwarding(host: NetworkCommands, is_wanted: boolean): 
   const is_router = forwarding.has('all');
   if (!is_wanted || is_router) {
     if (!is_router) await switchDevices(host, guarded, 0);
-    return changeRules(host, 'del', [
+    await changeRules(host, 'del', [
       ...guarded.map(discardRule),
       ...(has_transit_rule ? [transit_rule] : []),
     ]);
+    return { guarded: [], changed: [] };
   }
   const off = [...new Set((await localRoutes(host, 4)).map(({ dev }) => dev))].filter(
     (name) => !forwarding.has(name),
   );
   const uplinks = off.filter(isUplink);
+  const unguarded = [...new Set([...earlier, ...uplinks])].filter((name) => !guarded.includes(name));
   await changeRules(host, 'add', [
     ...(has_transit_rule ? [] : [transit_rule]),
-    ...uplinks.filter((name) => !guarded.includes(name)).map(discardRule),
+    ...unguarded.map(discardRule),
   ]);
-  await switchDevices(host, [...uplinks, ...off.filter((name) => name.startsWith(host_transit_prefix))], 1);
+  const devices = [...uplinks, ...off.filter((name) => name.startsWith(host_transit_prefix))];
+  await switchDevices(host, devices, 1);
+  return { guarded: [...guarded, ...unguarded], changed: [...new Set([...unguarded, ...devices])] };
 }

@@ -31,7 +31,9 @@ async function readRuleset(host: NetworkCommands): Promise<Ruleset> {
 export class OverlayHostService implements HostService {
   readonly #host: NetworkCommands;
   readonly #survey_ms: number;
+  readonly #onRestored: (text: string) => void;
   #plan: HostPlan | null = null;
+  #guarded: readonly string[] = [];
   /** What the host had after the plan was loaded. It is undefined until that has succeeded. */
   #loaded: Ruleset | undefined;
   #forwards: HostTranslation['forwards'] | undefined;
@@ -40,8 +42,13 @@ export class OverlayHostService implements HostService {
   #was_changed = false;
   #next_survey_ms = 0;
 
-  /** @param survey_ms how often the host's interfaces are read again, and a failed setup of NAT is retried */
-  constructor(host: NetworkCommands = host_network, survey_ms: number = default_survey_ms) {
+  /** @param survey_ms how often a failed setup of NAT is retried */
+  constructor(
+    host: NetworkCommands = host_network,
+    survey_ms: number = default_survey_ms,
+    onRestored: (text: string) => void = () => undefined,
+  ) {
+    this.#onRestored = onRestored;
     this.#host = host;
     this.#survey_ms = survey_ms;
   }
@@ -52,7 +59,7 @@ export class OverlayHostService implements HostService {
     const loaded = this.#loaded;
     this.#loaded = undefined;
     if (plan !== null) return this.#load(plan, await this.#compare(loaded));
-    await setForwarding(this.#host, false);
+    await this.#forward(false);
     this.#probe_endpoint = undefined;
     await removeProbeDevice(this.#host);
     await this.#host.nft(own_tables.map(deleteTable).join(''));
@@ -66,7 +73,8 @@ export class OverlayHostService implements HostService {
     const is_due = performance.now() >= this.#next_survey_ms;
     if (!isDeepStrictEqual(present, this.#loaded) || (is_due && this.#nat_problem !== null))
       await this.#load(plan, present);
-    else if (is_due && plan.translation !== null) await this.#tryNat(() => setForwarding(this.#host, true));
+    else if (this.#nat_problem === null && plan.translation !== null)
+      await this.#tryNat(() => this.#keepForwarding());
     if (!this.#was_changed) return this.#nat_problem;
     this.#was_changed = false;
     return "another program removed or changed the host's nftables rules for private networks, so they were restored";
@@ -103,13 +111,27 @@ export class OverlayHostService implements HostService {
     await this.#host.nft(
       translation === null ? deleteTable(host_nat_table) : hostNatRules(translation, has_firewall),
     );
-    await setForwarding(this.#host, translation !== null);
+    await this.#forward(translation !== null);
     const forwards = translation?.forwards ?? [];
     const added = missingFrom(this.#forwards ?? forwards, forwards).filter(
       ({ protocol }) => protocol === 'udp',
     );
     if (translation?.master_ip) await forgetConnections(this.#host, translation.master_ip, added);
     this.#forwards = forwards;
+  }
+
+  /** Resolves with the interfaces that it had to change. */
+  async #forward(is_wanted: boolean): Promise<readonly string[]> {
+    const { guarded, changed } = await setForwarding(this.#host, is_wanted, this.#guarded);
+    this.#guarded = guarded;
+    return changed;
+  }
+
+  /** A restart of the host's networking creates its interfaces again, without forwarding. */
+  async #keepForwarding(): Promise<void> {
+    // An interface may vanish between two programs then, which is no reason to wait for the next survey.
+    const changed = await this.#forward(true).catch(() => this.#forward(true));
+    if (changed.length > 0) this.#onRestored(`set up forwarding for NAT on ${changed.join(', ')}`);
   }
 
   async #tryNat(work: () => Promise<void>): Promise<void> {

@@ -6,7 +6,7 @@ export const max_output_bytes = 64 * 2 ** 20;
 /** The words of `command` are separated by spaces. */
 export async function list<T>(
   where: NetworkCommands,
-  program: 'ip' | 'bridge',
+  program: 'ip' | 'bridge' | 'tc',
   command: string,
 ): Promise<readonly T[]> {
   return JSON.parse((await where.run([program, '-j', ...command.split(' ')], { max_output_bytes })) || '[]');

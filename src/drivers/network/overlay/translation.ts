@@ -52,6 +52,8 @@ async function createTransit(
   await host.batch('ip', [
     `address replace ${host_transit_address} peer ${address} dev ${device} scope link`,
     `link set dev ${device} mtu ${mtu} up`,
+    // The kernel adds this route with the address, but not again if someone has deleted it.
+    `route replace ${address} dev ${device} proto kernel scope link src ${host_transit_address}`,
   ]);
   await namespace.batch('ip', [
     `address replace ${address} peer ${host_transit_address} dev ${transit_device}`,

@@ -6,7 +6,7 @@ import { list } from './listing.ts';
 import { forwarder_mac, tunnel_device, tunnel_port } from './names.ts';
 import type { OverlayPlan } from './types.ts';
 
-const flood_mac = '00:00:00:00:00:00';
+export const flood_mac = '00:00:00:00:00:00';
 
 export type PrivateNetwork = NetworkPlan & { readonly overlay: OverlayPlan; readonly mtu: number };
 

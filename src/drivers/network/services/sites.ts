@@ -2,9 +2,12 @@
 import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { createTurns } from '../../process/turns.ts';
-import { namespacesIn } from '../namespace.ts';
+import { host_network, namespacesIn } from '../namespace.ts';
 import type { NetworkProblems } from '../problems.ts';
+import { Listing } from '../restore/listing.ts';
+import { Rotation } from '../restore/rotation.ts';
 import { createSite, siteOf } from './site.ts';
+import { SiteWatch } from './site-watch.ts';
 import type { NetworkPlan, NetworkService, NetworkSite } from './types.ts';
 
 export interface RegisteredService {
@@ -27,12 +30,16 @@ export interface SitesDeps {
   isInUse(uuid: string): boolean;
 }
 
+const namespaces_per_round = 2;
+
 export class NetworkSites {
   readonly #deps: SitesDeps;
   /** Each network has its own turns, so that a slow one does not delay the others. */
   readonly #turns = createTurns();
   /** What each service has applied, by network; null if the state of its namespace is unknown. */
   readonly #applied = new Map<string, Map<NetworkService, NetworkPlan> | null>();
+  readonly #watch = new SiteWatch();
+  readonly #rotation = new Rotation(namespaces_per_round);
 
   constructor(deps: SitesDeps) {
     this.#deps = deps;
@@ -63,15 +70,59 @@ export class NetworkSites {
   async repair(): Promise<void> {
     const unfinished = this.uuids().filter((uuid) => this.#applied.get(uuid) === null);
     await Promise.allSettled(unfinished.map((uuid) => this.update(uuid)));
+    await this.#restore();
     for (const uuid of this.uuids())
       await this.#turns.take(uuid, async () => {
-        for (const [service, plan] of this.#applied.get(uuid) ?? []) {
-          const text = await service
-            .repair(this.site(uuid), plan)
-            .catch((error: Error) => `cannot repair network ${plan.name}: ${error.message}`);
-          if (text !== null) this.#deps.problems.notice(text);
-        }
+        for (const [service, plan] of this.#applied.get(uuid) ?? []) await this.#repairService(service, plan);
       });
+  }
+
+  /** Keeps the networks as the previous agent left them, while this one has no current state. It never rejects. */
+  async repairInherited(): Promise<void> {
+    const { problems, services } = this.#deps;
+    for (const uuid of this.uuids())
+      await this.#turns.take(uuid, async () => {
+        if (this.#applied.get(uuid) !== null) return;
+        await problems.attempt(`${uuid} check`, `cannot read network ${uuid}`, () =>
+          this.#watch.inherit(this.site(uuid)),
+        );
+        const plan = this.#watch.setupOf(uuid)?.plan;
+        if (plan !== undefined) for (const { service } of services) await this.#repairService(service, plan);
+      });
+    await this.#restore();
+  }
+
+  async #repairService(service: NetworkService, plan: NetworkPlan): Promise<void> {
+    const text = await service
+      .repair(this.site(plan.uuid), plan)
+      .catch((error: Error) => `cannot repair network ${plan.name}: ${error.message}`);
+    if (text !== null) this.#deps.problems.notice(text);
+  }
+
+  /** Sets up again each network that has lost a part, with the plan that it had. */
+  async #restore(): Promise<void> {
+    const { problems, services } = this.#deps;
+    const settled = this.uuids().filter((uuid) => !this.#turns.busy(uuid));
+    const setups = settled.flatMap((uuid) => this.#watch.setupOf(uuid) ?? []);
+    const due = this.#rotation.due(setups);
+    const host = new Listing(host_network);
+    for (const setup of setups) {
+      const { plan } = setup;
+      const site = this.site(plan.uuid);
+      await this.#turns.take(plan.uuid, async () => {
+        if (this.#watch.setupOf(plan.uuid) !== setup) return;
+        const key = `${plan.uuid} check`;
+        await problems.attempt(key, `cannot restore network ${plan.name}`, async () => {
+          const lost = await this.#watch.loss(site, host, due.has(setup) || problems.failure(key) !== null);
+          if (lost === null) return;
+          await createSite(site);
+          for (const { service } of services) await service.apply(site, plan, null);
+          this.#watch.forget(plan.uuid);
+          await this.#watch.applied(site, plan);
+          problems.restored(`restored network ${plan.name}, which had lost ${lost}`);
+        });
+      });
+    }
   }
 
   async #apply(plan: NetworkPlan): Promise<void> {
@@ -79,11 +130,29 @@ export class NetworkSites {
     let applied = this.#applied.get(plan.uuid);
     if (!applied) {
       this.#applied.set(plan.uuid, null);
+      this.#watch.forget(plan.uuid);
       if (plan.overlay) await this.#deps.prepareTunnel();
       await createSite(site);
       applied = new Map();
       this.#applied.set(plan.uuid, applied);
     }
+    try {
+      await this.#applyServices(site, plan, applied);
+    } catch (error) {
+      // The next update must not be undone with an earlier plan.
+      this.#watch.forget(plan.uuid);
+      throw error;
+    }
+    await this.#deps.problems.attempt(`${plan.uuid} check`, `cannot check network ${plan.name}`, () =>
+      this.#watch.applied(site, plan),
+    );
+  }
+
+  async #applyServices(
+    site: NetworkSite,
+    plan: NetworkPlan,
+    applied: Map<NetworkService, NetworkPlan>,
+  ): Promise<void> {
     for (const { name, essential, service } of this.#deps.services) {
       const previous = applied.get(service) ?? null;
       if (isDeepStrictEqual(previous, plan)) continue;
@@ -105,6 +174,8 @@ export class NetworkSites {
   async #remove(uuid: string): Promise<void> {
     if (!this.#applied.has(uuid)) return;
     this.#applied.set(uuid, null);
+    this.#watch.forget(uuid);
+    this.#deps.problems.forget(`${uuid} check`);
     // If DHCP were turned on again at once, that filter would not notice that its connection is gone.
     if (this.#deps.isInUse(uuid)) return;
     const site = this.site(uuid);

@@ -133,7 +133,9 @@ export async function lacksOf(world: ActionWorld): Promise<NonNullable<NodeVerif
   const node = world.state.get('nodes', world.node_uuid);
   const no_switch = await switchProblem(world.drivers, switchOfNode(world.state, world.node_uuid));
   const guest_networks = world.drivers.guest_networks?.problems.list() ?? [];
+  const broken_nics = world.drivers.guest_networks?.problems.brokenNics() ?? [];
   return {
+    ...(broken_nics.length > 0 && { broken_nics }),
     ...(guest_networks.length > 0 && { guest_networks }),
     links: [
       ...(no_switch === null ? [] : [`cannot set up its switch: ${no_switch}`]),

@@ -33,22 +33,22 @@ export async function switchProblem(
   }
 }
 
-/** Call the returned function regularly. It never rejects. */
+/** Call the returned function regularly, with true if a guest has lost its link, which may be this switch. It never rejects. */
 export function followSwitch({
   env,
   state,
   drivers,
   node_uuid,
   mayStart,
-}: HostSwitchDeps): () => Promise<void> {
+}: HostSwitchDeps): (is_suspect?: boolean) => Promise<void> {
   let created = 'null';
   let reported = '';
   /** Infinite while a call is in progress. */
   let next_ms = 0;
-  return async () => {
+  return async (is_suspect = false) => {
     const wanted = switchOfNode(state, node_uuid);
     const key = JSON.stringify(wanted);
-    if (key === created || env.now_ms() < next_ms || mayStart() !== null) return;
+    if ((key === created && !is_suspect) || env.now_ms() < next_ms || mayStart() !== null) return;
     next_ms = Number.POSITIVE_INFINITY;
     try {
       if (wanted !== null) await drivers.switches?.create(wanted);

@@ -121,6 +121,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       const write_paths = writePaths();
       const storage_problems = storageProblems();
       const network_problems = drivers.guest_networks?.problems.list() ?? [];
+      const broken_nics = drivers.guest_networks?.problems.brokenNics() ?? [];
       if (thorough) can_reboot = await measures.isProgram(reboot_program);
       const volume_group = volumes.space();
       const shared_pools = sharedPoolSpace();
@@ -133,6 +134,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         ...(!can_reboot && { no_reboot_program: reboot_program }),
         ...(storage_problems.length > 0 && { storage_problems }),
         ...(network_problems.length > 0 && { network_problems }),
+        ...(broken_nics.length > 0 && { broken_nics }),
       };
       void tryFullDisks(found.guests);
       if (thorough || state.index !== followed_index) {
@@ -140,6 +142,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         void limitGuests(found.guests);
         void keepSwitch();
       }
+      if (broken_nics.length > 0) void keepSwitch(true);
       const probes = deps.probes();
       const copies = deps.copies();
       return {

@@ -13,11 +13,14 @@ function start(t) {
     onWarning: () => undefined,
   });
   const updates = t.mock.method(networks, 'updateFilters').mock;
-  const world = { has_lease: false, networks, updates };
+  const restorations = t.mock.method(networks, 'restoreNics').mock;
+  const timers = [];
+  const tick = () => timers.splice(0).map((each) => each());
+  const world = { has_lease: false, networks, updates, restorations, tick };
   const deps = {
     env: {
-      after(_ms, tick) {
-        world.tick = tick;
+      after(_ms, act) {
+        timers.push(act);
         return () => undefined;
       },
     },
@@ -63,4 +66,14 @@ test('an idle host computes no rules, unless a failure needs another attempt', a
   world.tick();
   await settled();
   assert.equal(world.updates.callCount(), 2);
+});
+
+test('the NICs of running guests are adopted and restored before the first lease', async (t) => {
+  const world = start(t);
+  const adoptions = t.mock.method(world.networks, 'adopt').mock;
+  for (const rounds of [1, 2]) {
+    await Promise.all(world.tick());
+    assert.deepEqual([adoptions.callCount(), world.restorations.callCount()], [1, rounds]);
+  }
+  assert.equal(world.updates.callCount(), 0);
 });

@@ -1,6 +1,7 @@
 /** Makes this host's filters and network services follow the state. */
 import type { TableName } from '../../../config/model.ts';
 import type { ReplicaApi } from '../../../consensus/api.ts';
+import type { AttachedNic } from '../../../drivers/network/filter/types.ts';
 import { type GuestNetworks, no_plans } from '../../../drivers/network/guest-networks.ts';
 import type { EnforcedNic } from '../../../drivers/network/types.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -9,6 +10,8 @@ import type { Machine } from '../../base/store/machine.ts';
 import { createPlans } from './plans.ts';
 
 const repair_ms = 2_000;
+/** Open vSwitch may start later than the agent. */
+const leftovers_retry_ms = 30_000;
 const inputs: ReadonlySet<TableName> = new Set([
   'instances',
   'networks',
@@ -58,6 +61,7 @@ export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks)
   const { env, machine, replica, drivers, node_uuid } = deps;
   const { state } = machine;
   let leader = replica.status().leader;
+  let is_adopted = false;
   let is_following = false;
   let is_stopped = false;
   networks.follow(
@@ -68,14 +72,19 @@ export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks)
     }),
   );
 
-  // Until the first lease, the state may be older than the rules that the previous agent loaded.
+  async function runningNics(): Promise<readonly AttachedNic[]> {
+    const lists = [...drivers.hypervisors.values()].map((driver) => driver.attachedNics?.() ?? []);
+    return (await Promise.all(lists)).flat();
+  }
+
   const begin = coalesced(async () => {
-    if (is_following || !deps.isCurrent()) return;
-    await networks.problems.attempt('adopt', 'cannot find the NICs of the running guests', async () => {
-      const lists = [...drivers.hypervisors.values()].map((driver) => driver.attachedNics?.() ?? []);
-      await networks.adopt((await Promise.all(lists)).flat());
-      is_following = true;
-    });
+    if (!is_adopted)
+      await networks.problems.attempt('adopt', 'cannot find the NICs of the running guests', async () => {
+        await networks.adopt(await runningNics());
+        is_adopted = true;
+      });
+    // Until the first lease, the state may be older than the rules that the previous agent loaded.
+    is_following ||= is_adopted && deps.isCurrent();
   });
   // A migrated guest must not wait for other guests' rules, nor a rule for a slow service.
   const updates = [() => networks.updateNetworks(), () => networks.updateFilters()].map(coalesced);
@@ -85,13 +94,31 @@ export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks)
     if (is_following && !is_stopped) await Promise.all(updates.map((each) => each()));
   }
 
-  async function repair(): Promise<void> {
-    if (!is_following || networks.problems.hasFailures()) void update();
-    await (is_following ? networks.repair() : networks.repairHost());
-    if (!is_stopped) cancel = env.after(repair_ms, () => void repair());
+  const timers = new Set<() => void>();
+  /** Runs `act`, which must not reject, until it resolves with true or the loop stops. */
+  function repeat(first_ms: number, pause_ms: number, act: () => Promise<unknown>): void {
+    const cancel = env.after(first_ms, async () => {
+      timers.delete(cancel);
+      if ((await act()) !== true && !is_stopped) repeat(pause_ms, pause_ms, act);
+    });
+    timers.add(cancel);
   }
 
-  let cancel = env.after(repair_ms, () => void repair());
+  repeat(0, leftovers_retry_ms, () =>
+    networks.removeLeftovers().then(
+      () => true,
+      () => false,
+    ),
+  );
+  // The NICs have a timer of their own, so that a slow service does not keep guests cut off.
+  repeat(0, repair_ms, async () => {
+    if (!is_adopted) await begin().then(() => void update());
+    await networks.restoreNics(runningNics);
+  });
+  repeat(repair_ms, repair_ms, () => {
+    if (!is_following || networks.problems.hasFailures()) void update();
+    return is_following ? networks.repair() : networks.repairHost();
+  });
   machine.onChanges((_index, changes) => {
     if (changes.some(({ table }) => inputs.has(table))) void update();
   });
@@ -102,7 +129,7 @@ export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks)
 
   function stop(): void {
     is_stopped = true;
-    cancel();
+    for (const cancel of timers) cancel();
     offRole();
   }
 

@@ -20,7 +20,8 @@ export function isUndecided(facts: Facts, { kind, subject }: Pick<Alert, 'kind' 
   if (kind === 'certificate-expiring') return !facts.certificates.has(node.uuid);
   if (kind in probe_summaries) return reportOf(facts, node) === undefined || node.returns !== undefined;
   return (
-    ['pool-nearly-full', 'storage-failing', 'network-failing', 'clock-wrong'].includes(kind) &&
-    reportOf(facts, node) === undefined
+    ['pool-nearly-full', 'storage-failing', 'network-failing', 'nic-disconnected', 'clock-wrong'].includes(
+      kind,
+    ) && reportOf(facts, node) === undefined
   );
 }

@@ -31,6 +31,7 @@ export type ProblemKind =
   | 'pool-nearly-full'
   | 'storage-failing'
   | 'network-failing'
+  | 'nic-disconnected'
   | 'redundancy-lost'
   | 'backup-failed'
   | 'backup-overdue'

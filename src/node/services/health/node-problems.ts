@@ -92,6 +92,33 @@ function guestNetworks(facts: Facts, node: Node): Finding | null {
   };
 }
 
+const most_nics_named = 8;
+
+/** One failure usually cuts off many guests, so they are listed under its reason. */
+function brokenNics(facts: Facts, node: Node): Finding | null {
+  const nics = reportOf(facts, node)?.broken_nics;
+  if (nics === undefined) return null;
+  const names = [...new Set(nics.map(({ instance }) => instance))];
+  const causes = [...Map.groupBy(nics.slice(0, most_nics_named), ({ reason }) => reason)].map(
+    ([reason, all]) =>
+      `${reason} (${all.map(({ instance, nic }) => `NIC ${nic} of ${instance}`).join(', ')})`,
+  );
+  if (nics.length > most_nics_named) causes.push(`and ${nics.length - most_nics_named} more`);
+  return {
+    ...about(node),
+    id: `nic-disconnected/${node.name}`,
+    kind: 'nic-disconnected',
+    severity: 'critical',
+    text: `Node ${node.name} cannot restore the network of ${counted(names.length, 'running instance')}.`,
+    detail: sentence('Reason', causes.join('; ')),
+    next: 'Remove the cause on the host, and the agent connects them again. Otherwise migrate them.',
+    command: `skein instance why ${names[0]}`,
+    since: null,
+    // A restart of the host's networking removes its bridges for a moment.
+    alert_after_s: 10,
+  };
+}
+
 function certificate(facts: Facts, node: Node): Finding | null {
   const report = facts.certificates.get(node.uuid);
   // A wrong clock on the node that answers must not condemn the certificates of the others.
@@ -124,6 +151,7 @@ export function nodeProblems(facts: Facts): readonly Finding[] {
       absence(facts, node),
       degradation(node),
       guestNetworks(facts, node),
+      brokenNics(facts, node),
       certificate(facts, node),
     ])
     .filter((finding) => finding !== null);

@@ -177,6 +177,8 @@ export function verifyNodes(
         'WARNING',
       );
     for (const text of report.lacks?.links ?? []) say('ENODENET', text);
+    for (const { instance, nic, reason } of report.lacks?.broken_nics ?? [])
+      say('ENODENET', `cannot restore NIC ${nic} of the running instance ${instance}: ${reason}`);
     for (const text of report.lacks?.guest_networks ?? []) say('ENODENET', text, 'WARNING');
     // Guests run without it; they cannot be installed anew.
     for (const text of report.lacks?.os ?? []) say('ENODEOS', text, 'WARNING');

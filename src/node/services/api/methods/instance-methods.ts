@@ -100,6 +100,9 @@ export const instance_methods = {
         throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
       const report = member.liveNodes().get(instance.owner.node);
       const troubles = [...diskProblems(state, instance, report), ...stalledResyncs(instance, report)];
+      for (const { instance: owner, nic, reason } of report?.broken_nics ?? [])
+        if (owner === instance.name)
+          troubles.push(`has a NIC that its node cannot restore (NIC ${nic}): ${reason}`);
       const nodeName = (uuid: string | undefined) =>
         uuid === undefined
           ? ''
