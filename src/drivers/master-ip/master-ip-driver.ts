@@ -9,9 +9,10 @@
 
 import { isIP } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { default_path, requireProgram } from '../process/program-path.ts';
+import { default_path, findProgram, requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
+import { inspectNetdev } from './netdev.ts';
 import type { MasterIpDriver, MasterIpParams } from './types.ts';
 
 export interface MasterIpDriverOptions {
@@ -170,6 +171,14 @@ export function createMasterIpDriver(options: MasterIpDriverOptions): MasterIpDr
     async holds(params) {
       check(params);
       return (await held(params)).length > 0;
+    },
+
+    async inspect(params) {
+      check(params);
+      const { netdev, script } = params;
+      const state = await inspectNetdev(netdev);
+      if (script === '' || (await findProgram(script)) !== null) return state;
+      return { ...state, script_problem: `the script ${script} is missing or not executable` };
     },
   };
 }

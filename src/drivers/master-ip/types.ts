@@ -10,6 +10,17 @@ export interface MasterIpParams {
   readonly script: string;
 }
 
+/** Whether this host could serve the address. */
+export interface NetdevState {
+  /** Why the interface leads nowhere; '' if nothing is known against it. */
+  readonly problem: string;
+  /** A bridge without any uplink may be meant for this host alone. */
+  readonly may_be_intended?: true;
+  readonly addresses: readonly string[];
+  /** Present if the operator's script cannot be run. */
+  readonly script_problem?: string;
+}
+
 export interface MasterIpDriver {
   /** Runs the script with `start`. Ended by `signal` it rejects; the address may be up then. */
   start(params: MasterIpParams, signal?: AbortSignal): Promise<void>;
@@ -17,4 +28,6 @@ export interface MasterIpDriver {
   stop(params: MasterIpParams): Promise<void>;
   /** Whether the address is on this host. */
   holds(params: MasterIpParams): Promise<boolean>;
+  /** Changes nothing. Simulated hosts have no interfaces, and lack it. */
+  inspect?(params: MasterIpParams): Promise<NetdevState>;
 }

@@ -33,6 +33,7 @@ import { createLeaseGranter, type LeaseGranter } from '../cluster/lease/lease-gr
 import { holdsLeases } from '../cluster/recovery/recover-hold.ts';
 import { createVoterReconciler } from '../cluster/voters/reconciler.ts';
 import type { MemberStanding } from '../cluster/voters/standing.ts';
+import type { MasterIpView } from '../cluster/voters/view.ts';
 import { voterNodes } from '../cluster/voters/voter-nodes.ts';
 import { answeringGuests } from '../local/guests/readiness.ts';
 import { createSiteLoop, type SiteLoop, type SiteLoopDeps } from '../local/sites/leader/site-loop.ts';
@@ -52,6 +53,8 @@ export interface LeaderDuties {
   vouch(uuid: string, vouch: { boot: number; by: string; text: string }): Promise<void>;
   /** What the choice of voters waits for or lacks, in words; '' when all is as it should be. */
   votersReason(): string;
+  /** Something that the choice of voters or of the leader depends on has changed outside the state. */
+  wakeVoters(): void;
   /** {@link HaLoop.awaitsPeer} */
   awaitsPeer(): boolean;
   /** {@link HaLoop.held} */
@@ -73,6 +76,7 @@ export interface LeaderDutiesDeps {
   readonly replica: ReplicaApi;
   readonly mesh: Mesh;
   readonly services: Services;
+  masterIp(): MasterIpView | undefined;
   readonly askSite: AskSite;
   readonly checkStandbys: SiteLoopDeps['checkStandbys'];
   readonly self_member: number;
@@ -214,6 +218,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     self: deps.self_member,
     isUp: (member) => mesh.isUp(member),
     nodes: () => voterNodes(state),
+    masterIp: deps.masterIp,
     candidatePoolSize: () => state.get('cluster', 'cluster')?.candidate_pool_size ?? 5,
     async renew(member) {
       const node = state.list('nodes').find((one) => one.member === member);
@@ -274,6 +279,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
       await propose({ type: 'node-word', time: env.wall_s(), uuid, vouch });
     },
     votersReason: () => voters.reason(),
+    wakeVoters: voters.wake,
     awaitsPeer,
     held: ha.held,
     liftBrake: ha.liftBrake,

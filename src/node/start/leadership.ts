@@ -7,6 +7,7 @@ import type { Drivers } from '../base/host/drivers.ts';
 import { isDestroyed } from '../base/store/destroyed.ts';
 import type { MasterRole } from '../cluster/leader/master-role.ts';
 import { createMasterRole } from '../cluster/leader/master-role.ts';
+import { type MasterWatch, startMasterWatch } from '../cluster/leader/master-watch.ts';
 import type { HostAdmission } from '../cluster/membership/host-admission.ts';
 import type { MemberFile } from '../cluster/membership/member-file.ts';
 import { tellRemoved } from '../cluster/membership/tell-removed.ts';
@@ -48,7 +49,7 @@ export interface LeadershipDeps
   readonly options: Pick<AgentOptions, 'name' | 'timing' | 'master_ip_script'>;
   readonly file: Pick<MemberFile, 'member' | 'node_uuid' | 'pending_init'>;
   readonly keeper: KeeperClient;
-  readonly drivers: Pick<Drivers, 'master_ip' | 'power'>;
+  readonly drivers: Pick<Drivers, 'master_ip' | 'power' | 'paths'>;
   readonly events: Pick<EventLog, 'note'>;
   readonly event_hooks: EventHooks;
   readonly admission: Pick<HostAdmission, 'isOnOtherMachine' | 'noteUnconfirmed'>;
@@ -56,6 +57,8 @@ export interface LeadershipDeps
 
 export interface Leadership {
   readonly master: MasterRole;
+  /** Why this member does not serve the master IP although it leads; '' if nothing is wrong. */
+  masterIpProblem(): Promise<string>;
   /** Null while this member does not lead. */
   duties(): LeaderDuties | null;
   /** Resolves when this member, which was just elected, has its duties, or soon if it gets none. Otherwise null. */
@@ -93,6 +96,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
     () => duties !== null,
   );
   keeper.onMasterDropped(() => master.dropped());
+  const watch = watchMaster(deps, master, () => duties);
 
   async function proposePendingInit(): Promise<void> {
     if (file.pending_init === null || state.get('cluster', 'cluster') || isDestroyed(state)) return;
@@ -178,6 +182,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
           },
           crash: deps.crash,
           services: deps.services,
+          masterIp: () => watch?.view(),
         },
         status.term,
       );
@@ -206,13 +211,55 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
 
   return {
     master,
+    masterIpProblem: async () => (await master.check()) || (watch?.problem() ?? ''),
     duties: () => duties,
     takingOver,
     reconcile,
     resign() {
       closing = true;
+      watch?.stop();
     },
   };
+}
+
+function masterParams({ machine, options }: LeadershipDeps): MasterIpParams | null {
+  const cluster = machine.state.get('cluster', 'cluster');
+  if (!cluster || cluster.master_ip === '' || cluster.master_ip_down === true) return null;
+  return {
+    netdev: cluster.master_netdev,
+    ip: cluster.master_ip,
+    netmask: cluster.master_netmask,
+    family: cluster.master_ip.includes(':') ? 6 : 4,
+    script: cluster.use_external_mip_script ? options.master_ip_script : '',
+  };
+}
+
+/** Null on a host that has no interfaces to watch. */
+function watchMaster(
+  deps: LeadershipDeps,
+  role: MasterRole,
+  duties: () => LeaderDuties | null,
+): MasterWatch | null {
+  const { env, mesh, replica, drivers, events, file } = deps;
+  const { state } = deps.machine;
+  if (drivers.paths === undefined || drivers.master_ip.inspect === undefined) return null;
+  const { holds, inspect } = drivers.master_ip;
+  return startMasterWatch({
+    ...{ env, state, mesh, role },
+    driver: { holds, inspect },
+    ports: drivers.paths.ports,
+    self: file.member,
+    params: () => masterParams(deps),
+    leadsIn: () => duties()?.term ?? null,
+    voters: () => replica.status().configuration.voters,
+    onRestore() {
+      const text = 'is restoring the master IP, which something else had removed';
+      const name = state.get('nodes', file.node_uuid)?.name ?? file.node_uuid;
+      env.log('warn', 'restoring the master IP, which something else had removed');
+      events.note(state.index, env.wall_s(), 'master-ip', name, text);
+    },
+    wakeVoters: () => duties()?.wakeVoters(),
+  });
 }
 
 /** @param deadline until when this member may hold the master IP; null if it may not */
@@ -221,19 +268,8 @@ function startMasterRole(
   deadline: () => number | null,
   leads: () => boolean,
 ): MasterRole {
-  const { env, options, file, keeper, drivers, events, event_hooks } = deps;
+  const { env, file, keeper, drivers, events, event_hooks } = deps;
   const { state } = deps.machine;
-  const masterParams = (): MasterIpParams | null => {
-    const cluster = state.get('cluster', 'cluster');
-    if (!cluster || cluster.master_ip === '' || cluster.master_ip_down === true) return null;
-    return {
-      netdev: cluster.master_netdev,
-      ip: cluster.master_ip,
-      netmask: cluster.master_netmask,
-      family: cluster.master_ip.includes(':') ? 6 : 4,
-      script: cluster.use_external_mip_script ? options.master_ip_script : '',
-    };
-  };
   let held_address: MasterIpParams | null = null;
   return createMasterRole({
     env,
@@ -242,14 +278,14 @@ function startMasterRole(
     extendMaster: (deadline_ms, params) => keeper.extendMaster(deadline_ms, params),
     deadline,
     leads,
-    params: masterParams,
+    params: () => masterParams(deps),
     beforeStart: event_hooks.beforeTurnup,
     beforeStop: event_hooks.beforeTurndown,
     onChange(held) {
       const text = held ? 'acquired the master IP' : 'released the master IP';
       const name = state.get('nodes', file.node_uuid)?.name ?? file.node_uuid;
       events.note(state.index, env.wall_s(), 'master-ip', name, text);
-      if (held) held_address = masterParams();
+      if (held) held_address = masterParams(deps);
       if (held_address !== null) event_hooks.masterIp(held, held_address);
     },
   });

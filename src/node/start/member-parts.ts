@@ -57,7 +57,7 @@ export function startParts(core: MemberCore) {
   const node = startNodeServices({
     ...core,
     peers: () => directory.peers().map((peer) => peer.member),
-    masterIpProblem: () => leadership.master.check(),
+    masterIpProblem: () => leadership.masterIpProblem(),
     addressProblems: addresses.problems,
     disconnect: directory.disconnect,
     flush: () => machine.flush(),

@@ -35,6 +35,10 @@ export interface MasterAddress {
   abortUnwantedStart(): void;
   /** The keeper took the address down by itself. */
   dropped(): void;
+  /** Counts the starts that have succeeded. */
+  starts(): number;
+  /** Ends the back-off, because its cause is gone. */
+  resetBackoff(): void;
 }
 
 const first_retry_ms = 1_000;
@@ -61,6 +65,7 @@ export function createMasterAddress(
   let starting: { readonly params: MasterIpParams; readonly abort: AbortController } | null = null;
   let pending_stop: MasterIpParams | null = null;
   let announced = false;
+  let starts = 0;
   function announce(held: boolean): void {
     if (announced === held) return;
     announced = held;
@@ -155,6 +160,7 @@ export function createMasterAddress(
       return true;
     }
     // Leadership may have gone while the script ran: the loop looks again before it rests.
+    starts += 1;
     announce(true);
     return false;
   }
@@ -167,6 +173,10 @@ export function createMasterAddress(
     trouble: () => [stop_trouble, start_trouble].filter((text) => text !== '').join('; '),
     bringUp,
     takeDown,
+    starts: () => starts,
+    resetBackoff() {
+      [retry_at_ms, retry_ms] = [0, first_retry_ms];
+    },
     abortUnwantedStart() {
       if (starting !== null && !same(starting.params, wanted())) starting.abort.abort();
     },

@@ -27,6 +27,12 @@ export interface MasterRole {
   /** The keeper took the address down by itself. */
   dropped(): void;
   held(): boolean;
+  /** Identifies the start after which the address should be on this host now. Null if it should not, or is changing. */
+  standing(): number | null;
+  /** Runs the start script again, because the address of that start is gone. False if that is outdated, and nothing is done. */
+  restore(standing: number): boolean;
+  /** The cause of the last failure is gone. */
+  retryNow(): void;
   /** Resolves when the current start or stop has ended. Null if there is none. */
   pending(): Promise<void> | null;
   /** Why the address is not held although this member leads; '' if nothing is wrong. */
@@ -112,15 +118,30 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
         return (
           trouble() ||
           (address.announced()
-            ? `something removed it from ${params.netdev}; run skein cluster deactivate-master-ip, then activate-master-ip`
+            ? `something removed it from ${params.netdev}`
             : 'its start script or a hook has not finished')
         );
       await sleep(env, check_pause_ms);
     }
   }
 
+  const standing = (): number | null =>
+    busy === null && address.announced() && same(up(), wanted()) ? address.starts() : null;
+
   return {
     wake,
+    standing,
+    restore(seen) {
+      if (standing() !== seen) return false;
+      // No stop comes first: an operator's script may fail to remove an address that is gone, which would bar this host.
+      address.dropped();
+      wake();
+      return true;
+    },
+    retryNow() {
+      address.resetBackoff();
+      wake();
+    },
     dropped() {
       address.dropped();
       wake();

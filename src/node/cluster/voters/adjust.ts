@@ -17,6 +17,7 @@ type Rule = (facts: VoterFacts) => VoterStep | null;
 const rules: readonly Rule[] = [
   underWay,
   leaderUnfit,
+  leaderCannotServe,
   bootstrap,
   evenNumber,
   formerVoter,
@@ -87,6 +88,15 @@ function leaderUnfit(facts: VoterFacts): VoterStep | null {
     [],
     `${why}: ${facts.name(second)} becomes a voter so that it can take over`,
   );
+}
+
+/** The leader keeps its vote, and keeps the lead too if nobody would do better. */
+function leaderCannotServe(facts: VoterFacts): VoterStep | null {
+  const { self, master_ip } = facts.view;
+  const heir = master_ip?.trouble ? bestHeir(facts) : undefined;
+  if (heir === undefined || !master_ip?.able.has(heir)) return null;
+  const why = `${facts.name(self)} cannot serve the master IP (${master_ip.trouble})`;
+  return { type: 'hand-over', to: heir, reason: `${why}: ${facts.name(heir)} takes over` };
 }
 
 /** Nobody is missing, there are just too few: nothing to be patient about. */
@@ -265,6 +275,8 @@ function witnessLeads(facts: VoterFacts): VoterStep | null {
   if (!configuration.voters.every((id) => facts.isLive(id))) return null;
   const heir = bestHeir(facts);
   if (heir === undefined || facts.isWitness(heir) || !facts.isStable(heir)) return null;
+  // An heir that cannot serve the master IP would give the lead back.
+  if (facts.view.master_ip?.able.has(heir) === false) return null;
   return {
     type: 'hand-over',
     to: heir,

@@ -60,10 +60,14 @@ export function weakestVoter(facts: VoterFacts, voters: readonly MemberId[]): Me
   return voters.filter((id) => id !== facts.view.self).toSorted(byRank(rank))[0];
 }
 
-/** The voter to hand the lead to: fit, caught up; hosts of guests before witnesses, then the one that is furthest. */
+/**
+ * The voter to hand the lead to: fit and caught up. One that can serve the master IP comes first, then hosts of guests
+ * before witnesses, then the one that is furthest.
+ */
 export function bestHeir(facts: VoterFacts): MemberId | undefined {
-  const { self, configuration, progress } = facts.view;
+  const { self, configuration, progress, master_ip } = facts.view;
   const rank = (id: MemberId) => [
+    no(master_ip?.able.has(id) === true),
     no(!facts.isWitness(id)),
     no(facts.node(id)?.master_candidate === true),
     progress.get(id)?.lag ?? 0,

@@ -6,7 +6,7 @@ import { admitMembers } from './admit.ts';
 import { MemberWatch } from './member-watch.ts';
 import { memberToRenew } from './renew.ts';
 import type { VoterStep } from './step.ts';
-import { type VoterNode, type VoterView, voterLimits } from './view.ts';
+import { type MasterIpView, type VoterNode, type VoterView, voterLimits } from './view.ts';
 
 export interface VoterReconcilerDeps {
   readonly env: {
@@ -22,6 +22,7 @@ export interface VoterReconcilerDeps {
   nodes(): readonly VoterNode[];
   candidatePoolSize(): number;
   leaseMs(): number;
+  masterIp?(): MasterIpView | undefined;
   /** Gives the node that has this number another one, by a command of the log. */
   renew(member: MemberId): Promise<void>;
 }
@@ -103,6 +104,7 @@ export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
       since_change_ms: now_ms - changed_ms,
       leads_for_ms: now_ms - began_ms,
       limits: voterLimits(deps.leaseMs()),
+      master_ip: deps.masterIp?.(),
     };
   }
 

@@ -41,6 +41,13 @@ export interface VoterLimits {
   readonly between_ms: number;
 }
 
+export interface MasterIpView {
+  /** Why the leader has been unable to serve the master IP for some time; '' if it serves it. */
+  readonly trouble: string;
+  /** The other voters that could serve it. */
+  readonly able: ReadonlySet<MemberId>;
+}
+
 export interface VoterView {
   readonly self: MemberId;
   readonly configuration: Configuration;
@@ -53,6 +60,8 @@ export interface VoterView {
   /** Since this leader began. */
   readonly leads_for_ms: number;
   readonly limits: VoterLimits;
+  /** Absent if the cluster has no master IP, or if the leader has had no reason to ask the voters about it. */
+  readonly master_ip?: MasterIpView | undefined;
 }
 
 export const most_voters = 7;
