@@ -31,6 +31,8 @@ export interface HostProblem {
   readonly network?: { readonly name: 'primary' | 'secondary'; readonly peers: readonly string[] };
   /** Nothing has failed. `cluster verify` and `host check` show it, but it is no problem of the cluster's health. */
   readonly is_hint?: true;
+  /** The agents are connected although this path fails, for example because the peer opened the connection. */
+  readonly is_bypassed?: true;
   /** A failover prefers other nodes. */
   readonly avoid?: true;
   /** The UUIDs of networks in which guests on this node cannot reach all others. */
@@ -49,3 +51,7 @@ export interface ProbeReport {
 
 /** The name of the probe that finds out which guests could start on its host. */
 export const start_checks = 'start checks';
+
+/** Whether the problem says that the agent of its node has no connection to that of its `peer`. */
+export const cutsAgents = ({ id, is_bypassed }: HostProblem): boolean =>
+  id.startsWith('agent-port/') && !is_bypassed;

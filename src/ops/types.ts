@@ -109,6 +109,10 @@ export interface OpsPorts {
   barLease(node_uuid: string): () => void;
   /** Removes a member from the Raft group before its node object goes. */
   removeMember(member: number): Promise<void>;
+  /** What the failure of each of these nodes would do, by their UUIDs. Absent: only capacity is judged. @throws OpError */
+  forecast?(
+    nodes: readonly string[],
+  ): Promise<readonly import('./planning/failure-forecast.ts').FailureForecast[]>;
   /** Member numbers of the voters, both halves of a joint configuration. */
   voters(): readonly number[];
   /** uuid of the node that leads. */
@@ -161,6 +165,8 @@ export interface LiveNode extends DiskSpace {
   /** Absent if the node has only one NUMA node, or runs an older release. */
   readonly numa?: readonly import('../drivers/hypervisor/types.ts').NumaResources[];
   readonly hugetlbfs?: readonly string[];
+  /** Absent if the node has mounted no huge pages, or runs an older release. */
+  readonly huge_pages?: readonly import('../drivers/hypervisor/types.ts').HugePages[];
   /** The node's own {@link DiskSpace} is that of the file storage directory. Absent: no enabled template uses a volume group, or it is not measured yet. */
   readonly volume_group?: DiskSpace & {
     /** With exclusive storage: its physical volumes, and the empty ones. */
@@ -330,6 +336,7 @@ export interface OpContext {
   readonly ports: Pick<
     OpsPorts,
     | 'placement'
+    | 'forecast'
     | 'query'
     | 'live'
     | 'evidence'

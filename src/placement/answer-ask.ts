@@ -16,6 +16,7 @@ import {
 } from './allocate/allocate.ts';
 import { byScore, chooseGroup } from './allocate/allocate-group.ts';
 import { disk_templates } from './formats/names.ts';
+import { whyNoClaim } from './model/claims.ts';
 import type { InstancePolicy, PlacementCluster, PlacementInstance } from './model/cluster.ts';
 import { troubledNodes } from './model/obstacles.ts';
 import { withOtherCpu } from './model/same-cpu.ts';
@@ -190,7 +191,8 @@ function placeOnUsable(
       may_force,
     });
   const unlike = withOtherCpu(cluster, index, source);
-  const { with_problem, with_obstacle, unable } = troubledNodes(cluster, index);
+  const isTaken = (node: number): boolean => whyNoClaim(table, index, node) !== null;
+  const { with_problem, with_obstacle, unable } = troubledNodes(cluster, index, isTaken);
   const preferring = (avoided: ReadonlySet<number>, may_force: boolean): PlacementAnswer | null => {
     const found = avoided.size === 0 ? null : searchWithout(avoided, may_force);
     return found?.nodes?.length ? found : null;

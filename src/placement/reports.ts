@@ -6,6 +6,7 @@
 
 import { type AllocatorTrial, tryAllocator } from './allocate/allocator-trial.ts';
 import { type EvacuationPlan, type EvacuationRequest, evacuationPlan } from './allocate/evacuation-plan.ts';
+import { type FailoverAsk, type FailoverPlan, failoverPlans } from './allocate/failover-plans.ts';
 import { type BalancePlan, type BalancePlanRequest, balancePlan } from './balance/balance-plan.ts';
 import { type ClusterReport, type ReportAsk, reportCluster } from './capacity/cluster-report.ts';
 import { type RebootPlanAnswer, type RebootPlanRequest, rebootPlan } from './maintenance/reboot-plan.ts';
@@ -16,6 +17,7 @@ export type Report =
   | ({ readonly type: 'allocator' } & AllocatorTrial)
   | ({ readonly type: 'capacity' } & ReportAsk)
   | { readonly type: 'stranded'; readonly nodes: readonly string[] }
+  | { readonly type: 'failovers'; readonly asks: readonly FailoverAsk[] }
   | ({ readonly type: 'reboots' } & RebootPlanRequest)
   | ({ readonly type: 'balance' } & BalancePlanRequest)
   | ({ readonly type: 'evacuation' } & EvacuationRequest);
@@ -24,6 +26,7 @@ export interface ReportResults {
   readonly allocator: string;
   readonly capacity: ClusterReport;
   readonly stranded: readonly Stranded[];
+  readonly failovers: readonly FailoverPlan[];
   readonly reboots: RebootPlanAnswer;
   readonly balance: BalancePlan;
   readonly evacuation: EvacuationPlan;
@@ -40,6 +43,8 @@ export function makeReport(view: PlacementView, ask: Report): ReportResults[keyo
       return reportCluster(view, ask);
     case 'stranded':
       return strandedBy(view.cluster, ask.nodes);
+    case 'failovers':
+      return failoverPlans(view, ask.asks);
     case 'reboots':
       return rebootPlan(view, ask);
     case 'balance':

@@ -22,7 +22,7 @@ const uncheckedNodes = ({ checks = [] }: WhatIf): readonly string[] =>
   checks.flatMap(({ node, age_s }) => (age_s === null ? node : []));
 
 function outcomes(answer: WhatIf): Outcome[] {
-  const { restarted, stay_down, stopped, lose_replica, quorum } = answer;
+  const { restarted, stay_down, stopped, lose_replica, stalled = [], quorum } = answer;
   const unchecked = uncheckedNodes(answer);
   const replica_note = quorum.survives ? 'it cannot fail over until it has a secondary replica again' : null;
   return [
@@ -37,9 +37,10 @@ function outcomes(answer: WhatIf): Outcome[] {
         note: warning,
       }),
     ),
-    ...lose_replica.map(
-      (name): Outcome => ({ name, label: 'Loses its replica', tone: 'warn', note: replica_note }),
-    ),
+    ...stalled.map(({ name, reason }): Outcome => ({ name, label: 'Stalls', tone: 'bad', note: reason })),
+    ...lose_replica
+      .filter((name) => !stalled.some((one) => one.name === name))
+      .map((name): Outcome => ({ name, label: 'Loses its replica', tone: 'warn', note: replica_note })),
     ...stopped.map((name): Outcome => ({ name, label: 'Stays stopped', tone: 'neutral', note: null })),
   ];
 }
@@ -66,6 +67,7 @@ function Summary({ answer }: { readonly answer: WhatIf }) {
       <Notice tone="bad">
         <strong>The cluster would lose its quorum.</strong> With {voters} left, nothing would fail over, and
         HA-managed guests would pause on all nodes.
+        {answer.quorum_reason && ` The cause is that ${answer.quorum_reason}.`}
       </Notice>
     );
   return (

@@ -1,5 +1,5 @@
 import { useSignal } from '@preact/signals';
-import type { Health, Problem } from '../../src/node/services/health/health-types.ts';
+import type { GroupedProblem, Health } from '../../src/node/services/health/health-types.ts';
 import { Badge } from '../components/badge.tsx';
 import { Button, CopyButton } from '../components/button.tsx';
 import { Icon } from '../components/icon.tsx';
@@ -32,11 +32,23 @@ export function Verdict({
   );
 }
 
-function ProblemItem({
-  problem: { kind, severity, subject, text, next, command, since },
-}: {
-  readonly problem: Problem;
-}) {
+function Effects({ problem: { effects = [], effects_omitted = 0 } }: { readonly problem: GroupedProblem }) {
+  if (effects.length + effects_omitted === 0) return null;
+  return (
+    <details class="effects" open={effects.length <= first_shown}>
+      <summary>{plural(effects.length + effects_omitted, 'consequence')}</summary>
+      {effects.map(({ id, subject, text }) => (
+        <div key={id}>
+          {subject.type === 'cluster' ? text : <a href={href(`${subject.type}s`, subject.name)}>{text}</a>}
+        </div>
+      ))}
+      {effects_omitted > 0 && <div class="muted">{effects_omitted} more are not shown.</div>}
+    </details>
+  );
+}
+
+function ProblemItem({ problem }: { readonly problem: GroupedProblem }) {
+  const { kind, severity, subject, text, next, command, since } = problem;
   const [headline, ...details] = text.split(/(?<=\.) /);
   return (
     <li>
@@ -50,6 +62,7 @@ function ProblemItem({
           </div>
         )}
         <RunbookLink kind={kind} text={text} />
+        <Effects problem={problem} />
       </div>
       <div class="problem-side">
         {subject.type !== 'cluster' && <a href={href(`${subject.type}s`, subject.name)}>{subject.name}</a>}

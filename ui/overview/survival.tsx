@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 import type { Health } from '../../src/node/services/health/health-types.ts';
 import { Links } from '../components/links.tsx';
 import { Stat } from '../components/page.tsx';
+import { plural } from '../format.ts';
 
 function verdictOf({
   nodes,
@@ -14,14 +15,20 @@ function verdictOf({
   // The last result says nothing while no guest can fail over.
   if (stale_s !== null) return ['Unknown'];
   if (problems.some(({ kind }) => kind === 'failover-held')) return ['No', 'Automatic failover is on hold'];
-  const out_of_sync = problems.flatMap(({ kind, subject }) =>
-    kind === 'replica-out-of-sync' ? subject.name : [],
-  );
-  if (out_of_sync.length > 0)
+  // A replica that is out of sync is news, while guests on local disks are a lasting choice.
+  const out_of_sync = problems
+    .flatMap((problem) => [problem, ...(problem.effects ?? [])])
+    .flatMap(({ kind, subject }) => (kind === 'replica-out-of-sync' ? subject.name : []));
+  const { count = 0, first = [] } =
+    out_of_sync.length > 0
+      ? { count: out_of_sync.length, first: out_of_sync }
+      : (redundancy.unprotected ?? {});
+  if (count > 0)
     return [
       'No',
       <>
-        <Links to="instances" names={out_of_sync} /> would stay down
+        {count > first.length ? plural(count, 'guest') : <Links to="instances" names={first} />} would stay
+        down
       </>,
     ];
   // The causes above make this false too, but their hints say more.
@@ -32,7 +39,7 @@ function verdictOf({
         Not a failure of <Links to="nodes" names={redundancy.failing} />
       </>,
     ];
-  return redundancy.survives ? ['Yes', 'There is N+1 capacity for HA-managed guests'] : ['Unknown'];
+  return redundancy.survives ? ['Yes', 'Every running guest would restart'] : ['Unknown'];
 }
 
 export function Survival({ health }: { readonly health: Health }) {

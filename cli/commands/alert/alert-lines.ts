@@ -1,6 +1,7 @@
 /** What `skein alert list` and `skein alert target list` print. */
 
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
+import type { Problem } from '../../../src/node/services/health/health-types.ts';
 import { runbookLink, runbookOf, type Trouble } from '../../../src/text/runbooks.ts';
 import { formatTable } from '../../output/table.ts';
 
@@ -28,19 +29,26 @@ function runbookLines(trouble: Trouble, manual_url: string | null): readonly str
   return runbook === null ? [] : [`  Runbook: ${runbookLink(runbook, manual_url)}`];
 }
 
+const effectLine = ({ kind, text, command }: Problem): string =>
+  `    - ${kind}: ${text}${command === null ? '' : ` Try: ${command}`}`;
+
 export function problemLines(
   { problems, problems_omitted, raised }: Listing,
   manual_url: string | null = null,
 ): readonly string[] {
   if (problems.length === 0) return ['The cluster has no problems.', ''];
-  const lines = problems.flatMap(({ id, kind, severity, since, text, next, command }) => [
-    `${severity.toUpperCase()} ${kind}${since === null ? '' : ` since ${timeText(since)}`}${raised.includes(id) ? ' (alert raised)' : ''}`,
-    `  ${text}`,
-    `  ${next}`,
-    ...(command === null ? [] : [`  Try: ${command}`]),
-    ...runbookLines({ kind, text }, manual_url),
-    '',
-  ]);
+  const lines = problems.flatMap(
+    ({ id, kind, severity, since, text, next, command, effects = [], effects_omitted }) => [
+      `${severity.toUpperCase()} ${kind}${since === null ? '' : ` since ${timeText(since)}`}${raised.includes(id) ? ' (alert raised)' : ''}`,
+      `  ${text}`,
+      `  ${next}`,
+      ...(command === null ? [] : [`  Try: ${command}`]),
+      ...runbookLines({ kind, text }, manual_url),
+      ...effects.map(effectLine),
+      ...(effects_omitted ? [`    and ${effects_omitted} more`] : []),
+      '',
+    ],
+  );
   return problems_omitted === 0
     ? lines
     : [...lines, `Further problems that are not shown: ${problems_omitted}`, ''];

@@ -32,14 +32,17 @@ export function capacityLines(report: ClusterReport, all: boolean): readonly str
       ...group.tiered.map((tier) => `  or ${countText(tier)}`),
     ];
   });
-  const losses = report.losses.flatMap(({ name, nodes, instances, homeless }) => {
+  const losses = report.losses.flatMap(({ name, nodes, instances, homeless, quorum_lost }) => {
     const [fails, its] = nodes.length === 1 ? ['fails', 'its'] : ['fail', 'their'];
+    const quorum = quorum_lost ? [`If ${name} ${fails}, the cluster loses its quorum: ${quorum_lost}.`] : [];
     if (homeless.length === 0) {
+      if (quorum_lost) return quorum;
       return all
         ? [`If ${name} ${fails}, ${its} ${counted(instances, 'instance')} can be restarted elsewhere.`]
         : [];
     }
     return [
+      ...quorum,
       `If ${name} ${fails}, ${homeless.length} of ${its} ${counted(instances, 'instance')} cannot be restarted elsewhere:`,
       ...homeless.map(({ text }) => `  ${text}`),
     ];

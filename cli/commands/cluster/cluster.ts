@@ -76,7 +76,12 @@ function verifyOp(options: VerifyOptions): OpInput {
 }
 
 /** Prints what a verification found: a list of [etype, ecode, kind, name, text], alone or beside a verdict. */
-function printFindings(session: Session, result: unknown, codes: boolean): ExitStatus {
+function printFindings(
+  session: Session,
+  result: unknown,
+  codes: boolean,
+  notices: readonly string[],
+): ExitStatus {
   const record = typeof result === 'object' && result !== null ? (result as Record<string, unknown>) : {};
   const lists = [result, ...Object.values(record)];
   const findings = lists.find(
@@ -84,11 +89,19 @@ function printFindings(session: Session, result: unknown, codes: boolean): ExitS
       Array.isArray(list) && list.length > 0 && list.every((item) => Array.isArray(item) && item.length >= 4),
   );
   const keyOf = ([type, , kind, name]: readonly unknown[]) => `${type === 'ERROR' ? 0 : 1} ${kind} ${name}`;
-  const sorted = findings?.toSorted((a, b) => keyOf(a).localeCompare(keyOf(b), 'en', { numeric: true }));
-  for (const [type, code, kind, name, text] of sorted ?? []) {
-    session.print(codes ? [type, code, kind, name, text].join(':') : `${type}: ${kind} ${name}: ${text}`);
-    if (!codes) session.troubles.push({ text: String(text) });
-  }
+  const sorted = (findings ?? []).toSorted((a, b) =>
+    keyOf(a).localeCompare(keyOf(b), 'en', { numeric: true }),
+  );
+  const causeOf = (finding: readonly unknown[]) => (codes ? undefined : findings?.[Number(finding[5])]);
+  const effects = Map.groupBy(sorted, causeOf);
+  for (const cause of effects.get(undefined) ?? [])
+    for (const finding of [cause, ...(effects.get(cause) ?? [])]) {
+      const [type, code, kind, name, text] = finding;
+      const lead = finding === cause ? `${type}:` : '  -';
+      session.print(codes ? [type, code, kind, name, text].join(':') : `${lead} ${kind} ${name}: ${text}`);
+      if (!codes) session.troubles.push({ text: String(text) });
+    }
+  for (const notice of notices) session.terminal.err(`${notice}\n`);
   const verdict = Object.values(record).find((value) => typeof value === 'boolean');
   const failed =
     verdict === undefined ? (findings ?? []).some(([type]) => type === 'ERROR') : verdict === false;
@@ -100,10 +113,15 @@ function printFindings(session: Session, result: unknown, codes: boolean): ExitS
   return failed ? exit_status.failure : exit_status.ok;
 }
 
+/** Notices are only in the job's log, in the form that Ganeti gives them. */
+const noticesOf = ({ ops }: Job): readonly string[] =>
+  (ops[0]?.log ?? []).map((entry) => String(entry[3])).filter((line) => line.startsWith('NOTICE: '));
+
 async function verify(session: Session, options: VerifyOptions): Promise<ExitStatus> {
   let found: ExitStatus = exit_status.ok;
   const print = (job: Job): void => {
-    found = printFindings(session, job.ops[0]?.result, options.errorCodes === true);
+    const notices = options.verbose ? [] : noticesOf(job);
+    found = printFindings(session, job.ops[0]?.result, options.errorCodes === true, notices);
   };
   // The job's log repeats the findings, so it is shown only on request.
   const status = await submitJobs(session, [[verifyOp(options)]], options, {

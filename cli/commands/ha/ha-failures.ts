@@ -7,24 +7,30 @@ import type { Register } from '../../runtime/register.ts';
 export function whatIfLines({
   node,
   quorum,
+  quorum_reason,
   restarted,
   stay_down,
   stopped,
   lose_replica,
+  stalled = [],
   checks = [],
 }: WhatIf): string[] {
-  const voters = `${quorum.voters_left} of ${quorum.voters} voters would be left`;
+  const voters = `${quorum.voters_left} of ${quorum.voters} voters would be left${quorum_reason ? `, and ${quorum_reason}` : ''}`;
+  const stalls = new Set(stalled.map(({ name }) => name));
   return [
     `If ${node} failed now:`,
     quorum.survives
       ? `  The cluster would keep its quorum: ${voters}.`
-      : `  The cluster would lose its quorum: ${voters}. HA-managed guests would pause on all nodes.`,
+      : `  The cluster would lose its quorum: ${voters}. Nothing could be changed or repaired.`,
     ...restarted.map(
       ({ name, to, warning }) => `  ${name} would restart on ${to}${warning ? ` (${warning})` : ''}.`,
     ),
     ...stay_down.map(({ name, reason }) => `  ${name} would stay down: ${reason}.`),
     ...stopped.map((name) => `  ${name} is stopped, and would stay on ${node}.`),
-    ...lose_replica.map((name) => `  ${name} would lose its secondary replica.`),
+    ...stalled.map(({ name, reason }) => `  ${name} would stall: ${reason}.`),
+    ...lose_replica
+      .filter((name) => !stalls.has(name))
+      .map((name) => `  ${name} would lose its secondary replica.`),
     ...checks.map(({ node: target, age_s }) =>
       age_s === null
         ? `  ${target} has no current result of its start checks; run skein cluster verify.`

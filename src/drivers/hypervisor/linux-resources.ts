@@ -6,8 +6,10 @@ import {
   hugeMounts,
   knownCpuTopology,
   numaMemory,
+  unreservedHugeMib,
 } from '../process/cpu-topology.ts';
-import type { HostResources, NumaResources } from './types.ts';
+import { steadyMs } from '../process/steady-clock.ts';
+import type { HostResources, HugePages, NumaResources } from './types.ts';
 
 type Cpus = Pick<HostResources, 'cpus' | 'topology'>;
 
@@ -34,8 +36,22 @@ function readNuma(): readonly NumaResources[] {
   });
 }
 
+/** A host with many guests has a long table of mounts, so it is not read for every report. */
+const mounts_age_ms = 30_000;
+let known_mounts: { readonly at_ms: number; readonly mounts: ReturnType<typeof hugeMounts> } | undefined;
+
+function readHugePages(): readonly HugePages[] {
+  if (known_mounts === undefined || steadyMs() - known_mounts.at_ms > mounts_age_ms)
+    known_mounts = { at_ms: steadyMs(), mounts: hugeMounts() };
+  return [...Map.groupBy(known_mounts.mounts, ({ page_kib }) => page_kib)].map(([page_kib, mounts]) => ({
+    paths: mounts.map(({ path }) => path),
+    free_mib: unreservedHugeMib(page_kib),
+  }));
+}
+
 export async function linuxResources(): Promise<HostResources> {
   known_cpus ??= readCpus();
+  const huge_pages = readHugePages();
   // Synchronous, so that a lease renewal never waits for a thread pool that hanging storage has used up.
   const text = readFileSync('/proc/meminfo', 'latin1');
   const mib = (name: string): number =>
@@ -44,6 +60,7 @@ export async function linuxResources(): Promise<HostResources> {
     total_memory_mib: mib('MemTotal'),
     free_memory_mib: mib('MemAvailable'),
     ...known_cpus,
+    ...(huge_pages.length > 0 && { huge_pages }),
     ...((known_cpus.topology?.numa_nodes ?? 1) > 1 && {
       numa: readNuma(),
       hugetlbfs: hugeMounts().map(({ path }) => path),

@@ -148,6 +148,14 @@ export interface HostResources {
   readonly numa?: readonly NumaResources[];
   /** With `numa`: the mount points of huge pages. */
   readonly hugetlbfs?: readonly string[];
+  /** Undefined if no huge pages are mounted. */
+  readonly huge_pages?: readonly HugePages[];
+}
+
+/** The huge pages of one size, and where they are mounted. */
+export interface HugePages {
+  readonly paths: readonly string[];
+  readonly free_mib: number;
 }
 
 export interface NumaResources {
@@ -582,6 +590,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   variableTemplate?(role: DiskRole): Promise<Uint8Array>;
   /** Rejects if this host lacks a file that the parameters name. */
   checkPaths?(hvparams: GuestSpec['hvparams']): Promise<void>;
+  /** Rejects if this host lacks a CPU, a device, an address or a memory directory that the parameters name. */
+  checkHardware?(hvparams: GuestSpec['hvparams']): Promise<void>;
   /**
    * Rejects if this host cannot provide the machine type, accelerator or CPU that the parameters ask for.
    * @param running for a guest that is to migrate here, the result of {@link platformOf} on its host

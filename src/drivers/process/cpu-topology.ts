@@ -94,6 +94,16 @@ export function freeHugeMib(node: number, page_kib?: number, sys = '/sys/devices
   return Math.floor(free_kib / 1024);
 }
 
+/** MiB in huge pages of one size that a new process can have, including those that the kernel may add on demand. */
+export function unreservedHugeMib(page_kib: number, root = '/sys/kernel/mm/hugepages'): number {
+  function pages(name: string): number {
+    const path = join(root, `hugepages-${page_kib}kB`, `${name}_hugepages`);
+    return existsSync(path) ? Number(readFileSync(path, 'latin1')) : 0;
+  }
+  const on_demand = Math.max(0, pages('nr_overcommit') - pages('surplus'));
+  return Math.floor(((pages('free') - pages('resv') + on_demand) * page_kib) / 1024);
+}
+
 /** Where hugetlbfs is mounted, and with which size of pages. */
 export function hugeMounts(
   mounts = readFileSync('/proc/self/mounts', 'utf8'),

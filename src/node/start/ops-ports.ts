@@ -13,6 +13,7 @@ import { type VerbName, verbTraits } from '../../ops/verbs/node-verbs.ts';
 import type { Env } from '../../runtime/env.ts';
 import { sleep } from '../../runtime/sleep.ts';
 import type { Mesh } from '../base/typed-mesh.ts';
+import { forecastFailures } from '../cluster/ha/what-if.ts';
 import { CommandRefused } from '../cluster/leader/command-refused.ts';
 import { measuredLoad } from '../services/monitor/measured-load.ts';
 import { surveyProviders } from '../services/query/fields/provider-fields.ts';
@@ -56,6 +57,17 @@ export interface OpsPortsDeps {
 
 export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
   const { env, state, replica, mesh } = deps;
+
+  const placement = createPlacementQueue({ state, engine: deps.placement, live: deps.live });
+
+  function liveNodes(): ReadonlyMap<string, LiveNode> {
+    const live = new Map<string, LiveNode>();
+    for (const { uuid } of state.list('nodes')) {
+      const report = deps.live(uuid);
+      if (report) live.set(uuid, report);
+    }
+    return live;
+  }
 
   /** A node that hangs answers nothing: evidence of its loss must end the wait. */
   function watchEvidence(node_uuid: string, lost: AbortController): () => void {
@@ -133,15 +145,17 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
         );
       return problems.map((text) => `node ${node.name}: ${text}`);
     },
-    placement: createPlacementQueue({ state, engine: deps.placement, live: deps.live }),
+    placement,
+    forecast(uuids) {
+      const { leader, configuration } = replica.status();
+      const view = { state, live: liveNodes(), leader, voters: configuration.voters, wall_s: env.wall_s() };
+      const nodes = uuids.flatMap((uuid) => state.get('nodes', uuid) ?? []);
+      return forecastFailures(view, nodes, (asks) => placement.report({ type: 'failovers', asks }));
+    },
     measuredLoad: () => measuredLoad(deps),
     async query(question) {
       const { leader, configuration } = replica.status();
-      const live = new Map<string, LiveNode>();
-      for (const { uuid } of state.list('nodes')) {
-        const report = deps.live(uuid);
-        if (report) live.set(uuid, report);
-      }
+      const live = liveNodes();
       const world = { state, live, leader, voters: configuration.voters, wall_s: env.wall_s(), ganeti: true };
       if ('filter' in question && question.what === 'extstorage')
         return answerJob({ ...world, providers: await surveyProviders(deps, world) }, question);

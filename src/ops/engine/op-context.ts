@@ -204,6 +204,7 @@ function sessionPorts(session: Session): OpContext['ports'] {
     barLease: (node) => session.barLease(node),
     measuredLoad: async () => session.wait(ports.measuredLoad?.() ?? Promise.resolve({})),
     removeMember: (member) => session.wait(ports.removeMember(member)),
+    ...(ports.forecast && { forecast: (nodes) => session.wait(ports.forecast!(nodes)) }),
     voters: () => ports.voters(),
     leader: () => ports.leader(),
   };

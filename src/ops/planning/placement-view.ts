@@ -32,6 +32,7 @@ import type { Choice, ChosenInstance, MakingChoice, NewChoice } from '../placeme
 import type { LiveNode } from '../types.ts';
 import { countedMemory } from './ballooning.ts';
 import { canMigrate } from './can-migrate.ts';
+import { claimsField } from './claims-view.ts';
 import { memoryPath, numaRows } from './numa-view.ts';
 import { currentProblems, type ObstacleFinder, obstacleFinder, unmetRequirements } from './obstacles.ts';
 import { instancePolicy } from './placement-policy.ts';
@@ -284,8 +285,11 @@ function placed(
 ): Placed {
   const status = statusOf(instance, guest !== undefined, starts);
   const obstacles = stored && obstaclesOf(stored);
+  const wanted = wantedInstance(cluster, instance, disks, status);
   const row = {
-    ...wantedInstance(cluster, instance, disks, status),
+    ...wanted,
+    ...claimsField(cluster, instance),
+    ...(guest && wanted.mem_path !== undefined && { has_memory: true as const }),
     ...(stored?.guarded && status === 'running' && { is_ha_managed: true as const }),
     ...(obstacles && { obstacles }),
     memory_mib: countedMemory(state, instance, node, guest),
@@ -390,6 +394,7 @@ function nodeRow(
     ...(report?.threads_per_core === undefined ? {} : { threads_per_core: report.threads_per_core }),
     ...(report?.numa_nodes === undefined ? {} : { numa_nodes: report.numa_nodes }),
     ...(report?.numa && { numa: numaRows(report), hugetlbfs: report.hugetlbfs ?? [] }),
+    ...(report?.huge_pages && { huge_pages: report.huge_pages }),
     cpu_speed: Number(nd['cpu_speed'] ?? 1),
     ...(node.cpu_support?.[0]?.accel === 'kvm' && { cpu_kind: cpuKind(node.cpu_support[0]) }),
     ...(place.has_problem && { has_problem: true }),

@@ -10,6 +10,7 @@ import { placeElsewhere, withoutPolicies } from '../answer-ask.ts';
 import type { MoveStep } from '../formats/iallocator-answer.ts';
 import type { EvacuationMode } from '../formats/iallocator-format.ts';
 import type { Named } from '../maintenance/maintenance-plan.ts';
+import { whyNoClaim } from '../model/claims.ts';
 import {
   failureName,
   type HowItMoves,
@@ -90,7 +91,8 @@ export function evacuationPlan(
   const leaveOne = (index: number, allowed: (primary: number) => boolean): readonly MoveStep[] | string => {
     const { template, name, uuid } = cluster.instances[index]!;
     const wanted = targets?.get(name) ?? to;
-    const whyUnable = (at: number): string | null => (try_unable ? null : whyNoStart(cluster, index, at));
+    const whyUnable = (at: number): string | null =>
+      try_unable ? null : (whyNoStart(cluster, index, at) ?? whyNoClaim(table, index, at));
     if (mirrorKind[template] === 'internal') {
       const secondary = table.secondary[index]!;
       const unable = secondary < 0 ? null : whyUnable(secondary);

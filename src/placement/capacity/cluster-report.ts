@@ -55,6 +55,8 @@ export interface LossReport {
     readonly short_disk_mib: number;
     readonly text: string;
   }[];
+  /** Why the cluster would lose its quorum; absent if it would keep it. The agent adds this. */
+  readonly quorum_lost?: string;
 }
 
 export interface ClusterReport {

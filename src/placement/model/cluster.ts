@@ -88,6 +88,8 @@ export interface PlacementNode {
   readonly numa?: readonly PlacementNuma[];
   /** With `numa`: the mount points of its huge pages. */
   readonly hugetlbfs?: readonly string[];
+  /** Absent if it has mounted none, or does not report them. Skein's own. */
+  readonly huge_pages?: readonly HugePool[];
   readonly cpu_speed: number;
   /** Equal for nodes with identical CPUs; absent if it is not known. Skein's own. */
   readonly cpu_kind?: string;
@@ -106,6 +108,12 @@ export interface PlacementNode {
   readonly cpu_load?: number;
   /** Where it is, beside what its tags say: `rack:r7`, `room:a`; a level and a domain. Skein's own; empty: not known. */
   readonly failure_domains: readonly string[];
+}
+
+/** The huge pages of one size, and where they are mounted. */
+export interface HugePool {
+  readonly paths: readonly string[];
+  readonly free_mib: number;
 }
 
 export interface PlacementNuma {
@@ -185,6 +193,10 @@ export interface PlacementInstance {
   readonly obstacles?: Obstacles;
   /** The directory that backs its memory. Skein's own. */
   readonly mem_path?: string;
+  /** With `mem_path`: its guest runs on its primary node, whose figures therefore count its memory. */
+  readonly has_memory?: true;
+  /** What only one guest on a node can have, such as `TCP port 5901`. Skein's own. */
+  readonly claims?: readonly string[];
 }
 
 /** What a move does to an instance: it goes on running, is stopped and started there, or does not run anyway. */

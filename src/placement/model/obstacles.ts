@@ -16,15 +16,18 @@ export function whyNoStart(cluster: PlacementCluster, instance: number, node: nu
   return obstacle?.prevents_start ? obstacleText(obstacle) : null;
 }
 
-/** The nodes that a move avoids while another will do. Each set includes the next, which has the worse problems. */
+/**
+ * The nodes that a move avoids while another will do. Each set includes the next, which has the worse problems.
+ * @param isTaken whether other guests have what this one claims on a node
+ */
 export function troubledNodes(
   cluster: PlacementCluster,
   instance: number,
+  isTaken: (node: number) => boolean = () => false,
 ): Readonly<Record<'with_problem' | 'with_obstacle' | 'unable', ReadonlySet<number>>> {
   const where = (test: (node: number) => unknown) => new Set([...cluster.nodes.keys()].filter(test));
-  return {
-    with_problem: where((node) => cluster.nodes[node]!.has_problem || obstacleOn(cluster, instance, node)),
-    with_obstacle: where((node) => obstacleOn(cluster, instance, node)),
-    unable: where((node) => obstacleOn(cluster, instance, node)?.prevents_start),
-  };
+  const unable = where((node) => obstacleOn(cluster, instance, node)?.prevents_start || isTaken(node));
+  const with_obstacle = where((node) => unable.has(node) || obstacleOn(cluster, instance, node));
+  const with_problem = where((node) => with_obstacle.has(node) || cluster.nodes[node]!.has_problem);
+  return { with_problem, with_obstacle, unable };
 }

@@ -1,6 +1,6 @@
 /** N+1 as `cluster verify` asks it: which guests that run could not go on, with their data, if their node were lost. */
 
-import type { PlacementCluster } from '../model/cluster.ts';
+import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import { obstacleOn, obstacleText } from '../model/obstacles.ts';
 import { buildTable, mark, undoTo } from '../model/table.ts';
 import { soundRules } from '../rules/table-rules.ts';
@@ -15,17 +15,20 @@ export interface Stranded {
   readonly node_name: string;
   /** One for each instance that would find no place. */
   readonly reasons: readonly string[];
-  /** Absent if capacity is what they lack. */
-  readonly cause?: 'obstacles' | 'rules';
+  /** Absent if capacity is what they lack. `paths`: the leader could not reach their target. */
+  readonly cause?: 'obstacles' | 'rules' | 'paths';
 }
 
-interface Barred {
-  readonly cause: NonNullable<Stranded['cause']>;
+/** Why one guest would not work after the loss of its node. */
+export interface Shortfall {
+  readonly instance: Pick<PlacementInstance, 'name' | 'uuid'>;
+  /** It names the instance. */
   readonly text: string;
+  readonly cause: 'capacity' | 'storage' | 'obstacles' | 'rules' | 'paths';
 }
 
 /** Why a guest has no other node, however much capacity there is; null if it has one. */
-function whyBarred(redundancy: Redundancy, node: number, resident: Resident): Barred | null {
+function whyBarred(redundancy: Redundancy, node: number, resident: Resident): Shortfall | null {
   const { table } = redundancy;
   const { index, instance, rescue, secondary } = resident;
   if (instance.obstacles === undefined && table.rules === null) return null;
@@ -37,13 +40,13 @@ function whyBarred(redundancy: Redundancy, node: number, resident: Resident): Ba
     const obstacle = obstacleOn(table.cluster, index, target);
     if (obstacle === undefined) continue;
     const why = `${table.cluster.nodes[target]!.name} ${obstacleText(obstacle)}`;
-    return { cause: 'obstacles', text: `${instance.name} has no working node to go to; ${why}` };
+    return { instance, cause: 'obstacles', text: `${instance.name} has no working node to go to; ${why}` };
   }
   if (is_replicated) return null;
-  return { cause: 'rules', text: `the placement rules of ${instance.name} allow no other node` };
+  return { instance, cause: 'rules', text: `the placement rules of ${instance.name} allow no other node` };
 }
 
-function barredOn(redundancy: Redundancy, node: number): readonly Barred[] {
+function barredOn(redundancy: Redundancy, node: number): readonly Shortfall[] {
   const { table, residents } = redundancy;
   const here = residents.on[node]!;
   const start = mark(table);
@@ -55,9 +58,12 @@ function barredOn(redundancy: Redundancy, node: number): readonly Barred[] {
 
 /**
  * Instances without `auto_balance`, and those whose disks are on their node alone, take their room where they are and need none
- * elsewhere, as in Ganeti. @param judged uuids of nodes
+ * elsewhere, as in Ganeti. @param judged uuids of nodes @returns by the uuid of each of them
  */
-export function strandedBy(cluster: PlacementCluster, judged: readonly string[]): readonly Stranded[] {
+export function shortfallsOf(
+  cluster: PlacementCluster,
+  judged: readonly string[],
+): ReadonlyMap<string, readonly Shortfall[]> {
   const table = buildTable(cluster, { rules: soundRules(cluster) });
   const residents = readResidents(table);
   for (const [node, here] of residents.on.entries())
@@ -66,12 +72,35 @@ export function strandedBy(cluster: PlacementCluster, judged: readonly string[])
         moveOut(residents, node, instance);
   const redundancy = openRedundancy(table, residents, [...cluster.nodes.keys()], { only_online: true });
   const wanted = new Set(judged);
-  return cluster.nodes.flatMap(({ uuid, name }, node) => {
-    if (!wanted.has(uuid)) return [];
+  const found = new Map<string, readonly Shortfall[]>();
+  for (const [node, { uuid }] of cluster.nodes.entries()) {
+    if (!wanted.has(uuid)) continue;
     const homeless = bears(redundancy, [node]) ? [] : lossOf(redundancy, [node]).homeless;
-    const barred = barredOn(redundancy, node);
-    const reasons = [...homeless, ...barred].map(({ text }) => text);
-    if (reasons.length === 0) return [];
-    return { node_name: name, reasons, ...(homeless.length === 0 && { cause: barred[0]!.cause }) };
-  });
+    const short = homeless.map(
+      ({ instance, text, short_disk_mib }): Shortfall => ({
+        instance,
+        text,
+        cause: short_disk_mib > 0 ? 'storage' : 'capacity',
+      }),
+    );
+    found.set(uuid, [...short, ...barredOn(redundancy, node)]);
+  }
+  return found;
+}
+
+const ranks = ['capacity', 'storage', 'obstacles', 'paths', 'rules'];
+
+/** Empty if nothing is short. The first reason is the one that the cause stands for. */
+export function toStranded(node_name: string, shortfalls: readonly Shortfall[]): readonly Stranded[] {
+  const sorted = shortfalls.toSorted((a, b) => ranks.indexOf(a.cause) - ranks.indexOf(b.cause));
+  const cause = sorted[0]?.cause;
+  if (cause === undefined) return [];
+  const reasons = sorted.map(({ text }) => text);
+  return [{ node_name, reasons, ...(cause !== 'capacity' && cause !== 'storage' && { cause }) }];
+}
+
+/** {@link shortfallsOf} in words. */
+export function strandedBy(cluster: PlacementCluster, judged: readonly string[]): readonly Stranded[] {
+  const found = shortfallsOf(cluster, judged);
+  return cluster.nodes.flatMap(({ uuid, name }) => toStranded(name, found.get(uuid) ?? []));
 }

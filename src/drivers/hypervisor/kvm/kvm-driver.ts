@@ -34,6 +34,7 @@ import { changeNicLimits } from './hardware/nic-limits.ts';
 import { KvmResize } from './hardware/resize.ts';
 import { screenAddress, screenPort, spiceEndpoint } from './hardware/screen.ts';
 import { type CpuModels, createCpuModels } from './host/cpu-support.ts';
+import { checkHardware } from './host/hardware-check.ts';
 import { cpuOf, createPlatformCheck } from './host/platform.ts';
 import { createQemuChoice, type QemuChoice } from './host/qemu-choice.ts';
 import { HangWatch } from './hung-storage/hang-watch.ts';
@@ -96,7 +97,14 @@ const default_unplug_timeout_ms = 20_000;
 
 type HostChecks = Pick<
   KvmDriver,
-  'capabilities' | 'accelerator' | 'validate' | 'checkPaths' | 'checkPlatform' | 'cpuSupport' | 'dryStart'
+  | 'capabilities'
+  | 'accelerator'
+  | 'validate'
+  | 'checkPaths'
+  | 'checkHardware'
+  | 'checkPlatform'
+  | 'cpuSupport'
+  | 'dryStart'
 >;
 
 async function capabilities(choice: QemuChoice, networks: Networks): Promise<Capabilities> {
@@ -137,6 +145,7 @@ function hostChecks(options: KvmDriverOptions, choice: QemuChoice, models: CpuMo
       await checkAccount(hvparams);
       if (hvparams['kvm_path']) await choice.qemu(hvparams);
     },
+    checkHardware,
     async checkPlatform(hvparams, running) {
       await checkFirmwarePackages(hvparams);
       const qemu = await choice.qemu(hvparams);

@@ -1,106 +1,147 @@
 /**
  * Predicts what automatic repair would do if a node failed now. The rules are those of decide.ts, and the targets come
- * from the placement that a failover uses, in the order in which repair submits its jobs.
+ * from the placement that a failover uses, in the order in which repair submits its jobs. `ha what-if` shows the
+ * prediction for one node, and `cluster capacity`, `cluster verify` and the health report sum it up for all.
  */
 import type { StateView } from '../../../config/api.ts';
-import { lastResort } from '../../../config/ha/last-resort.ts';
-import { outlivesItsHost } from '../../../config/ha/protected.ts';
+import { nodesInSync } from '../../../config/ha/protected.ts';
+import { claimText, isOptional } from '../../../config/hypervisors/host-claims.ts';
+import { meta_key } from '../../../config/keys.ts';
 import type { Instance, Node } from '../../../config/model.ts';
+import { fillBeParams } from '../../../config/params.ts';
+import { clusterOf, isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { claimsOf } from '../../../ops/planning/claims-view.ts';
+import type { FailureForecast } from '../../../ops/planning/failure-forecast.ts';
 import { currentProblems, startChecksAge } from '../../../ops/planning/obstacles.ts';
-import { whyUnusable } from '../../../ops/planning/pick-node.ts';
-import type { LiveNode } from '../../../ops/types.ts';
-import type { EvacuationPlan } from '../../../placement/allocate/evacuation-plan.ts';
+import type { EvacuationMove } from '../../../placement/allocate/evacuation-plan.ts';
+import type { FailoverAsk, FailoverPlan } from '../../../placement/allocate/failover-plans.ts';
+import type { Shortfall } from '../../../placement/redundancy/stranded.ts';
 import type { WhatIf } from '../../services/api/plan-types.ts';
-import { inRepairOrder } from './decide.ts';
-import { disksOf, shouldFailOver, whyHeldBack } from './no-failover.ts';
+import { disksOf } from './no-failover.ts';
+import {
+  failoverAsk,
+  lastResortWarning,
+  type Outlook,
+  outlooks,
+  type PredictionView,
+  whyUnreachable,
+} from './outlook.ts';
 
-export interface WhatIfInput {
-  readonly state: StateView;
-  /** The member numbers of the voters. */
-  readonly voters: readonly number[];
-  readonly wall_s: number;
-  readonly live: ReadonlyMap<string, LiveNode>;
+export interface WhatIfInput extends PredictionView {
   /** Places these instances, in this order, in a cluster in which the node is down. */
-  place(instance_uuids: readonly string[], last_resorts: readonly string[]): Promise<EvacuationPlan>;
+  place(instance_uuids: readonly string[], last_resorts: readonly string[]): Promise<FailoverPlan>;
 }
 
-const isUp = ({ health }: Node): boolean => health === 'member' || health === 'returning';
-
 export async function whatIfNodeFails(input: WhatIfInput, node: Node): Promise<WhatIf> {
-  const { state, voters } = input;
-  const left = state
-    .list('nodes')
-    .filter((other) => other.uuid !== node.uuid && voters.includes(other.member) && isUp(other)).length;
-  const quorum = { survives: left > voters.length / 2, voters: voters.length, voters_left: left };
-  const owned = state.find('instances', `owner ${node.uuid}`).filter(({ forthcoming }) => !forthcoming);
-  const running = owned.filter(({ admin_state }) => admin_state === 'up').sort(inRepairOrder);
-  const reasons = new Map(
-    running.map((instance) => [instance.uuid, whyNoFailover(input, node, instance, quorum.survives)]),
-  );
-  const movable = running.filter(({ uuid }) => !reasons.get(uuid));
-  const last_resorts = new Map(movable.map((one) => [one.uuid, lastResortWarning(state, one)]));
-  const uuids = [...last_resorts.keys()];
-  const plan = await input.place(
-    uuids,
-    uuids.filter((uuid) => last_resorts.get(uuid) !== null),
-  );
+  const { state } = input;
+  const outlook = outlooks(input)([node]);
+  const { survives, voters, voters_left, reason: cause } = outlook.quorum;
+  const { only, last_resorts } = failoverAsk(input, node, outlook);
+  const plan = await input.place(only, last_resorts);
+  const reasons = new Map(outlook.left_down);
   for (const { instance, reason } of plan.stuck) reasons.set(instance.uuid, `no node can take it: ${reason}`);
-  const ageOn = (uuid: string): number | null => startChecksAge(input.live.get(uuid));
+  for (const { instance, to } of plan.moves) {
+    const reason = whyUnreachable(outlook.quorum, to);
+    if (reason !== null) reasons.set(instance.uuid, reason);
+  }
+  const moves = plan.moves.filter(({ instance }) => !reasons.has(instance.uuid));
+  const others = state.list('instances').filter(({ owner }) => owner.node !== node.uuid);
+  const stalled = survives ? [] : others.flatMap((other) => stallOf(state, other, node));
   return {
     node: node.name,
-    quorum,
-    restarted: plan.moves.map(({ instance, to, warning }) => {
-      const unknown = ageOn(to.uuid) === null && `it is not known whether ${to.name} can start it`;
-      const problem = currentProblems(state, input.live.get(to.uuid)).find(
-        ({ avoid, unmet, cuts_off }) => avoid && !unmet && !cuts_off,
-      );
-      const warnings = [
-        last_resorts.get(instance.uuid),
-        warning,
-        problem && `node ${to.name} ${problem.text}`,
-        unknown,
-      ].filter(Boolean);
-      return { name: instance.name, to: to.name, warning: warnings.join('; ') || null };
-    }),
-    checks: [...new Map(plan.moves.map(({ to }) => [to.uuid, to.name]))].map(([uuid, name]) => ({
-      node: name,
-      age_s: ageOn(uuid),
+    quorum: { survives, voters, voters_left },
+    ...(cause !== null && { quorum_reason: cause }),
+    restarted: moves.map((move) => ({
+      name: move.instance.name,
+      to: move.to.name,
+      warning: warningOf(input, node, move),
     })),
-    stay_down: running.flatMap(({ name, uuid }) => {
+    checks: [...new Map(moves.map(({ to }) => [to.uuid, to.name]))].map(([uuid, name]) => ({
+      node: name,
+      age_s: startChecksAge(input.live.get(uuid)),
+    })),
+    stay_down: outlook.running.flatMap(({ name, uuid }) => {
       const reason = reasons.get(uuid);
       return reason ? [{ name, reason }] : [];
     }),
-    stopped: owned.filter(({ admin_state }) => admin_state !== 'up').map(({ name }) => name),
-    lose_replica: state
-      .list('instances')
-      .filter(({ owner }) => owner.node !== node.uuid)
+    stopped: state
+      .find('instances', `owner ${node.uuid}`)
+      .filter(({ admin_state, forthcoming }) => admin_state !== 'up' && !forthcoming)
+      .map(({ name }) => name),
+    lose_replica: others
       .filter((other) => disksOf(state, other).some(({ mirror }) => mirror?.nodes.includes(node.uuid)))
       .map(({ name }) => name),
+    ...(stalled.length > 0 && { stalled }),
   };
 }
 
-/** Returns why the instance would stay down, or null if repair would try to start it elsewhere. */
-function whyNoFailover(
-  { state, wall_s }: WhatIfInput,
-  node: Node,
-  instance: Instance,
-  has_quorum: boolean,
-): string | null {
-  if (!outlivesItsHost(instance, disksOf(state, instance)))
-    return `its disks (${instance.disk_template}) exist only on ${node.name}`;
-  if (!has_quorum) return 'the cluster would have no quorum';
-  if (!shouldFailOver(state, instance, node, wall_s))
-    return 'its repair policy, DRBD protocol or hypervisor does not allow automatic failover';
-  return whyHeldBack(state, instance, node, wall_s);
+function warningOf({ state, live }: PredictionView, failed: Node, move: EvacuationMove): string | null {
+  const { to } = move;
+  const instance = state.get('instances', move.instance.uuid);
+  const report = live.get(to.uuid);
+  const problem = currentProblems(state, report).find(
+    ({ avoid, unmet, cuts_off, peer }) => avoid && !unmet && !cuts_off && peer !== failed.uuid,
+  );
+  const devices = instance ? claimsOf(clusterOf(state), instance).filter(isOptional) : [];
+  const warnings = [
+    instance && lastResortWarning(state, instance),
+    move.warning,
+    problem && `node ${to.name} ${problem.text}`,
+    ...devices.map((claim) => `it runs without its ${claimText(claim)} unless ${to.name} has a free one`),
+    startChecksAge(report) === null && `it is not known whether ${to.name} can start it`,
+  ];
+  return warnings.filter(Boolean).join('; ') || null;
 }
 
-/**
- * Returns a warning if the instance would go to a secondary node that placement normally avoids, and otherwise null.
- */
-function lastResortWarning(state: StateView, instance: Instance): string | null {
-  const uuid = disksOf(state, instance)[0]?.mirror?.nodes.find((one) => one !== instance.owner.node);
-  const secondary = state.get('nodes', uuid ?? '');
-  if (secondary?.ailing !== undefined && whyUnusable(secondary).length === 0)
-    return `node ${secondary.name} is degraded, but no other node has a replica that is in sync`;
-  return lastResort(state, instance, null)?.warning ?? null;
+/** What the loss of the quorum does to a guest on another node. Only a leader can give up a replica. */
+function stallOf(state: StateView, instance: Instance, failed: Node): NonNullable<WhatIf['stalled']> {
+  const { name, admin_state, forthcoming, guarded } = instance;
+  if (admin_state !== 'up' || forthcoming) return [];
+  if (guarded && !state.get('meta', meta_key)?.disarmed)
+    return [{ name, reason: 'it is HA-managed, so it pauses until the cluster has a quorum again' }];
+  if (!nodesInSync(disksOf(state, instance))?.has(failed.uuid)) return [];
+  const reason = `it cannot write without its replica on ${failed.name}, and waits until that node is back or you run "skein cluster recover"`;
+  return [{ name, reason }];
+}
+
+function forecastOf(state: StateView, node: Node, outlook: Outlook, plan: FailoverPlan): FailureForecast {
+  const { quorum, running, left_down } = outlook;
+  const unreachable = plan.moves.flatMap(({ instance, to }): Shortfall[] => {
+    const reason = whyUnreachable(quorum, to);
+    return reason === null
+      ? []
+      : [{ instance, cause: 'paths', text: `${instance.name} would stay down: ${reason}` }];
+  });
+  const all = new Map([...(plan.shortfalls ?? []), ...unreachable].map((one) => [one.instance.uuid, one]));
+  // An administrator sets auto_balance=false on an instance for which no capacity is to be kept.
+  const waived = running.filter(
+    (one) => all.has(one.uuid) && !fillBeParams(clusterOf(state), one).auto_balance,
+  );
+  const unprotected = running.flatMap((instance) => {
+    const { name, uuid } = instance;
+    const reason = left_down.get(uuid);
+    if (reason !== undefined) return [{ name, text: `${name} would stay down: ${reason}` }];
+    return waived.includes(instance) ? [{ name, text: all.get(uuid)!.text, is_waived: true }] : [];
+  });
+  for (const { uuid } of waived) all.delete(uuid);
+  return {
+    node: node.name,
+    quorum: { survives: quorum.survives, reason: quorum.reason },
+    shortfalls: [...all.values()],
+    unprotected,
+  };
+}
+
+/** The prediction for each of these nodes that is not down already. */
+export async function forecastFailures(
+  view: PredictionView,
+  nodes: readonly Node[],
+  place: (asks: readonly FailoverAsk[]) => Promise<readonly FailoverPlan[]>,
+): Promise<readonly FailureForecast[]> {
+  const outlookOf = outlooks(view);
+  const judged = nodes
+    .filter((node) => !node.offline && !isLost(node))
+    .map((node) => ({ node, outlook: outlookOf([node]) }));
+  const plans = await place(judged.map(({ node, outlook }) => failoverAsk(view, node, outlook)));
+  return judged.map(({ node, outlook }, at) => forecastOf(view.state, node, outlook, plans[at]!));
 }

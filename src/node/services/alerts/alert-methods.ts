@@ -120,6 +120,7 @@ export const alert_methods = {
     async run({ member, collector }: AlertDeps): Promise<AlertListing> {
       const { problems, problems_omitted, stale_s } = await readHealth(member, collector);
       const raised = problems
+        .flatMap((problem) => [problem, ...(problem.effects ?? [])])
         .map(({ id }) => id)
         .filter((id) => member.state.get('alerts', id)?.resolved_at === null);
       return {

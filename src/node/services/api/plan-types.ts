@@ -43,6 +43,8 @@ export interface WhatIf {
   readonly node: string;
   /** Without a quorum nothing fails over, and HA-managed guests pause on the other nodes too. */
   readonly quorum: { readonly survives: boolean; readonly voters: number; readonly voters_left: number };
+  /** Why the quorum is lost, if this node alone would not cause that. */
+  readonly quorum_reason?: string;
   readonly restarted: readonly {
     readonly name: string;
     readonly to: string;
@@ -55,6 +57,8 @@ export interface WhatIf {
   readonly stopped: readonly string[];
   /** Instances of other nodes that have their secondary replica on the node. */
   readonly lose_replica: readonly string[];
+  /** Guests on other nodes that would stop working because the quorum is lost. Absent if there are none. */
+  readonly stalled?: readonly { readonly name: string; readonly reason: string }[];
 }
 
 export interface StoragePoolRow {

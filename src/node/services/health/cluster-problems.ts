@@ -4,6 +4,7 @@ import type { Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { named } from '../../../text/names.ts';
 import { counted } from '../../../text/quantities.ts';
+import { quorumOutlooks } from '../../cluster/ha/quorum-outlook.ts';
 import {
   clusterSubject,
   type Facts,
@@ -11,9 +12,10 @@ import {
   isInMaintenance,
   isReachable,
   neededVoters,
+  predictionViewOf,
   sentence,
 } from './facts.ts';
-import { maintenance_s } from './node-problems.ts';
+import { absenceId, maintenance_s } from './node-problems.ts';
 
 /** A node that reaches only a minority cannot know whether the others are down or carry on without it. */
 export function quorumProblem(facts: Facts): Finding | null {
@@ -59,14 +61,21 @@ function failoverHeld(facts: Facts): Finding | null {
   };
 }
 
-/** The voters that the quorum cannot do without. */
-export function essentialVoters(facts: Facts): readonly Node[] {
-  const reachable = facts.voters.filter((node) => isReachable(facts, node));
-  return reachable.length > neededVoters(facts) ? [] : reachable;
+/** The voters that the quorum cannot do without, and why that is so. */
+export function essentialVoters(
+  facts: Facts,
+): readonly { readonly node: Node; readonly reason: string | null }[] {
+  const quorumWithout = quorumOutlooks(predictionViewOf(facts));
+  const silent = facts.voters.filter((node) => !isReachable(facts, node));
+  return facts.voters.flatMap((node) => {
+    if (silent.includes(node) || quorumWithout([node, ...silent]).survives) return [];
+    return [{ node, reason: quorumWithout([node]).reason }];
+  });
 }
 
 const remedies = {
   quorum: { next: 'Bring the missing voters back.', command: 'skein node list' },
+  paths: { next: 'Repair the network between the nodes.', command: 'skein cluster verify' },
   capacity: { next: 'Add capacity, stop instances or rebalance.', command: 'skein cluster capacity' },
   obstacles: { next: 'Provide what the other nodes lack.', command: 'skein cluster verify' },
   rules: {
@@ -78,7 +87,9 @@ const remedies = {
 function redundancyLost(facts: Facts): Finding | null {
   // A cluster with one voter never had this redundancy, and an alert about it would never end.
   if (facts.leader === null || facts.state.count('nodes') < 2) return null;
-  const loses_quorum = facts.voters.length > 1 && essentialVoters(facts).length > 0;
+  const [essential] = facts.voters.length > 1 ? essentialVoters(facts) : [];
+  const loses_quorum = essential !== undefined;
+  const all_vote = facts.voters.every((node) => isReachable(facts, node));
   const [first, ...others] = facts.stranded?.nodes ?? [];
   if (!loses_quorum && first === undefined) return null;
   const nodes = facts.state.list('nodes');
@@ -95,8 +106,14 @@ function redundancyLost(facts: Facts): Finding | null {
     severity: 'warning',
     subject: clusterSubject(facts),
     text: `The cluster is not N+1 redundant: if one more host fails, ${loses_quorum ? 'it can lose its quorum' : 'some instances cannot be restarted'}.`,
-    detail: first === undefined ? '' : `If ${first.node_name} failed: ${first.reasons[0]}.${more}`,
-    ...remedies[loses_quorum ? 'quorum' : (first?.cause ?? 'capacity')],
+    detail: [
+      essential?.reason && `The quorum depends on ${essential.node.name}, because ${essential.reason}.`,
+      first && `If ${first.node_name} failed: ${first.reasons[0]}.${more}`,
+    ]
+      .filter(Boolean)
+      .join(' '),
+    ...remedies[loses_quorum ? (all_vote ? 'paths' : 'quorum') : (first?.cause ?? 'capacity')],
+    causes: (loses_quorum ? facts.voters : first?.cause ? [] : nodes).map(absenceId),
     since: null,
     alert_after_s: has_maintenance && !has_failure ? maintenance_s : unplanned_s,
   };

@@ -5,16 +5,19 @@ import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Cluster } from '../../../config/model.ts';
 import { isRepair } from '../../../ops/engine/urgent-repairs.ts';
-import { isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { cutsAgents } from '../../../ops/host-problems.ts';
 import { recordedChoices } from '../../../ops/planning/choices.ts';
 import { unmetRequirements } from '../../../ops/planning/obstacles.ts';
 import { createPlacementViewer } from '../../../ops/planning/placement-view.ts';
 import { mainLocalTemplate, reportsFor } from '../../../ops/planning/pool-space.ts';
 import type { CertificateReport } from '../../../ops/verbs/host-verbs.ts';
+import { toStranded } from '../../../placement/redundancy/stranded.ts';
 import { within } from '../../../runtime/within.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 import type { Member } from '../../base/member-types.ts';
 import { createJobWatch } from '../../cluster/ha/job-watch.ts';
+import { predictionView } from '../../cluster/ha/prediction-view.ts';
+import { forecastFailures } from '../../cluster/ha/what-if.ts';
 import { spaceOfPool } from '../../local/guests/pools.ts';
 import type { SiteSurveys } from '../../local/sites/status/status-types.ts';
 import { surveySites } from '../../local/sites/status/survey.ts';
@@ -49,9 +52,12 @@ function watchRedundancy(member: Member) {
   const inputsNow = () =>
     (['cluster', 'groups', 'nodes', 'instances'] as const).map((table) => state.list(table));
   const unmetIn = (live: Facts['live']): string =>
-    unmetRequirements(state, (uuid) => live.get(uuid))
-      .map(({ node, key }) => `${node} ${key}`)
-      .join();
+    [
+      ...unmetRequirements(state, (uuid) => live.get(uuid)).map(({ node, key }) => `${node} ${key}`),
+      ...[...live].flatMap(([node, { probes }]) =>
+        (probes?.problems ?? []).filter(cutsAgents).map(({ id }) => `${node} ${id}`),
+      ),
+    ].join();
   let inputs: readonly unknown[] = [];
   let unmet = '';
   const value: BackgroundValue<Facts['stranded']> = backgroundValue(env, 'N+1 redundancy', async () => {
@@ -61,11 +67,19 @@ function watchRedundancy(member: Member) {
       (uuid) => live.get(uuid),
       mainLocalTemplate(state.get('cluster', cluster_key)),
     );
-    const judged = state.list('nodes').filter((node) => !node.offline && !isLost(node));
-    const ask = { type: 'stranded', nodes: judged.map(({ uuid }) => uuid) } as const;
-    const nodes = await member.placement.report(viewer.view(reports, recordedChoices(state)), ask);
-    unmet = unmetIn(live);
-    return { time: env.wall_s(), nodes };
+    const view = viewer.view(reports, recordedChoices(state));
+    const seen = unmetIn(live);
+    const forecasts = await forecastFailures(predictionView(member), state.list('nodes'), (asks) =>
+      member.placement.report(view, { type: 'failovers', asks }),
+    );
+    unmet = seen;
+    return {
+      time: env.wall_s(),
+      nodes: forecasts.flatMap(({ node, shortfalls }) => toStranded(node, shortfalls)),
+      waived: forecasts.flatMap(({ unprotected }) =>
+        unprotected.filter((one) => one.is_waived).map(({ name }) => name),
+      ),
+    };
   });
   function get(facts: Facts): Facts['stranded'] {
     // A failover needs the processor more, and a new leader lacks the reports that the result depends on.

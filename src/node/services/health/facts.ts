@@ -7,6 +7,7 @@ import type { LiveNode, NodeCopy, SharedPoolSpace } from '../../../ops/types.ts'
 import type { CertificateReport } from '../../../ops/verbs/host-verbs.ts';
 import type { Stranded } from '../../../placement/redundancy/stranded.ts';
 import type { InstanceJobs } from '../../cluster/ha/job-watch.ts';
+import type { PredictionView } from '../../cluster/ha/outlook.ts';
 import { pause_at } from '../../cluster/lease/node-lease.ts';
 import type { SiteSurveys } from '../../local/sites/status/status-types.ts';
 import type { Problem, Subject } from './health-types.ts';
@@ -29,7 +30,12 @@ export interface Facts {
   readonly held: string;
   readonly jobs: InstanceJobs;
   /** The nodes whose instances would not fit elsewhere; null until that has been computed. */
-  readonly stranded: { readonly time: number; readonly nodes: readonly Stranded[] } | null;
+  readonly stranded: {
+    readonly time: number;
+    readonly nodes: readonly Stranded[];
+    /** The names of the instances without `auto_balance` that would find no place. They raise no alert. */
+    readonly waived?: readonly string[];
+  } | null;
   /** By the UUID of the node. A node that has never answered is absent, and one without TLS has null. */
   readonly certificates: ReadonlyMap<string, CertificateReport | null>;
   /** The directory of shared disks, which the reports of nodes leave out. */
@@ -44,6 +50,8 @@ export interface Finding extends Problem {
   readonly detail: string;
   /** Replaces an ID and a remedy that may name other objects, for readers who do not get the detail. */
   readonly restricted?: Pick<Problem, 'id' | 'next'>;
+  /** The IDs of the problems that would explain this one, the likeliest first. It is listed below the first that exists. */
+  readonly causes?: readonly string[];
   /** How long it must last before it is worth an alert, with the default lease. */
   readonly alert_after_s: number;
 }
@@ -96,4 +104,9 @@ export function instanceState(facts: Facts, instance: Instance): 'running' | 'st
   // Only a guest that its keeper guards is known to have ended with the node's lease.
   const has_ended = node !== undefined && isLost(node) && (instance.guarded || node.health === 'fenced');
   return facts.leader !== null && has_ended ? 'down' : 'unknown';
+}
+
+export function predictionViewOf({ state, voters, leader, wall_s, live, held }: Facts): PredictionView {
+  const members = voters.map(({ member }) => member);
+  return { state, wall_s, live, held, voters: members, ...(leader && { leader: leader.member }) };
 }

@@ -48,7 +48,7 @@ export function findProblems(facts: Facts): readonly Finding[] {
 
 /** @param with_detail whether the reader may learn about every node and instance */
 export function toProblem(finding: Finding, with_detail: boolean): Problem {
-  const { detail, restricted, alert_after_s: _, ...problem } = finding;
+  const { detail, restricted, alert_after_s: _, causes: _causes, ...problem } = finding;
   if (!with_detail) return { ...problem, ...restricted };
   return detail !== '' ? { ...problem, text: `${problem.text} ${redactSecrets(detail)}` } : problem;
 }

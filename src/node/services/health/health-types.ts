@@ -69,6 +69,14 @@ export interface Problem {
   readonly since: number | null;
 }
 
+/** One failure. Its severity is the worst of its own and that of its effects. */
+export interface GroupedProblem extends Problem {
+  /** The problems that follow from it, such as one for each of its guests. Absent if there are none. */
+  readonly effects?: readonly Problem[];
+  /** The number of further effects that are not listed. Absent if there are none. */
+  readonly effects_omitted?: number;
+}
+
 export interface Amount {
   readonly used: number;
   readonly total: number;
@@ -91,7 +99,7 @@ export interface Health {
     readonly voters: readonly { readonly name: string; readonly reachable: boolean }[];
   };
   /** The worst first, then the oldest. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly GroupedProblem[];
   readonly problems_omitted: number;
   readonly nodes: Readonly<Record<'total' | 'online' | 'drained' | 'offline' | 'unreachable', number>>;
   /** `stopped` instances are meant to be, and `down` ones should run. */
@@ -103,6 +111,8 @@ export interface Health {
     readonly survives: boolean | null;
     readonly failing: readonly string[];
     readonly time: number | null;
+    /** The running instances that would not fail over, and the names of the first few. Absent if there are none. */
+    readonly unprotected?: { readonly count: number; readonly first: readonly string[] };
   };
 }
 

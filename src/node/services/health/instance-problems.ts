@@ -8,6 +8,7 @@ import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { hangText } from '../../../ops/opcodes/disk/stalled-storage.ts';
 import { jobInTheWay } from '../../cluster/ha/repair/delayed-repairs.ts';
 import { type Facts, type Finding, instanceState, reportOf, sentence, shouldRun } from './facts.ts';
+import { causesOn, failoverCauses, formerCauses, fullPoolCauses } from './guest-causes.ts';
 import { maintenance_s } from './node-problems.ts';
 
 /** A crash or a failover counts as a problem for this long. It exceeds the longest pause between two restarts. */
@@ -58,6 +59,7 @@ function down(facts: Facts, instance: Instance): Finding | null {
           ? 'Wait for its turn.'
           : 'Find out why it was not restarted.',
     since: isLost(node) ? node.health_since : null,
+    causes: [...causesOn(facts, node, instance), ...(is_repaired ? formerCauses(facts, instance) : [])],
     alert_after_s: planned ? maintenance_s : unplanned_s,
   };
 }
@@ -76,6 +78,7 @@ function fullDisks(facts: Facts): readonly Finding[] {
         text: `Instance ${instance.name} is paused because the storage of its disk ${full_disks[0]} is full.`,
         detail: '',
         next: 'Free some space. The guest then continues by itself.',
+        causes: fullPoolCauses(facts, instance),
         since: null,
         alert_after_s: 10,
       },
@@ -155,6 +158,7 @@ function repaired(facts: Facts, job: Job): Finding | null {
     text: `Instance ${instance.name} was ${what}.`,
     detail: `It is now on ${node}. ${sentence('Reason', job.reason[0]?.[1] ?? '')}`.trim(),
     next: 'Check that its services have come back.',
+    causes: failoverCauses(facts, instance),
   };
 }
 

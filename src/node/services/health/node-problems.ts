@@ -20,13 +20,18 @@ const about = ({ name }: Node) =>
   ({ subject: { type: 'node', name }, command: `skein node info ${name}` }) as const;
 
 /** One id covers unreachable, lost and fenced, so that a change among them is not announced as a recovery. */
+export const absenceId = ({ name }: Node): string => `node-down/${name}`;
+
+/** A failure that is over, such as the outage of a node that is back, still explains the failovers that it led to. */
+export const pastFailureId = (node_name: string): string => `instance-failover/from/${node_name}`;
+
 function absence(facts: Facts, node: Node): Finding | null {
   if (isReachable(facts, node)) return null;
   const { name } = node;
   const planned = isInMaintenance(facts, node);
   const common = {
     ...about(node),
-    id: `node-down/${name}`,
+    id: absenceId(node),
     next: planned
       ? `Start the host. If it will stay off, "skein node confirm-off ${name}" lets its instances fail over; then mark the node offline.`
       : 'Check the power and the network of the host.',

@@ -54,3 +54,6 @@ export function poolsOf(facts: Facts): readonly Pool[] {
   const local = facts.state.list('nodes').flatMap((node) => poolsOfNode(facts, node));
   return [...local.filter(({ total_mib }) => total_mib > 0), ...sharedPools(facts)];
 }
+
+export const fullPoolId = ({ node, kind, label }: Pool): string =>
+  `pool-nearly-full/${node ? `${node.name}/${kind}` : label}`;

@@ -16,9 +16,13 @@ export const probe_summaries: Readonly<Record<HostProblemKind, string>> = {
   'service-failing': 'has a service that has failed',
 };
 
-function toFinding({ name }: Node, { id, kind, severity, text, remedy }: HostProblem, at: number): Finding {
+export const probeProblemId = ({ name }: Node, { kind, id }: HostProblem): string => `${kind}/${name}/${id}`;
+
+function toFinding(node: Node, problem: HostProblem, at: number): Finding {
+  const { name } = node;
+  const { kind, severity, text, remedy } = problem;
   return {
-    id: `${kind}/${name}/${id}`,
+    id: probeProblemId(node, problem),
     kind,
     severity,
     subject: { type: 'node', name },

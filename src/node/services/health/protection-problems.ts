@@ -4,23 +4,27 @@ import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';
 import { meta_key } from '../../../config/keys.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import { guardWouldChange } from '../../../ops/opcodes/common/lookup.ts';
-import { shouldFailOver, whyHeldBack } from '../../cluster/ha/no-failover.ts';
+import { whyNoFailover } from '../../cluster/ha/no-failover.ts';
 import { clusterSubject, type Facts, type Finding, instanceState, isReachable, shouldRun } from './facts.ts';
 import { aboutInstance } from './instance-problems.ts';
 import { maintenance_s } from './node-problems.ts';
 
-/** The nodes with a guest whose failover is held back. One that was started as HA-managed counts while its repair is suspended. */
-export function nodesWithoutFailover(facts: Facts): readonly Node[] {
+/** The running guests that would stay down after the failure of their node, whatever capacity the others have. */
+export function guestsWithoutFailover(
+  facts: Facts,
+): readonly { readonly node: Node; readonly name: string }[] {
   const { state, wall_s } = facts;
+  const waived = new Set(facts.stranded?.waived);
   const staysDown = (instance: Instance, node: Node): boolean =>
-    shouldFailOver(state, instance, node, wall_s)
-      ? facts.held !== '' || whyHeldBack(state, instance, node, wall_s) !== null
-      : instance.guarded;
+    facts.held !== '' || waived.has(instance.name) || whyNoFailover(state, instance, node, wall_s) !== null;
   return state
     .list('nodes')
     .filter((node) => isReachable(facts, node))
-    .filter((node) =>
-      state.find('instances', `owner ${node.uuid}`).some((one) => shouldRun(one) && staysDown(one, node)),
+    .flatMap((node) =>
+      state
+        .find('instances', `owner ${node.uuid}`)
+        .filter((one) => shouldRun(one) && staysDown(one, node))
+        .map(({ name }) => ({ node, name })),
     );
 }
 

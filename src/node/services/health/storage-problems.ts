@@ -15,22 +15,25 @@ import {
   sentence,
   shouldRun,
 } from './facts.ts';
+import { causesOn } from './guest-causes.ts';
 import { aboutInstance } from './instance-problems.ts';
 import { maintenance_s } from './node-problems.ts';
-import { type Pool, poolsOf } from './pools.ts';
+import { fullPoolId, type Pool, poolsOf } from './pools.ts';
+import { probeProblemId } from './probe-problems.ts';
 
 const warning_percent = 85;
 const critical_percent = 95;
 /** A resync that still advances gets this long before anybody is told. */
 const resync_s = 3600;
 
-function nearlyFull(facts: Facts, { kind, node, label, total_mib, free_mib }: Pool): Finding | null {
+function nearlyFull(facts: Facts, pool: Pool): Finding | null {
+  const { kind, node, label, total_mib, free_mib } = pool;
   const percent = Math.floor((100 * (total_mib - free_mib)) / total_mib);
   // Nodes warn of their thin pools themselves, because the metadata can fill up too.
   if (percent < warning_percent || kind === 'thin-pool') return null;
   const free = `${(free_mib / 1024).toFixed(1)} GiB free`;
   return {
-    id: `pool-nearly-full/${node ? `${node.name}/${kind}` : label}`,
+    id: fullPoolId(pool),
     kind: 'pool-nearly-full',
     severity: percent >= critical_percent ? 'critical' : 'warning',
     subject: node ? { type: 'node', name: node.name } : clusterSubject(facts),
@@ -88,6 +91,13 @@ function replicaState(
   return [`The resync to ${name} has ${leftText([copy])}.`, resync_s];
 }
 
+/** The broken paths from a primary node to a secondary node. */
+function mirrorPaths(facts: Facts, owner: string, behind: Node): readonly string[] {
+  const node = facts.state.get('nodes', owner);
+  const problems = (node && reportOf(facts, node)?.probes?.problems) ?? [];
+  return problems.filter(({ peer }) => peer === behind.uuid).map((one) => probeProblemId(node!, one));
+}
+
 /** A stopped instance needs no failover, so its replica raises no alert. */
 function outOfSync(facts: Facts, disk: Disk): Finding | null {
   const instance = facts.state.get('instances', disk.instance);
@@ -104,6 +114,7 @@ function outOfSync(facts: Facts, disk: Disk): Finding | null {
       text: `The primary replica of ${instance.name} has failed, so the instance uses only its secondary replica.`,
       detail: `The guest depends on both ${behind.name} and ${secondary.name} until it has moved.`,
       next: `Migrate the instance to ${secondary.name}, and repair the storage of ${behind.name}.`,
+      causes: causesOn(facts, behind, instance),
       since: disk.mtime,
       alert_after_s: 0,
     };
@@ -116,6 +127,7 @@ function outOfSync(facts: Facts, disk: Disk): Finding | null {
     text: `The secondary replica of ${instance.name} is out of sync, so the instance cannot fail over.`,
     detail,
     next: next ?? 'Wait for the resync, or replace the replica if its node will not return.',
+    causes: [...causesOn(facts, behind, instance), ...mirrorPaths(facts, instance.owner.node, behind)],
     since: disk.mtime,
     // A first attempt often fails while a node is still starting.
     alert_after_s: isLost(behind) ? wait_s : Math.max(wait_s, 120),

@@ -5,13 +5,15 @@ import type { Node } from '../../../config/model.ts';
 import { startChecksAge } from '../../../ops/planning/obstacles.ts';
 import { essentialVoters } from './cluster-problems.ts';
 import { type Facts, instanceState, isReachable, neededVoters, reportOf } from './facts.ts';
-import { findProblems, toProblem } from './find-problems.ts';
+import { findProblems } from './find-problems.ts';
+import { groupProblems } from './group-problems.ts';
 import type { Health, Readable, Subject } from './health-types.ts';
 import { memberSiteProblems } from './member-site-problems.ts';
 import { poolsOf } from './pools.ts';
-import { nodesWithoutFailover } from './protection-problems.ts';
+import { guestsWithoutFailover } from './protection-problems.ts';
 
 const most_problems = 500;
+const most_unprotected = 20;
 export const everything: Readable = { node: ['*'], instance: ['*'] };
 
 const unknown_redundancy: Health['redundancy'] = { survives: null, failing: [], time: null };
@@ -46,10 +48,12 @@ function capacityOf(facts: Facts, nodes: readonly Node[]): Health['capacity'] {
   };
 }
 
-function redundancyOf(facts: Facts, isShown: (name: string) => boolean): Health['redundancy'] {
+function redundancyOf(facts: Facts, mayRead: (subject: Subject) => boolean): Health['redundancy'] {
   if (facts.leader === null || facts.state.count('nodes') < 2) return unknown_redundancy;
+  const guests = guestsWithoutFailover(facts);
+  const unprotected = guests.map(({ name }) => name).filter((name) => mayRead({ type: 'instance', name }));
   const failing = new Set([
-    ...[...essentialVoters(facts), ...nodesWithoutFailover(facts)].map(({ name }) => name),
+    ...[...essentialVoters(facts), ...guests].map(({ node }) => node.name),
     ...(facts.stranded?.nodes ?? []).map(({ node_name }) => node_name),
   ]);
   const is_checked = facts.state
@@ -63,8 +67,11 @@ function redundancyOf(facts: Facts, isShown: (name: string) => boolean): Health[
   const is_known = failing.size > 0 || (facts.stranded !== null && is_checked);
   return {
     survives: is_known ? failing.size === 0 : null,
-    failing: [...failing].filter(isShown).sort(),
+    failing: [...failing].filter((name) => mayRead({ type: 'node', name })).sort(),
     time: facts.stranded?.time ?? null,
+    ...(unprotected.length > 0 && {
+      unprotected: { count: unprotected.length, first: unprotected.sort().slice(0, most_unprotected) },
+    }),
   };
 }
 
@@ -109,11 +116,10 @@ export function summarize(facts: Facts, readable: Readable, stale_s: number | nu
         .filter(({ name }) => mayReadNode(name))
         .map(({ name, uuid }) => ({ name, reachable: facts.connected.has(uuid) })),
     },
-    problems: findings.slice(0, most_problems).map((finding) => toProblem(finding, reads_all)),
-    problems_omitted: Math.max(0, findings.length - most_problems),
+    ...groupProblems(findings, reads_all, most_problems),
     nodes,
     instances,
     capacity: capacityOf(facts, shown_nodes),
-    redundancy: readable.without_cluster ? unknown_redundancy : redundancyOf(facts, mayReadNode),
+    redundancy: readable.without_cluster ? unknown_redundancy : redundancyOf(facts, mayRead),
   };
 }

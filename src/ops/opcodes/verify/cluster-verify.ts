@@ -1,7 +1,7 @@
 /**
  * Looks at everything and changes nothing: configuration, nodes, guests, disks, spare memory, clocks. Findings are in
  * the job's log as they are made, and in its result: `[success, findings]`, each finding Ganeti's
- * `[type, error code, object type, object name, text]`. Only findings of type ERROR make it fail.
+ * `[type, error code, object type, object name, text]`, followed by the index of its cause if it has one. Only findings of type ERROR make it fail.
  *
  * One job does it all. Ganeti's has others do the parts, which are here for whoever submits them: the configuration, and
  * the nodes of a group. Their result is whether all is well.
@@ -15,7 +15,7 @@ import { name, nullable, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf, needGroup } from '../common/lookup.ts';
-import type { Finding } from './finding.ts';
+import type { Finding, Notice } from './finding.ts';
 import { verifyCertificates } from './verify-certificates.ts';
 import {
   type NodeReport,
@@ -26,6 +26,7 @@ import {
   verifyPolicies,
 } from './verify-checks.ts';
 import { withClockRemedy } from './verify-clocks.ts';
+import { verifyFailures } from './verify-failures.ts';
 import { verifyMigrationTime } from './verify-migration-time.ts';
 import { askNodes, finding_params, node_check_params, reportFindings } from './verify-run.ts';
 
@@ -108,7 +109,7 @@ async function nodeFindings(
   ctx: RunContext,
   reports: readonly NodeReport[],
   skipped: readonly string[],
-): Promise<readonly Finding[]> {
+): Promise<readonly (Finding | Notice)[]> {
   // At once: reports are compared with the state and the clock of now.
   const found = [
     ...verifyCertificates(reports, ctx.wall()),
@@ -116,7 +117,8 @@ async function nodeFindings(
     ...reports.flatMap((node) => verifyMigrationTime(ctx.state, node)),
     ...verifyDisks(ctx.state, reports, (node) => ctx.ports.live(node), ctx.wall()),
   ];
-  if (skipped.includes('nplusone_mem')) return found;
+  // No capacity lets a single host survive its own failure.
+  if (skipped.includes('nplusone_mem') || ctx.state.count('nodes') === 1) return found;
   const nodes = reports.map(({ uuid }) => uuid);
   // Placement goes by the lease renewals, which follow the probes that the nodes have just repeated.
   const idsOf = (probes?: ProbeReport): string => probes?.problems.map(({ id }) => id).join() ?? '';
@@ -126,6 +128,7 @@ async function nodeFindings(
     );
   if (!hasArrived()) await ctx.until(hasArrived, renewal_wait_ms);
   try {
+    if (ctx.ports.forecast) return [...found, ...verifyFailures(ctx.state, await ctx.ports.forecast(nodes))];
     const stranded = await ctx.ports.placement.report({ type: 'stranded', nodes });
     return [...found, ...stranded.map(strandedFinding)];
   } catch (error) {

@@ -6,7 +6,8 @@ import { awaitNodeReports } from '../../planning/await-node-reports.ts';
 import { NodeCallError, OpError } from '../../types.ts';
 import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
-import type { Finding } from './finding.ts';
+import { type Finding, isFinding, type Notice } from './finding.ts';
+import { withCauses } from './verify-causes.ts';
 import type { NodeReport } from './verify-checks.ts';
 
 /** Of every opcode that tells findings. */
@@ -110,21 +111,30 @@ async function askNode(
 export async function reportFindings(
   ctx: RunContext,
   given: { readonly error_codes: boolean; readonly ignore_errors: readonly string[] },
-  find: () => readonly Finding[] | Promise<readonly Finding[]>,
+  find: () => readonly (Finding | Notice)[] | Promise<readonly (Finding | Notice)[]>,
 ): Promise<{ readonly good: boolean; readonly findings: readonly Finding[] }> {
-  const findings = await ctx.learn('findings', async () =>
-    (await find()).map(
-      (each): Finding =>
-        given.ignore_errors.includes(each[1]) ? ['WARNING', each[1], each[2], each[3], each[4]] : each,
-    ),
-  );
-  for (const finding of findings)
+  const all = await ctx.learn('findings', async () => {
+    const found = await find();
+    const weighed = found
+      .filter(isFinding)
+      .map(
+        (each): Finding =>
+          given.ignore_errors.includes(each[1]) ? ['WARNING', each[1], each[2], each[3], each[4]] : each,
+      );
+    return [
+      ...withCauses(ctx.state, weighed, (node) => ctx.ports.live(node)),
+      ...found.filter((one) => !isFinding(one)),
+    ];
+  });
+  const findings = all.filter(isFinding);
+  // Programs that ask for error codes know only errors and warnings.
+  for (const finding of given.error_codes ? findings : all)
     await ctx.log(lineOf(finding, given.error_codes), finding[0] === 'ERROR' ? 'warning' : 'message');
   return { good: findings.every(([type]) => type !== 'ERROR'), findings };
 }
 
 /** Ganeti's two ways of writing a finding. */
-function lineOf([type, code, object, object_name, what]: Finding, error_codes: boolean): string {
+function lineOf([type, code, object, object_name, what]: Finding | Notice, error_codes: boolean): string {
   return error_codes
     ? `${type}:${code}:${object}:${object_name}:${what}`
     : `${type}: ${object} ${object_name}: ${what}`;

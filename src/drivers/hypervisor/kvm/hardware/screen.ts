@@ -43,6 +43,19 @@ async function freePort(host: string): Promise<number> {
   return port;
 }
 
+/** Rejects if the screen is bound to an address that this host does not have. */
+export async function checkScreenAddress(params: Params): Promise<void> {
+  const address = screenAddress(params);
+  if (isIP(address) === 0) return;
+  await freePort(address).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EADDRNOTAVAIL') return;
+    throw new DriverError(
+      'invalid',
+      `the graphical console is bound to ${address}, which is not an address of this host`,
+    );
+  });
+}
+
 async function spice(params: Params, address: string, certificates: string): Promise<string> {
   const port = await freePort(address);
   const own = join(certificates, 'spice.pem');

@@ -6,7 +6,7 @@ import type { Probe } from '../probe.ts';
 import { migrationPorts, serveIdlePorts, tryIdlePorts } from './idle-ports.ts';
 import { every_ms, isWorthAsking, type PathWorld } from './path-world.ts';
 import { choosePeers, groupRing, replicaPartners, ringAfter } from './peers.ts';
-import { type Path, pathId, type Service } from './port-problems.ts';
+import { type Path, pathId, type Service, type Verdict } from './port-problems.ts';
 import { serveStandingPorts, tryStandingPort } from './standing-ports.ts';
 
 /** With this many, `cluster verify` tries every pair of a cluster of five. */
@@ -37,6 +37,12 @@ function ringsOf(world: PathWorld, self: Node): readonly (readonly [Service, rea
     ['drbd-range', replicaRing(world, self, usesDrbd)],
     ['migration', migrationPorts(state).length > 0 ? groupRing(state, self) : []],
   ];
+}
+
+/** A leader cannot start guests on a node that it has no connection to, so a failover prefers nodes that reach all others. */
+function withConnection({ mesh }: PathWorld, { service, peer }: Path, verdict: Verdict): Verdict {
+  if (service !== 'agent' || verdict === null || verdict === 'unknown') return verdict;
+  return mesh.isUp(peer.member) ? { ...verdict, is_bypassed: true } : { ...verdict, avoid: true };
 }
 
 export function createPortProbe(world: PathWorld): Probe | null {
@@ -79,7 +85,7 @@ export function createPortProbe(world: PathWorld): Probe | null {
       const found = await Promise.all(
         (self ? choosePaths(self, is_requested) : []).map(async (path) => {
           const verdict = await (isIdle(path.service) ? tryIdlePorts : tryStandingPort)(world, ports, path);
-          return { id: pathId(path), verdict };
+          return { id: pathId(path), verdict: withConnection(world, path, verdict) };
         }),
       );
       const before = last;

@@ -3,7 +3,7 @@ import { isReplicated, usesProviders } from '../../../../config/disk-templates.t
 import { fillHvParams } from '../../../../config/params.ts';
 import { DriverError } from '../../../../drivers/types.ts';
 import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
-import { storageOf } from '../../../base/host/drivers.ts';
+import { hypervisorOf, storageOf } from '../../../base/host/drivers.ts';
 import type { ActionWorld } from '../../../base/steps/types.ts';
 import { checkLink } from '../../admin/lacks.ts';
 import { checkHypervisor, checkParameters, checkStorage } from '../../admin/start-checks.ts';
@@ -23,6 +23,7 @@ export async function checkRequirement(
       return await checkHypervisor(world, requirement.hypervisor);
     case 'parameters': {
       const hvparams = fillHvParams(clusterOf(world.state), instance);
+      await hypervisorOf(world.drivers, requirement.hypervisor).checkHardware?.(hvparams);
       return await checkParameters(world, {
         hypervisor: requirement.hypervisor,
         hvparams,

@@ -36,7 +36,9 @@ import { clusterMethod, no_params } from '../../../base/api/method.ts';
 import { sizeOf } from '../../../base/api/paced.ts';
 import { readState } from '../../../base/api/read-state.ts';
 import type { Member } from '../../../base/member-types.ts';
-import { whatIfNodeFails } from '../../../cluster/ha/what-if.ts';
+import { withPrediction } from '../../../cluster/ha/predicted-losses.ts';
+import { predictionView } from '../../../cluster/ha/prediction-view.ts';
+import { forecastFailures, whatIfNodeFails } from '../../../cluster/ha/what-if.ts';
 import { measuredLoad } from '../../monitor/measured-load.ts';
 import type { WhatIf } from '../plan-types.ts';
 
@@ -52,10 +54,10 @@ interface Planned<Plan> {
 /** A viewer keeps the rows of the nodes that have not changed, which take long to make in a large cluster. */
 const viewers = new WeakMap<Member, PlacementViewer>();
 
-/** @param failed the uuid of a node that is shown as down */
+/** @param failed the uuid of a node that is taken to have failed */
 function viewNow(member: Member, failed?: string): PlacementView {
   const { state } = member;
-  const live = new Map([...member.liveNodes()].filter(([uuid]) => uuid !== failed));
+  const live = member.liveNodes();
   const reports = reportsFor((uuid) => live.get(uuid), mainLocalTemplate(state.get('cluster', 'cluster')));
   // A move ends when its source fails, so its instance has to be placed like the others of that node.
   const choices = recordedChoices(state).filter(
@@ -117,13 +119,22 @@ export const report_methods = {
       }
       const asked = lost === undefined ? null : named(() => readLost(state, lost));
       const names_nodes = asked !== null && 'lost' in asked;
-      return report(member, ctx, {
+      const sums = await report(member, ctx, {
         type: 'capacity',
         template: template as DiskTemplate,
         lost: names_nodes ? asked.lost : [],
         losses: names_nodes ? [] : asked === null ? lossesOfNote(state) : [asked],
         losses_only: asked !== null,
       });
+      const view = predictionView(member);
+      const failing = new Set(sums.losses.flatMap(({ nodes }) => nodes));
+      const forecasts = await forecastFailures(
+        view,
+        state.list('nodes').filter(({ name }) => failing.has(name)),
+        (asks) => report(member, ctx, { type: 'failovers', asks }),
+      );
+      await ctx.pace();
+      return withPrediction(view, sums, forecasts);
     },
   }),
   'maintenance.plan': clusterMethod({
@@ -213,18 +224,14 @@ export const report_methods = {
     params: z.object({ node: z.string().min(1).max(255) }),
     access: readsPlans,
     async run(member, given, ctx): Promise<WhatIf> {
-      const { state } = member;
       await readState(member, false, true);
       await ctx.pace();
       const node = needNode(member, given.node);
-      const ask = { type: 'evacuation', node: node.uuid, to: null, mode: 'primary-only' } as const;
-      const { voters } = member.replica.status().configuration;
-      const place = (only: readonly string[], last_resorts: readonly string[]) =>
-        report(member, ctx, { ...ask, only, last_resorts }, node.uuid);
-      return whatIfNodeFails(
-        { state, voters, wall_s: member.env.wall_s(), live: member.liveNodes(), place },
-        node,
-      );
+      async function place(only: readonly string[], last_resorts: readonly string[]) {
+        const asks = [{ node: node.uuid, only, last_resorts, is_doubtful: true }];
+        return (await report(member, ctx, { type: 'failovers', asks }, node.uuid))[0]!;
+      }
+      return whatIfNodeFails({ ...predictionView(member), place }, node);
     },
   }),
 };

@@ -11,6 +11,10 @@ const flag = { type: 'boolean' };
 const orNull = (type: string) => ({ type: [type, 'null'] });
 const counts = (...names: readonly string[]) =>
   having(Object.fromEntries(names.map((name) => [name, whole])));
+const withOptional = (required: Record<string, object>, optional: Record<string, object>) => ({
+  ...having(required),
+  properties: { ...required, ...optional },
+});
 const amount = having({ used: number, total: number });
 
 const problem: Schemas<Problem> = {
@@ -37,12 +41,15 @@ const health: Schemas<Health> = {
     needed: whole,
     voters: listOf(having({ name: text, reachable: flag })),
   }),
-  problems: listOf(having(problem)),
+  problems: listOf(withOptional(problem, { effects: listOf(having(problem)), effects_omitted: whole })),
   problems_omitted: whole,
   nodes: counts('total', 'online', 'drained', 'offline', 'unreachable'),
   instances: counts('total', 'running', 'stopped', 'down', 'unknown'),
   capacity: { anyOf: [having({ memory_mib: amount, vcpus: amount, storage_mib: amount }), { type: 'null' }] },
-  redundancy: having({ survives: orNull('boolean'), failing: listOf(text), time: orNull('number') }),
+  redundancy: withOptional(
+    { survives: orNull('boolean'), failing: listOf(text), time: orNull('number') },
+    { unprotected: having({ count: whole, first: listOf(text) }) },
+  ),
 };
 
 export const health_resource: Resource = {

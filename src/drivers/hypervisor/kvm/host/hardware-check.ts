@@ -1,0 +1,40 @@
+/** Whether this host has the CPUs, devices, address and memory directory that a guest's parameters name. It claims none of them. */
+import { dirname } from 'node:path';
+import { claimText, type HostClaim, hostClaims } from '../../../../config/hypervisors/host-claims.ts';
+import { isSandboxed } from '../../../../config/hypervisors/kvm-values.ts';
+import { knownCpuTopology } from '../../../process/cpu-topology.ts';
+import { filesFor } from '../../../storage/storage-files.ts';
+import { DriverError } from '../../../types.ts';
+import type { GuestSpec } from '../../types.ts';
+import { checkScreenAddress } from '../hardware/screen.ts';
+import { checkNamedCpus } from '../resources/cpu-binding.ts';
+
+/** What the host has if it can give a guest this device; null if the claim needs no hardware. */
+function devicePath({ type, id }: HostClaim): string | null {
+  if (type === 'PCI device') return `/sys/bus/pci/devices/${id}`;
+  if (type === 'vsock address') return '/dev/vhost-vsock';
+  if (type !== 'USB device') return null;
+  return ['/dev/bus/usb', ...id.split('.').map((number) => number.padStart(3, '0'))].join('/');
+}
+
+async function needPath(path: string, what: string): Promise<void> {
+  await filesFor(path)
+    .access(path)
+    .catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') throw new DriverError('not-found', `this host has no ${what}`);
+      throw error;
+    });
+}
+
+export async function checkHardware(hvparams: GuestSpec['hvparams']): Promise<void> {
+  checkNamedCpus(hvparams, knownCpuTopology());
+  await checkScreenAddress(hvparams);
+  for (const claim of hostClaims(hvparams)) {
+    const path = devicePath(claim);
+    if (path !== null) await needPath(path, `${claimText(claim)} (${path})`);
+  }
+  const mem_path = String(hvparams['mem_path'] ?? '');
+  // Outside a sandbox, QEMU creates a file if there is no directory of that name.
+  const directory = isSandboxed(hvparams) ? mem_path : dirname(mem_path);
+  if (mem_path !== '') await needPath(directory, `directory ${directory} for mem_path`);
+}

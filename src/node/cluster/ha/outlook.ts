@@ -1,0 +1,90 @@
+/**
+ * What a failure would do, as far as it follows without placement: the quorum, and which guests repair would try to move.
+ * The rules are those of decide.ts. Every prediction begins here. Pure.
+ */
+import { lastResort } from '../../../config/ha/last-resort.ts';
+import { nodesInSync, outlivesItsHost } from '../../../config/ha/protected.ts';
+import type { Instance, Node } from '../../../config/model.ts';
+import { whyUnusable } from '../../../ops/planning/pick-node.ts';
+import type { FailoverAsk } from '../../../placement/allocate/failover-plans.ts';
+import { inRepairOrder } from './decide.ts';
+import { disksOf, whyNoFailover } from './no-failover.ts';
+import { type QuorumOutlook, type QuorumView, quorumOutlooks } from './quorum-outlook.ts';
+
+export interface PredictionView extends QuorumView {
+  readonly wall_s: number;
+  /** Why automatic failover is on hold; '' or absent if it is not. */
+  readonly held?: string;
+}
+
+export interface Outlook {
+  readonly quorum: QuorumOutlook;
+  /** The instances of the failed nodes that are meant to run. */
+  readonly running: readonly Instance[];
+  /** By UUID: why repair would not try to move an instance. */
+  readonly left_down: ReadonlyMap<string, string>;
+}
+
+export function outlooks(view: PredictionView): (failed: readonly Node[]) => Outlook {
+  const { state, wall_s, held = '' } = view;
+  const quorumWithout = quorumOutlooks(view);
+
+  function whyLeftDown(instance: Instance, failed: readonly Node[], has_quorum: boolean): string | null {
+    const node = failed.find(({ uuid }) => uuid === instance.owner.node)!;
+    const disks = disksOf(state, instance);
+    if (outlivesItsHost(instance, disks)) {
+      if (state.count('nodes') === 1) return 'the cluster has no other node';
+      if (!has_quorum) return 'the cluster would have no quorum';
+    }
+    const reason = whyNoFailover(state, instance, node, wall_s);
+    if (reason !== null) return reason;
+    const copies = nodesInSync(disks);
+    if (failed.length > 1 && copies?.isSubsetOf(new Set(failed.map(({ uuid }) => uuid))))
+      return 'it would lose both of its replicas';
+    return held === '' ? null : 'automatic failover is on hold; see "skein ha status"';
+  }
+
+  return (failed) => {
+    const quorum = quorumWithout(failed);
+    const running = failed
+      .flatMap(({ uuid }) => state.find('instances', `owner ${uuid}`))
+      .filter(({ admin_state, forthcoming }) => admin_state === 'up' && !forthcoming)
+      .sort(inRepairOrder);
+    const left_down = new Map<string, string>();
+    for (const instance of running) {
+      const reason = whyLeftDown(instance, failed, quorum.survives);
+      if (reason !== null) left_down.set(instance.uuid, reason);
+    }
+    return { quorum, running, left_down };
+  };
+}
+
+/** What placement has to be asked about the failure of one node. */
+export function failoverAsk({ state }: QuorumView, node: Node, outlook: Outlook): FailoverAsk {
+  const movable = outlook.running.filter(({ uuid }) => !outlook.left_down.has(uuid));
+  return {
+    node: node.uuid,
+    only: movable.map(({ uuid }) => uuid),
+    last_resorts: movable.filter((one) => lastResortWarning(state, one) !== null).map(({ uuid }) => uuid),
+    is_doubtful: outlook.quorum.cut_off.size > 0,
+  };
+}
+
+/** Jobs do not pass through other nodes, so a failover to a node that the leader cannot reach never ends. */
+export function whyUnreachable(
+  { cut_off }: QuorumOutlook,
+  target: Pick<Node, 'name' | 'uuid'>,
+): string | null {
+  const leader = cut_off.get(target.uuid);
+  if (leader === undefined) return null;
+  return `its target ${target.name} has no connection to ${leader}, which may be the leader then`;
+}
+
+/** Returns a warning if the instance would go to a secondary node that placement normally avoids, and otherwise null. */
+export function lastResortWarning(state: QuorumView['state'], instance: Instance): string | null {
+  const uuid = disksOf(state, instance)[0]?.mirror?.nodes.find((one) => one !== instance.owner.node);
+  const secondary = state.get('nodes', uuid ?? '');
+  if (secondary?.ailing !== undefined && whyUnusable(secondary).length === 0)
+    return `node ${secondary.name} is degraded, but no other node has a replica that is in sync`;
+  return lastResort(state, instance, null)?.warning ?? null;
+}

@@ -1,0 +1,148 @@
+/** The four reports about failures, on the real placement. They must say the same. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Disk, Instance, Node } from '../../../config/model.ts';
+import { verifyFailures } from '../../../ops/opcodes/verify/verify-failures.ts';
+import { createPlacementViewer } from '../../../ops/planning/placement-view.ts';
+import { aDisk, aNode, anInstance, aReport, sceneState } from '../../../ops/testing/placement-state.ts';
+import type { LiveNode } from '../../../ops/types.ts';
+import type { FailoverAsk } from '../../../placement/allocate/failover-plans.ts';
+import { makeReport } from '../../../placement/reports.ts';
+import { withPrediction } from './predicted-losses.ts';
+import { forecastFailures, whatIfNodeFails } from './what-if.ts';
+
+interface Scene {
+  readonly count?: number;
+  readonly nodes?: Readonly<Record<string, Partial<Node>>>;
+  readonly reports?: Readonly<Record<string, Partial<LiveNode>>>;
+  readonly instances?: readonly Instance[];
+  readonly disks?: readonly Disk[];
+}
+
+/** What the reports say about the failure of n1. The last voter leads. */
+async function predict({ count = 3, nodes: changes = {}, reports = {}, instances = [], disks = [] }: Scene) {
+  const names = Array.from({ length: count }, (_, at) => `n${at + 1}`);
+  const nodes = names.map((name, at) => aNode(name, { member: at + 1, ...changes[name] }));
+  const state = sceneState({ nodes, instances, disks });
+  const probes = { problems: [], checked: {} };
+  const live = new Map(nodes.map(({ uuid, name }) => [uuid, aReport({ probes, ...reports[name] })]));
+  const voters = count < 3 ? [1] : [1, 2, 3];
+  const view = { state, live, voters, leader: voters.at(-1), wall_s: 0 };
+  const placement = createPlacementViewer(state).view((uuid) => live.get(uuid), []);
+  const place = async (asks: readonly FailoverAsk[]) => makeReport(placement, { type: 'failovers', asks });
+  const whatIf = (node: Node) =>
+    whatIfNodeFails(
+      {
+        ...view,
+        place: async (only, last_resorts) => (await place([{ node: node.uuid, only, last_resorts }]))[0],
+      },
+      node,
+    );
+  const what_if = await whatIf(nodes[0]);
+  const forecasts = await forecastFailures(view, nodes, place);
+  const ask = { template: 'sharedfile', lost: [], losses: [{ nodes: 1 }], losses_only: true } as const;
+  const capacity = withPrediction(view, makeReport(placement, { type: 'capacity', ...ask }), forecasts);
+  const loss = capacity.losses.find(({ name }) => name === 'node n1');
+  const down = what_if.stay_down.map(({ name }) => name).sort();
+  assert.deepEqual(loss.homeless.map(({ name }) => name).sort(), down);
+  assert.equal(loss.quorum_lost === undefined, what_if.quorum.survives);
+  const verify = verifyFailures(state, forecasts);
+  assert.equal(
+    verify.some((finding) => finding[3] === 'n1'),
+    down.length > 0,
+  );
+  if (down.length > 0 || !what_if.quorum.survives) assert.deepEqual(capacity.borne, []);
+  const reasons = what_if.stay_down.map(({ reason }) => reason).join('\n');
+  return { what_if, whatIf, nodes, down, reasons, borne: capacity.borne, verify: verify.join('\n') };
+}
+
+const vm = anInstance('vm', 'n1');
+const cutFrom = (name: string, changes = {}): Partial<LiveNode> => {
+  const found = {
+    id: `agent-port/${name}`,
+    kind: 'path-failing',
+    severity: 'critical',
+    text: '',
+    remedy: '',
+  };
+  return { probes: { checked: {}, problems: [{ ...found, peer: `u-${name}`, ...changes }] } };
+};
+const withParams = (name: string, node: string, hvparams: object) =>
+  anInstance(name, node, { hypervisor: 'kvm', hvparams });
+const mirrored = (nodes: readonly string[]): Disk => ({
+  ...aDisk('a', 'vm', 64),
+  dev_type: 'mirror',
+  mirror: { nodes, in_sync: nodes, epoch: 1, since: 1 },
+});
+
+test('a healthy cluster survives', async () => {
+  const { down, borne, verify } = await predict({ instances: [vm] });
+  assert.deepEqual([down, borne, verify], [[], ['any one node'], '']);
+});
+
+test('a guest on local disks stays down in every report, but is no error', async () => {
+  const { down, verify } = await predict({ instances: [{ ...vm, disk_template: 'file' }] });
+  assert.deepEqual(down, ['vm']);
+  assert.match(verify, /^NOTICE,[^\n]*vm; see skein ha what-if n1$/);
+});
+
+test('the quorum needs voters that are up and reach each other', async () => {
+  for (const [scene, reason] of [
+    [{ reports: { n2: cutFrom('n3') } }, 'n2 and n3 cannot reach each other'],
+    [{ reports: { n2: { age_ms: 20_000 } } }, 'n2 is already down'],
+    [{ nodes: { n2: { health: 'lost' } } }, 'n2 is already down'],
+  ] as const) {
+    const { what_if, down, verify } = await predict({ instances: [vm], ...scene });
+    assert.deepEqual([what_if.quorum_reason, down], [reason, ['vm']]);
+    assert.match(verify, new RegExp(`would lose its quorum if n1.* failed, because ${reason}`));
+  }
+  const bypassed = await predict({ instances: [vm], reports: { n2: cutFrom('n3', { is_bypassed: true }) } });
+  assert.deepEqual(bypassed.down, []);
+});
+
+test('a guest stays down if the leader cannot reach its only target', async () => {
+  const instances = [{ ...vm, disk_template: 'mirror', disks: ['d-a'] }];
+  const scene = { count: 4, instances, disks: [mirrored(['u-n1', 'u-n4'])] };
+  assert.match(
+    (await predict({ ...scene, reports: { n4: cutFrom('n3') } })).reasons,
+    /n4 has no connection to n3/,
+  );
+  assert.deepEqual((await predict({ ...scene, reports: { n4: cutFrom('n2') } })).down, []);
+});
+
+test('guests that claim the same port or device need a node each', async () => {
+  for (const kvm_extra of ['-vnc :7', '-device vfio-pci,host=03:00.0']) {
+    const [a, b, c] = ['a', 'b', 'c'].map((name) => withParams(name, 'n1', { kvm_extra }));
+    const { what_if, down, verify } = await predict({ instances: [a, b, c] });
+    assert.deepEqual([what_if.restarted.map(({ to }) => to).sort(), down], [['n2', 'n3'], ['c']]);
+    assert.match(verify, /^ERROR,ENODEN1,node,n1,.* needs (TCP port 5907|PCI device 0000:03:00.0) there too/);
+    const beside = await predict({ instances: [a, withParams('d', 'n2', { kvm_extra })] });
+    assert.equal(beside.what_if.restarted[0].to, 'n3');
+  }
+});
+
+test('guests share the free huge pages of their target', async () => {
+  const pages = (free_mib: number) => ({ huge_pages: [{ paths: ['/dev/hugepages'], free_mib }] });
+  const instances = ['a', 'b'].map((name) => ({
+    ...withParams(name, 'n1', { mem_path: '/dev/hugepages' }),
+    beparams: { maxmem: 512 },
+  }));
+  const { down, reasons } = await predict({ instances, reports: { n2: pages(600), n3: pages(0) } });
+  assert.deepEqual(down, ['b']);
+  assert.match(reasons, /n2: cannot start it: it needs 512 MiB of huge pages, but 88 MiB would be free/);
+});
+
+test('a cluster of two needs a witness, and its mirrored guests need the voter', async () => {
+  const instances = [anInstance('vm', 'n2', { disk_template: 'mirror', disks: ['d-a'], guarded: false })];
+  const { what_if, whatIf, nodes } = await predict({
+    count: 2,
+    instances,
+    disks: [mirrored(['u-n2', 'u-n1'])],
+  });
+  assert.match(what_if.stalled[0].reason, /cannot write without its replica on n1/);
+  assert.match((await whatIf(nodes[1])).stay_down[0].reason, /confirm-off n2.*add a witness/);
+});
+
+test('a single host has no other node', async () => {
+  assert.equal((await predict({ count: 1, instances: [vm] })).reasons, 'the cluster has no other node');
+});

@@ -1,0 +1,82 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { withCauses } from '../../../ops/opcodes/verify/verify-causes.ts';
+import { verifyConfiguration } from '../../../ops/opcodes/verify/verify-checks.ts';
+import { anInstance, aPlanning, aReport } from '../../../ops/testing/placement-state.ts';
+import { everything, summarize } from './summarize.ts';
+import { factsOf, now_s, type Scene } from './testing/facts.ts';
+
+const guests = ['a', 'b'].map((name) => anInstance(name, 'n3'));
+const dead: Scene = { nodes: { n3: { health: 'lost' } }, instances: guests };
+
+const treeOf = (scene: Scene, readable = everything) =>
+  summarize(factsOf(scene), readable, null).problems.map(({ id, severity, effects = [] }) =>
+    [severity, id, ...effects.map((effect) => effect.id)].join(' '),
+  );
+
+test('a dead host is one problem, except for a reader who may not know the host', () => {
+  assert.deepEqual(treeOf(dead), ['critical node-down/n3 instance-down/a instance-down/b redundancy-lost']);
+  assert.deepEqual(treeOf(dead, { node: [], instance: ['a'], without_cluster: true }), [
+    'critical instance-down/a',
+  ]);
+});
+
+test('what a host lacks is one problem, and as severe as the guests that it keeps down', () => {
+  const unmet = { key: 'run-directory', reason: 'full' };
+  const found = {
+    id: 'x',
+    kind: 'start-check-failing',
+    severity: 'warning',
+    text: 'is full',
+    remedy: '',
+    unmet,
+  };
+  const reports = { n3: aReport({ probes: { checked: {}, problems: [found] } }) };
+  assert.deepEqual(treeOf({ instances: guests, reports }), [
+    'critical start-check-failing/n3/x instance-down/a instance-down/b',
+  ]);
+});
+
+test('the failovers from a host stay one problem after its return', () => {
+  const owner_log = [{ time: now_s, evidence: { kind: 'horizon' }, from: { node: 'u-n3' } }];
+  const instances = ['a', 'b'].map((name) => anInstance(name, 'n2', { owner_log }));
+  const jobs = instances.map(({ name }, at) => ({
+    ...aPlanning(at + 1, 'OP_INSTANCE_FAILOVER', null, { instance_name: name, skein_repair: true }).job,
+    status: 'success',
+    end_timestamp: now_s,
+  }));
+  const reports = {
+    n2: aReport(
+      {},
+      instances.map(({ name }) => [name, 512]),
+    ),
+  };
+  assert.deepEqual(treeOf({ instances, jobs, reports }), [
+    'warning instance-failover/from/n3 instance-failover/a instance-failover/b',
+  ]);
+});
+
+test('the cluster does not survive a failure with a guest on local disks', () => {
+  const instances = [anInstance('a', 'n2', { disk_template: 'file', guarded: false })];
+  const facts = factsOf({ instances, reports: { n2: aReport({}, [['a', 512]]) } });
+  const { redundancy, problems } = summarize(facts, everything, null);
+  assert.deepEqual(
+    [redundancy.survives, redundancy.unprotected, problems],
+    [false, { count: 1, first: ['a'] }, []],
+  );
+});
+
+test('cluster verify links the guests of a dead host to that host', () => {
+  const { state } = factsOf(dead);
+  const found = verifyConfiguration(state).filter(([, code]) =>
+    ['ENODERPC', 'EINSTANCEBADNODE'].includes(code),
+  );
+  assert.deepEqual(
+    withCauses(state, found, () => undefined).map((finding) => [finding[3], finding[5]]),
+    [
+      ['n3', undefined],
+      ['a', 0],
+      ['b', 0],
+    ],
+  );
+});

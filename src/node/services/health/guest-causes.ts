@@ -1,0 +1,49 @@
+/** The problems of nodes that explain a problem of a guest, as the `causes` of a finding. Pure. */
+import { usesNodeSpace } from '../../../config/disk-templates.ts';
+import type { Instance, Node } from '../../../config/model.ts';
+import { blocksGuest } from '../../../ops/planning/guest-problems.ts';
+import { type Facts, reportOf } from './facts.ts';
+import { absenceId, pastFailureId } from './node-problems.ts';
+import { fullPoolId, poolsOf } from './pools.ts';
+import { probeProblemId } from './probe-problems.ts';
+
+const retry_s = 120;
+
+/** The node is down, lacks something that the guest needs, or has failing storage. */
+export function causesOn(facts: Facts, node: Node, instance: Instance): readonly string[] {
+  const problems = reportOf(facts, node)?.probes?.problems ?? [];
+  return [
+    absenceId(node),
+    ...problems
+      .filter((one) => blocksGuest(facts.state, one, instance))
+      .map((one) => probeProblemId(node, one)),
+    ...(instance.disks.length > 0 ? [`storage-failing/${node.name}`] : []),
+  ];
+}
+
+/** The node from which the instance last came. After a reboot, that is its own node. */
+function formerNode({ state }: Facts, { owner_log }: Instance): Node | undefined {
+  const change = owner_log.findLast(({ evidence }) => evidence.kind !== 'stopped') ?? owner_log.at(-1);
+  const last = owner_log.at(-1);
+  // A start that failed on the first target adds an entry within seconds, and that target is not the cause.
+  const is_same_repair = change?.from && last && last.time - change.time < retry_s;
+  return state.get('nodes', (is_same_repair ? change : last)?.from?.node ?? '');
+}
+
+export function formerCauses(facts: Facts, instance: Instance): readonly string[] {
+  const node = formerNode(facts, instance);
+  return node === undefined ? [] : causesOn(facts, node, instance);
+}
+
+export function failoverCauses(facts: Facts, instance: Instance): readonly string[] {
+  const node = formerNode(facts, instance);
+  return node === undefined ? [] : [...causesOn(facts, node, instance), pastFailureId(node.name)];
+}
+
+/** The pools that may hold the guest's disks. */
+export function fullPoolCauses(facts: Facts, { owner, disk_template }: Instance): readonly string[] {
+  const node = usesNodeSpace(disk_template) ? facts.state.get('nodes', owner.node) : null;
+  return poolsOf(facts)
+    .filter((pool) => pool.node === node)
+    .map(fullPoolId);
+}

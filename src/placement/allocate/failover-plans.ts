@@ -1,0 +1,103 @@
+/**
+ * What placement would do with the guests of each of some nodes, if that node alone failed. Pure.
+ *
+ * The guests are placed one by one, as their failovers would place them. That takes too long for every node of a large
+ * cluster, so there the sums of N+1 answer for the nodes that give no cause for doubt.
+ */
+import { hasClaims } from '../model/claims.ts';
+import type { PlacementInstance } from '../model/cluster.ts';
+import { obstacleText } from '../model/obstacles.ts';
+import type { PlacementView } from '../placement-ask.ts';
+import { type Shortfall, shortfallsOf } from '../redundancy/stranded.ts';
+import { type EvacuationPlan, evacuationPlan } from './evacuation-plan.ts';
+
+export interface FailoverAsk {
+  /** The UUID of the node that fails. */
+  readonly node: string;
+  /** The UUIDs of the instances that repair would move, in its order. */
+  readonly only: readonly string[];
+  /** Those of them that may go to a secondary node that placement normally avoids. */
+  readonly last_resorts: readonly string[];
+  /** The caller needs the target of each guest. */
+  readonly is_doubtful?: boolean;
+}
+
+export interface FailoverPlan extends EvacuationPlan {
+  /** The guests that would not work afterwards, and those for whose manual failover there is no capacity. */
+  readonly shortfalls?: readonly Shortfall[];
+}
+
+/** The number of guests that one report places, beyond those of its first node. */
+const most_placed = 300;
+
+function withoutNode({ cluster, refusals }: PlacementView, uuid: string): PlacementView {
+  const source = cluster.nodes.findIndex((node) => node.uuid === uuid);
+  return {
+    cluster: { ...cluster, nodes: cluster.nodes.with(source, { ...cluster.nodes[source]!, offline: true }) },
+    refusals: refusals.with(source, { code: 'not-well', text: 'is down' }),
+  };
+}
+
+function play(
+  view: PlacementView,
+  { node, only, last_resorts }: FailoverAsk,
+  rows: ReadonlyMap<string, PlacementInstance>,
+  reserve: readonly Shortfall[],
+): FailoverPlan {
+  const request = { node, to: null, mode: 'primary-only', only, last_resorts } as const;
+  const plan = evacuationPlan(withoutNode(view, node), request);
+  const known = new Map(reserve.map((one) => [one.instance.uuid, one]));
+  const shortfalls: Shortfall[] = plan.stuck.map(({ instance, reason }) => {
+    const row = rows.get(instance.uuid)!;
+    const cause = hasClaims(row) || row.obstacles ? 'obstacles' : 'capacity';
+    return (
+      known.get(instance.uuid) ?? { instance, cause, text: `no node can take ${instance.name}: ${reason}` }
+    );
+  });
+  const moves = plan.moves.map((move) => {
+    const { instance, to, warning } = move;
+    const obstacle = rows.get(instance.uuid)?.obstacles?.[to.uuid];
+    const short = known.get(instance.uuid);
+    if (obstacle !== undefined) {
+      const text = `${instance.name} has no working node to go to; ${to.name} ${obstacleText(obstacle)}`;
+      shortfalls.push({ instance, cause: 'obstacles', text });
+    }
+    if (obstacle !== undefined || short?.cause !== 'storage') return move;
+    shortfalls.push(short);
+    return { ...move, warning: [short.text, warning].filter(Boolean).join('; ') };
+  });
+  const moved = new Set(only);
+  return {
+    ...plan,
+    moves,
+    shortfalls: [...shortfalls, ...reserve.filter(({ instance }) => !moved.has(instance.uuid))],
+  };
+}
+
+/** One plan for each ask. A plan that the sums of N+1 have answered has only `shortfalls`. */
+export function failoverPlans(view: PlacementView, asks: readonly FailoverAsk[]): readonly FailoverPlan[] {
+  const reserves = shortfallsOf(
+    view.cluster,
+    asks.map(({ node }) => node),
+  );
+  const rows = new Map(view.cluster.instances.map((row) => [row.uuid, row]));
+  const isSpecial = (row: PlacementInstance | undefined): boolean =>
+    row !== undefined && (hasClaims(row) || row.obstacles !== undefined || !row.auto_balance);
+  const isDoubtful = ({ node, only, is_doubtful }: FailoverAsk): boolean =>
+    is_doubtful === true ||
+    Boolean(reserves.get(node)?.length) ||
+    only.some((uuid) => isSpecial(rows.get(uuid)));
+  const is_small = asks.reduce((sum, { only }) => sum + only.length, 0) <= most_placed;
+  let placed = 0;
+  return asks.map((ask) => {
+    const reserve = reserves.get(ask.node);
+    if (
+      reserve === undefined ||
+      ask.only.length === 0 ||
+      !(is_small || (isDoubtful(ask) && placed < most_placed))
+    )
+      return { moves: [], copies: [], stuck: [], shortfalls: reserve ?? [] };
+    placed += ask.only.length;
+    return play(view, ask, rows, reserve);
+  });
+}
