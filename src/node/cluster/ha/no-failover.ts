@@ -23,7 +23,7 @@ function whyUnguarded(state: StateView, { name }: Node): string {
     return 'it was not HA-managed when it was started; reboot or migrate it';
   return (
     `fewer than three nodes can vote, so it fails over only once ${name} is known to be off, from its BMC or from ` +
-    `"skein node confirm-off ${name}"; for automatic failover, add a witness with "skein node add --vm-capable no"`
+    `"skein node confirm-off ${name}"; for automatic failover, add a witness with "skein node add --vm-capable no" and then restart the instance`
   );
 }
 
