@@ -11,6 +11,7 @@ import { cluster_name, type SimCluster } from './cluster.ts';
 import { readd, renumber } from './faults/host-changes.ts';
 import type { CopyFault } from './host/mirror.ts';
 import type { AbsenceCause } from './host/missing-agent.ts';
+import type { PartialFault } from './host/partial-faults.ts';
 import { changeReplica, type ReplicaChange } from './host/replica-ages.ts';
 import type { SimHost } from './host/sim-host.ts';
 import type { SlowVerb } from './host/slow-steps.ts';
@@ -85,6 +86,8 @@ export type Act =
   | { readonly do: 'stall-storage'; readonly host: string; readonly fault: StorageFault | null }
   /** Its starts report an error and leave the guest running, or work again. */
   | { readonly do: 'start-errors'; readonly host: string; readonly on: boolean }
+  /** Guests do not work on it, or do again. */
+  | { readonly do: 'partial-fault'; readonly host: string; readonly fault: PartialFault | null }
   /** Its next lookup or removal of a missing volume, such as the one after a job, takes effect only after so long. */
   | {
       readonly do: 'slow-volume';
@@ -231,6 +234,7 @@ export class Acts {
     this.#cluster.failing_copies.clear();
     this.#cluster.stalled_storage.healAll();
     this.#cluster.failing_starts.clear();
+    this.#cluster.partial.faults.clear();
     this.#cluster.slow_volume_calls.clear();
     this.#cluster.slow_steps.set([], 0);
     links.setDelays(options.delays);
@@ -436,6 +440,11 @@ export class Acts {
       case 'slow-volume':
         cluster.note(host.name, `the next ${act.call} of a missing volume takes ${act.ms} ms`);
         cluster.slow_volume_calls.set(`${host.name} ${act.call}`, act.ms);
+        return true;
+      case 'partial-fault':
+        cluster.note(host.name, `partial fault: ${act.fault ?? 'none'}`);
+        if (act.fault === null) cluster.partial.faults.delete(host.name);
+        else cluster.partial.faults.set(host.name, act.fault);
         return true;
       case 'start-errors':
         cluster.note(host.name, act.on ? 'starts fail' : 'starts work again');

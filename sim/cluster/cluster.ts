@@ -17,6 +17,7 @@ import type { SimBackup } from './host/data-verbs.ts';
 import { DrbdNet } from './host/drbd/net.ts';
 import type { SimGuest } from './host/kernel.ts';
 import { MirrorNet } from './host/mirror.ts';
+import { PartialFaults } from './host/partial-faults.ts';
 import { SimHost } from './host/sim-host.ts';
 import { SlowSteps } from './host/slow-steps.ts';
 import { type Delays, Links } from './links.ts';
@@ -167,6 +168,7 @@ export class SimCluster {
       shared_files: new Map(),
       doors: new Map(),
       failing_starts: new Set(),
+      partial: new PartialFaults(() => this.time.now_ms),
       slow_volume_calls: new Map(),
       volumeDeleted: (host, disk) => this.#deletions.deleted(host, disk),
       reaches: (from, to) => {
@@ -221,6 +223,10 @@ export class SimCluster {
 
   get drbd_net(): DrbdNet {
     return this.#world.drbd;
+  }
+
+  get partial(): PartialFaults {
+    return this.#world.partial;
   }
 
   /** {@link World.failing_starts} */

@@ -52,6 +52,7 @@ export const mark_names = [
   'fault: copies fail',
   'fault: storage hangs',
   'fault: storage full',
+  'fault: host cannot start guests',
   'hung guest killed',
   'stuck guest left behind',
   'fault: replica outdated',

@@ -13,6 +13,7 @@ import type { DrbdNet } from './host/drbd/net.ts';
 import type { SimGuest } from './host/kernel.ts';
 import type { Copy } from './host/migration.ts';
 import type { MirrorNet } from './host/mirror.ts';
+import type { PartialFaults } from './host/partial-faults.ts';
 import type { DriversDeps } from './host/sim-drivers.ts';
 import type { SlowSteps } from './host/slow-steps.ts';
 import type { Links } from './links.ts';
@@ -87,6 +88,8 @@ export interface HostHabits {
   readonly no_machine_ids?: boolean;
   /** The keepers hold no guest unless the agent asks, as those of earlier releases. */
   readonly old_keepers?: boolean;
+  /** The hosts check that their bridges reach each other. */
+  readonly has_bridges?: boolean;
   /** DRBD has a network of its own, which no cut affects. */
   readonly drbd_own_network?: boolean;
 }
@@ -112,6 +115,7 @@ export interface World {
   readonly doors: Map<number, Copy>;
   /** Hosts on which a start reports an error although the guest runs: the worst way for it to fail. */
   readonly failing_starts: Set<string>;
+  readonly partial: PartialFaults;
   /** By `HOST info` or `HOST remove`: how long the next such call for a missing volume waits before it acts. */
   readonly slow_volume_calls: Map<string, number>;
   readonly slow_steps: SlowSteps;

@@ -10,6 +10,7 @@ export type SimulatorName =
   | 'cluster'
   | 'drills'
   | 'shutdowns'
+  | 'partial'
   | 'quotas'
   | 'clocks'
   | 'sites'

@@ -33,6 +33,11 @@ async function drills(turn: Turn): Promise<Simulator> {
   return (seed) => runDrills(seed, turn);
 }
 
+async function partial(turn: Turn): Promise<Simulator> {
+  const { runPartialFailures } = await import('../cluster/runs/run-partial-failures.ts');
+  return (seed) => runPartialFailures(seed, turn);
+}
+
 async function shutdowns(turn: Turn): Promise<Simulator> {
   const { runShutdowns } = await import('../cluster/runs/run-shutdowns.ts');
   return (seed) => runShutdowns(seed, turn);
@@ -119,6 +124,7 @@ export const simulators: Readonly<Record<SimulatorName, (turn: Turn) => Promise<
   cluster,
   drills,
   shutdowns,
+  partial,
   quotas,
   clocks,
   sites,

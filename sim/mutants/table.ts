@@ -17,6 +17,7 @@ import { latecomer_mutants } from './latecomers.ts';
 import { membership_mutants } from './membership.ts';
 import { mirror_mutants } from './mirrors.ts';
 import type { Mutant } from './mutant.ts';
+import { partial_failure_mutants } from './partial-failures.ts';
 import { quota_mutants } from './quotas.ts';
 import { relay_mutants } from './relays.ts';
 import { repair_first_mutants } from './repair-first.ts';
@@ -54,6 +55,7 @@ export const mutants: readonly Mutant[] = [
   ...repair_first_mutants,
   ...failed_primary_mutants,
   ...shutdown_mutants,
+  ...partial_failure_mutants,
   ...watchdog_mutants,
   ...hold_mutants,
   ...xen_mutants,

@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { absence_causes } from '../cluster/host/missing-agent.ts';
+import { partial_faults } from '../cluster/host/partial-faults.ts';
 import { replica_changes } from '../cluster/host/replica-ages.ts';
 import { storage_faults } from '../cluster/host/stalled-storage.ts';
 import { timed_kinds } from '../cluster/oracles/lifetimes.ts';
@@ -71,6 +72,7 @@ const act = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('disk-room'), host, bytes: z.number().min(0).nullable() }),
   z.strictObject({ do: z.literal('disk-rot'), host, at: z.number().min(0).max(1) }),
   z.strictObject({ do: z.literal('start-errors'), host, on: z.boolean() }),
+  z.strictObject({ do: z.literal('partial-fault'), host, fault: z.nullable(z.enum(partial_faults)) }),
   z.strictObject({ do: z.literal('slow-volume'), host, call: z.enum(['info', 'remove']), ms }),
   z.strictObject({ do: z.literal('board'), host, stuck: z.boolean() }),
   z.strictObject({ do: z.literal('ail'), host, text: z.string() }),

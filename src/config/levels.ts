@@ -77,6 +77,7 @@ const since = {
   'new disk space without a resync': 6,
   'a snapshot of a removed disk': 6,
   'the machine of a node': 6,
+  'the repair of partial failures': 6,
 };
 
 type Feature = keyof typeof since;

@@ -43,10 +43,35 @@ export interface HostProblem {
   readonly has_verify_check?: true;
 }
 
+/** A bridge that has reached the other nodes before, and no longer does although they still reach each other. */
+export interface LostBridge {
+  readonly bridge: string;
+  /** A clause, such as `bridge "br1" is down`. */
+  readonly reason: string;
+  /** Otherwise only the host's own frames may be affected, for example by a firewall or because they have no VLAN tag. */
+  readonly is_certain: boolean;
+}
+
+/** What a host knows against the networks of its guests. */
+export interface GuestNetworkFaults {
+  readonly lost: readonly LostBridge[];
+  /** The bridges that have never reached the other nodes, although those reach each other. */
+  readonly unreached: readonly string[];
+  /** Present while this host alone has lost the primary network. It lists the bridges that still reach other nodes. */
+  readonly working_without_primary?: readonly string[];
+}
+
 export interface ProbeReport {
+  /** Absent if there are none. */
+  readonly guest_networks?: GuestNetworkFaults;
   readonly problems: readonly HostProblem[];
   /** By the name of a probe: the host's wall clock at its last result, or null if it has no current one. */
   readonly checked: Readonly<Record<string, number | null>>;
+}
+
+export function hasLostNetwork(report: ProbeReport | undefined): boolean {
+  const faults = report?.guest_networks;
+  return faults !== undefined && (faults.lost.length > 0 || faults.working_without_primary !== undefined);
 }
 
 /** The name of the probe that finds out which guests could start on its host. */

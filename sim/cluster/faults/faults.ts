@@ -20,6 +20,7 @@ import { startHostChanges } from './host-change-faults.ts';
 import { cutOff, flap, loseLeaderAnd, oneWay, partition, swizzle } from './link-faults.ts';
 import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts';
 import { startMissingAgents } from './missing-agent-faults.ts';
+import { breakStarts } from './partial-host-faults.ts';
 import { startReloads } from './reload-faults.ts';
 import { spoilReplica } from './replica-faults.ts';
 import { shutDownHosts } from './shutdown-faults.ts';
@@ -31,6 +32,7 @@ const stall_salt = 0x57a1;
 const copy_salt = 0xc0b1;
 const replica_salt = 0x01d5;
 const storage_salt = 0x4a96;
+const partial_salt = 0x9a26;
 const shutdown_salt = 0x5d06;
 
 export class Faults {
@@ -85,6 +87,9 @@ export class Faults {
     const storage = new Knobs(seed ^ storage_salt);
     if (storage.chance(0.4))
       this.#repeat(storage, calm * storage.range(30_000, 120_000), () => stallStorage(this.#scene, storage));
+    const partial = new Knobs(seed ^ partial_salt);
+    if (partial.chance(0.4))
+      this.#repeat(partial, calm * partial.range(20_000, 100_000), () => breakStarts(this.#scene, partial));
     const shutdowns = new Knobs(seed ^ shutdown_salt);
     if (shutdowns.chance(0.5))
       this.#repeat(shutdowns, calm * shutdowns.range(20_000, 80_000), () =>

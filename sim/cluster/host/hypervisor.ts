@@ -25,6 +25,7 @@ import type { SimProcess } from './sim-process.ts';
 const prefix = 'guest/';
 const command_timeout_ms = 5_000;
 const kill_timeout_ms = 10_000;
+const short_life_ms = 2_000;
 const switch_ms = 300;
 const power_poll_ms = 250;
 const still_timeout_ms = 500;
@@ -103,6 +104,8 @@ function createStart({ world, kernel, knobs, proc, keeper, kept, there, monitor 
       if (found.monitor === 'prelaunch') found.monitor = 'running';
     });
     world.marks.hit('guest started');
+    if (world.partial.faults.get(kernel.host) === 'guests-die')
+      world.time.after(short_life_ms, () => found.gone || kernel.end(found, null, null));
   }
 
   async function confirmDoor(guest: GuestSpec): Promise<void> {
@@ -122,6 +125,7 @@ function createStart({ world, kernel, knobs, proc, keeper, kept, there, monitor 
     }
     if (guest.protected) kernel.onGuardedStart();
     await proc.sleep(knobs.range(5, 100));
+    world.partial.needLaunch(kernel.host, guest.nics.length);
     if (knobs.chance(world.habits.start_fails)) throw new DriverError('failed', `cannot start ${guest.name}`);
     try {
       await keeper.spawn({

@@ -1,6 +1,7 @@
 /** The drivers of one agent's life on a simulated host; as make-drivers.ts, with simulated ones. */
 
 import type { StateView } from '../../../src/config/api.ts';
+import { default_nicparams } from '../../../src/config/defaults.ts';
 import type { BackupDriver } from '../../../src/drivers/export/types.ts';
 import type { OsDriver, OsRun } from '../../../src/drivers/os/types.ts';
 import type { OobPayload } from '../../../src/drivers/power/types.ts';
@@ -122,7 +123,7 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
     adaptActions: (real) => simulatedActions(real, world, proc),
     backup: no_backups,
     transfer: no_transfers,
-    network: new Map([['bridged', { check: async () => undefined }]]),
+    ...networkDrivers(deps),
     os: createSimOs(deps, (instance) => state && writingStep(state, instance)),
     master_ip: deps.master_ip.of(proc),
     health: {
@@ -182,6 +183,21 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
       node_uuid = node;
       refusal = mayStart;
     },
+  };
+}
+
+function networkDrivers({
+  world,
+  kernel,
+  proc,
+}: DriversDeps): Pick<HostDrivers, 'network' | 'bridge_frames'> {
+  const { partial, habits } = world;
+  const check = async (): Promise<void> => partial.needBridge(kernel.host);
+  if (!habits.has_bridges) return { network: new Map([['bridged', { check }]]) };
+  const bridges = () => proc.answer(5, () => partial.bridgesOf(kernel.host, default_nicparams.link));
+  return {
+    network: new Map([['bridged', { check, bridges }]]),
+    bridge_frames: partial.framesOf(kernel.host, proc),
   };
 }
 

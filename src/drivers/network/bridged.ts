@@ -9,6 +9,7 @@ import type { BridgeState, Bridges, Fault, NetworkDriver, NicLink, NicSpec } fro
 
 interface Link {
   readonly ifname: string;
+  readonly address: string;
   readonly mtu: number;
   readonly flags: readonly string[];
   readonly master?: string;
@@ -46,6 +47,7 @@ async function bridges({ script }: TapOptions): Promise<Bridges> {
   const stateOf = (bridge: Link): BridgeState => {
     const uplinks = all.filter((port) => port.master === bridge.ifname && !isGuestInterface(port));
     return {
+      mac: bridge.address,
       is_up: bridge.flags.includes('UP'),
       filters_vlans: bridge.linkinfo?.info_data?.vlan_filtering === 1,
       has_script,

@@ -140,6 +140,8 @@ export const communication_link = 'communication_rt';
 export const communication_address = '169.254.169.254';
 
 export interface BridgeState {
+  /** Release 0.2.0 does not report it. */
+  readonly mac?: string;
   readonly is_up: boolean;
   readonly filters_vlans: boolean;
   /** The administrator's `kvm-vif-bridge` connects the guests. */
@@ -149,6 +151,19 @@ export interface BridgeState {
   readonly has_carrier: boolean;
   /** The smallest of the bridge and its uplinks. */
   readonly mtu: number;
+}
+
+/** Tests whether this host's bridges reach those of other hosts. */
+export interface BridgeFrames {
+  /** Whether the guests of that hypervisor use this host's bridges at all. */
+  concerns(hypervisor: string): boolean;
+  /** Broadcasts one frame from the bridge's own address. */
+  send(bridge: string): Promise<void>;
+  /** The source addresses of the frames that have arrived on these ports of the bridge within that time. */
+  heard(bridge: string, uplinks: readonly string[], within_ms: number): Promise<readonly string[]>;
+  /** The names that were last remembered, also before a reboot. */
+  recall(): Promise<readonly string[]>;
+  remember(bridges: readonly string[]): Promise<void>;
 }
 
 /** By name. */

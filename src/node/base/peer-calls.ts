@@ -166,6 +166,21 @@ export interface PeerMethods {
   'probe.target-marker': { params: { target: string; name: string }; result: boolean | null };
   /** What the node last saw of its bridges. With `fresh`, it looks again. */
   'probe.bridges': { params: { fresh?: boolean }; result: Bridges };
+  /** Broadcasts a frame on these bridges, and tests the mesh to these members. Returns the MAC address of each bridge that has sent one. */
+  'probe.send-frames': {
+    params: { bridges: readonly string[]; members: readonly number[] };
+    result: Readonly<Record<string, string>>;
+  };
+  /** Which of the addresses each bridge has received frames from, and which members are reached over the primary network. */
+  'probe.frames-heard': {
+    params: {
+      bridges: readonly string[];
+      members: readonly number[];
+      addresses: readonly string[];
+      within_ms: number;
+    };
+    result: { heard: Readonly<Record<string, readonly string[]>>; on_primary: readonly number[] };
+  };
   'standby.inspect': { params: InspectionRequest; result: readonly Inspection[] };
   'instance.dry-start': { params: OfInstance; result: DryStart };
   /** An older release returns null. */

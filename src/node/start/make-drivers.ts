@@ -15,6 +15,7 @@ import { createHypervisorDrivers } from '../../drivers/hypervisor/registry.ts';
 import { createImageDriver } from '../../drivers/image/image-driver.ts';
 import { createMasterIpDriver } from '../../drivers/master-ip/master-ip-driver.ts';
 import { createMirrorDriver } from '../../drivers/mirror/mirror-driver.ts';
+import { createBridgeFrames } from '../../drivers/network/bridge-frames.ts';
 import { createBridgedNetworkDriver } from '../../drivers/network/bridged.ts';
 import { GuestNetworks } from '../../drivers/network/guest-networks.ts';
 import { createOpenvswitchNetworkDriver } from '../../drivers/network/openvswitch.ts';
@@ -109,6 +110,7 @@ export function createDrivers(
     network,
     guest_networks,
     switches: createSwitchDriver(),
+    bridge_frames: createBridgeFrames(join(options.data_dir, 'bridges.json')),
     paths: { ports: createPortDriver(), tunnels: tunnel_driver, targets: target_signs },
     backup: createExportDriver(join(options.data_dir, 'export')),
     backup_stores: backup_store_driver,

@@ -32,9 +32,9 @@ export function whyOutdated(state: Pick<StateView, 'get'>, { request_id, ops }: 
   if (owner.epoch !== Number(epoch))
     return 'the instance was moved or restarted while this repair was waiting';
   const node = state.get('nodes', owner.node);
-  const { OP_ID, target_node } = ops[0]!.input;
+  const { OP_ID, target_node, skein_cause } = ops[0]!.input;
   const is_for_lost_node =
-    OP_ID === 'OP_INSTANCE_FAILOVER' && !target_node && released?.epoch !== owner.epoch;
+    OP_ID === 'OP_INSTANCE_FAILOVER' && !target_node && !skein_cause && released?.epoch !== owner.epoch;
   return is_for_lost_node && node?.health === 'returning' && node.boot === owner.boot
     ? 'its node has returned while this repair was waiting'
     : null;

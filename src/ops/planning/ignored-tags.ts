@@ -2,7 +2,7 @@
 import { ignoredRepairTags } from '../../config/ha/protected.ts';
 import { rule_kinds } from '../../placement/rules/rule-tags.ts';
 
-const kinds: readonly string[] = [...rule_kinds, 'priority', 'start-wait'].sort();
+const kinds: readonly string[] = [...rule_kinds, 'no-bridge-check', 'priority', 'start-wait'].sort();
 
 function expectation(tag: string): string | null {
   const [prefix = '', kind, ...rest] = tag.split(':');
@@ -11,6 +11,7 @@ function expectation(tag: string): string | null {
   if (prefix !== 'skein') return 'skein: in lowercase';
   if (!kinds.includes(kind)) return `skein: to be followed by one of ${kinds.join(', ')}`;
   const is_number = Number.isFinite(Number(rest.join(':') || Number.NaN));
+  if (kind === 'no-bridge-check' && !rest[0]) return 'skein:no-bridge-check:BRIDGE';
   if (kind === 'start-wait' && !is_number) return 'skein:start-wait:SECONDS';
   return kind === 'priority' && !is_number ? 'skein:priority:NUMBER' : null;
 }

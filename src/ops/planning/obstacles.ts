@@ -4,7 +4,7 @@ import type { Instance } from '../../config/model.ts';
 import type { Obstacle, Obstacles } from '../../placement/model/cluster.ts';
 import { type HostProblem, start_checks } from '../host-problems.ts';
 import type { LiveNode } from '../types.ts';
-import { networkKey, requirementsOf } from './requirements.ts';
+import { networkKey, requirementsOf, uplinkKey } from './requirements.ts';
 
 export interface Unmet {
   readonly node: string;
@@ -23,14 +23,17 @@ export function unmetRequirements(
   state: StateView,
   live: (node_uuid: string) => LiveNode | undefined,
 ): readonly Unmet[] {
-  return state
-    .list('nodes')
-    .flatMap(({ uuid: node }) =>
-      currentProblems(state, live(node)).flatMap(({ unmet, cuts_off = [], text }) => [
-        ...(unmet ? [{ node, ...unmet }] : []),
-        ...cuts_off.map((network) => ({ node, key: networkKey(network), reason: `the node ${text}` })),
-      ]),
-    );
+  return state.list('nodes').flatMap(({ uuid: node }) => [
+    ...currentProblems(state, live(node)).flatMap(({ unmet, cuts_off = [], text }) => [
+      ...(unmet ? [{ node, ...unmet }] : []),
+      ...cuts_off.map((network) => ({ node, key: networkKey(network), reason: `the node ${text}` })),
+    ]),
+    ...(live(node)?.probes?.guest_networks?.lost ?? []).map(({ bridge, reason }) => ({
+      node,
+      key: uplinkKey(bridge),
+      reason,
+    })),
+  ]);
 }
 
 export type ObstacleFinder = (instance: Instance) => Obstacles | undefined;

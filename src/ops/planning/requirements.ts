@@ -40,6 +40,7 @@ export const run_directory_key = 'run-directory';
 export const hypervisorKey = (name: string): string => `hypervisor/${name}`;
 export const forwardingKey = (family: 4 | 6): string => `forwarding/${family}`;
 export const networkKey = (uuid: string): string => `network/${uuid}`;
+export const uplinkKey = (bridge: string): string => `uplink/${bridge}`;
 export const storageKey = (template: string): string => `storage/${template}`;
 
 const program = (name: string): Requirement => ({ type: 'program', key: `program/${name}`, program: name });
@@ -57,7 +58,7 @@ function ofLink(hypervisor: string, { dhcp, ...nic }: Link, ip: string | null): 
   if (mode === 'routed' && ip && link !== communication_link)
     found.push({ type: 'probed', key: forwardingKey(ip.includes(':') ? 6 : 4), is_for_traffic: true });
   if (mode === 'bridged')
-    found.push({ type: 'uplink', key: `uplink/${link}`, bridge: link, is_for_traffic: true });
+    found.push({ type: 'uplink', key: uplinkKey(link), bridge: link, is_for_traffic: true });
   return found;
 }
 

@@ -13,7 +13,7 @@ import type { ImageDriver } from '../../../drivers/image/types.ts';
 import type { MasterIpDriver } from '../../../drivers/master-ip/types.ts';
 import type { MirrorDriver } from '../../../drivers/mirror/types.ts';
 import type { GuestNetworks } from '../../../drivers/network/guest-networks.ts';
-import type { NetworkDriver, SwitchDriver } from '../../../drivers/network/types.ts';
+import type { BridgeFrames, NetworkDriver, SwitchDriver } from '../../../drivers/network/types.ts';
 import type { OsDriver } from '../../../drivers/os/types.ts';
 import type { PathDrivers } from '../../../drivers/paths/types.ts';
 import type { PowerDriver } from '../../../drivers/power/types.ts';
@@ -39,6 +39,8 @@ export interface Drivers {
   readonly switches?: SwitchDriver;
   /** Absent in simulations. */
   readonly paths?: PathDrivers;
+  /** Absent in most simulations. */
+  readonly bridge_frames?: BridgeFrames;
   readonly mirror: MirrorDriver;
   readonly backup: BackupDriver;
   /** Absent in simulations. */

@@ -15,6 +15,7 @@ import { isProtected, nodesInSync } from '../../../config/ha/protected.ts';
 import { remakeProblem } from '../../../config/ha/recreate.ts';
 import { instancePriority } from '../../../config/ha/start-order.ts';
 import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { Evidence, Instance, Node } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import { durationText } from './duration-text.ts';
@@ -153,10 +154,12 @@ function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaActi
     const wanted = isDownByUser(world, instance, owner)
       ? ({ type: 'user-down', instance: instance.uuid } as const)
       : isWaiting(world, instance)
-        ? null
+        ? leaveUnableNode(world, instance, owner)
         : sound !== null && isHealthy(world, owner)
           ? leaveFailedReplica(world, instance, owner, sound)
-          : (leaveStalledPrimary(world, instance, owner) ?? actionFor(world, instance, owner, storm, held));
+          : (leaveStalledPrimary(world, instance, owner) ??
+            leaveUnableNode(world, instance, owner) ??
+            actionFor(world, instance, owner, storm, held));
     if (wanted !== null) queue.push({ instance, wanted });
   }
   queue.sort((a, b) => inRepairOrder(a.instance, b.instance));
@@ -261,6 +264,18 @@ function leaveFailedReplica(world: HaWorld, instance: Instance, owner: Node, sou
     shutdown_timeout_s: failed_shutdown_s,
     ...(switchedRepair(world, instance) === 'migrate' && { live: true }),
   };
+}
+
+/** A guest that its own node has failed to start is tried elsewhere. That belongs to the same attempt, so it has no delay. */
+function leaveUnableNode(world: HaWorld, instance: Instance, owner: Node): Repair | null {
+  if (world.failures.get(instance.uuid)?.try_elsewhere !== true) return null;
+  if (!levelHas(world.cluster.feature_level, 'the repair of partial failures')) return null;
+  if (!isHealthy(world, owner) || owner.disarmed !== undefined || !needsStart(world, instance, owner))
+    return null;
+  const has_other_node = world.nodes.some((node) => node !== owner && isHealthy(world, node));
+  if (!has_other_node || !isMovable(world, instance, owner)) return null;
+  const reason = `it does not start or keep running on ${owner.name}`;
+  return { type: 'failover', instance: instance.uuid, target: null, reason, does_not_start: true };
 }
 
 /** Whether automatic repair may start the instance on another node at all. */

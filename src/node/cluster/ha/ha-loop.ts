@@ -44,6 +44,7 @@ import { createNodeNotes } from './node-notes.ts';
 import { createPowerOff, nodesToPowerOff } from './power/power-off.ts';
 import { createPowerWatch } from './power/power-watch.ts';
 import { knowsAllNodes, nodesToDisarm, quorumOf } from './quorum-ending.ts';
+import { createCutOffHandler } from './repair/cut-off-guests.ts';
 import { createRepairJobs } from './repair/repair-jobs.ts';
 import { createRepairWaves } from './repair/repair-waves.ts';
 
@@ -161,6 +162,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
   const armWhenDue = createDisarmTimer(ports);
   const handleReturned = createReturnHandler(ports);
   const handleDegraded = createDegradedHandler(ports, jobs);
+  const handleCutOff = createCutOffHandler(ports, jobs);
   const noteNodes = createNodeNotes((command) => attemptCommand(ports, 'node conditions', command));
 
   function awaited(): readonly Node[] {
@@ -232,6 +234,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     const failures = (uuid: string): number => seen.failures.get(uuid)?.count ?? 0;
     if (admitted < wanted.length) wanted.sort((a, b) => failures(a.instance) - failures(b.instance));
     await Promise.all(wanted.slice(0, admitted).map(perform));
+    await handleCutOff({ ...seen, memory });
     await handleReturned(seen);
     await handleDegraded({ ...seen, memory, busy: view.occupied() });
     await jobs.replaceSecondaries({ ...seen, memory, busy: view.occupied() });

@@ -127,9 +127,13 @@ export interface HaView {
   readonly busy: ReadonlySet<string>;
   /**
    * The instances whose last repair failed, or whose guest stopped again soon, with the number of attempts in a row.
-   * `at_ms` is when the leader noticed that, or -Infinity if the back-off was canceled.
+   * `at_ms` is when the leader noticed that, or -Infinity if the back-off was canceled. With `try_elsewhere`, the
+   * instance's node seems unable to run the guest.
    */
-  readonly failures: ReadonlyMap<string, { readonly at_ms: number; readonly count: number }>;
+  readonly failures: ReadonlyMap<
+    string,
+    { readonly at_ms: number; readonly count: number; readonly try_elsewhere?: boolean }
+  >;
 }
 
 export type HaAction =
@@ -153,6 +157,8 @@ export type HaAction =
       readonly shutdown_timeout_s?: number;
       /** The guest is migrated instead of restarted. */
       readonly live?: true;
+      /** The instance's node is alive, but cannot start the guest. */
+      readonly does_not_start?: true;
     }
   /** Submits a job that re-creates the instance on another node, because its data is permanently lost. */
   | { readonly type: 'remake'; readonly instance: string; readonly reason: string }

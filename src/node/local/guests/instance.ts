@@ -12,7 +12,13 @@ import type { Instance, Params } from '../../../config/model.ts';
 import { withheldGateways } from '../../../config/networks/way-out.ts';
 import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../../config/params.ts';
 import { inactiveReason } from '../../../config/sites/standby.ts';
-import type { GuestDisk, GuestInfo, Helper, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import type {
+  DisksOpened,
+  GuestDisk,
+  GuestInfo,
+  Helper,
+  HypervisorDriver,
+} from '../../../drivers/hypervisor/types.ts';
 import type { OsRun } from '../../../drivers/os/types.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import { disksOf, secondariesOf } from '../../../ops/hooks/hook-environment.ts';
@@ -26,6 +32,7 @@ import { clientRecorder, evictClients, hasClients, placedDisks } from '../disks/
 import { ownerFence } from '../disks/provider-disks.ts';
 import { hasMedia, withMedia } from '../images/media.ts';
 import { recordCleanStop } from '../mirror/clean-stop.ts';
+import { type FreshEpochs, restoreSecondaries } from '../mirror/failed-start.ts';
 import { needCurrentReplicas } from '../mirror/generations/check.ts';
 import { needNoOrphan } from '../mirror/guest-here.ts';
 import { stopForFailover } from '../mirror/hung-primary.ts';
@@ -86,6 +93,7 @@ async function mirrorsForStart(
   instance: Instance,
   driver: HypervisorDriver,
   check: () => void,
+  fresh: FreshEpochs,
 ): Promise<MirrorSockets | null> {
   if (!usesDiskGate(instance.disk_template)) return new Map();
   const { uuid } = instance;
@@ -97,7 +105,7 @@ async function mirrorsForStart(
     );
   if (here?.state === 'shutdown') await endPoweredOff(world, driver, here);
   else if (here !== undefined) return null;
-  return await prepareMirrors(world, uuid, check);
+  return await prepareMirrors(world, uuid, check, false, () => true, fresh);
 }
 
 export const startInstance: Actions['instance.start'] = (world, args, { signal }) =>
@@ -121,18 +129,50 @@ export async function bootInstance(
   const instance = instanceOf(world, args.instance);
   checkOwner(world, instance, args.epoch);
   mayStart(world, instance);
-  await world.captures.awaitEnd(instance);
-  if (hasClients(instance)) await evictClients(world, instance, signal);
-  const paths = await diskPaths(world, instance);
-  const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const check = () => {
     if (signal?.aborted) throw new Error(`the start of ${instance.name} was canceled`);
     checkOwner(world, instanceOf(world, args.instance), args.epoch);
     mayStart(world, instance);
   };
+  const boot: Boot = { instance, helper, with_nics, signal, check, fresh: new Map(), may_write: false };
+  try {
+    await launch(world, args, boot);
+  } catch (error) {
+    if (!boot.may_write && signal !== undefined && usesDiskGate(instance.disk_template))
+      await world.controlGuest(instance.uuid, () =>
+        restoreSecondaries(world, instance.uuid, boot.fresh, check),
+      );
+    throw error;
+  }
+  return null;
+}
+
+/** One call of {@link bootInstance}. */
+interface Boot {
+  readonly instance: Instance;
+  readonly helper: Helper | undefined;
+  readonly with_nics: boolean;
+  readonly signal: AbortSignal | undefined;
+  /** Throws if the guest may no longer start. */
+  check(): void;
+  readonly fresh: FreshEpochs;
+  /** The hypervisor has come so far that it may have written the disks. */
+  may_write: boolean;
+}
+
+async function launch(
+  world: ActionWorld,
+  args: NodeVerbs['instance.start']['args'],
+  boot: Boot,
+): Promise<void> {
+  const { instance, helper, with_nics, signal, check } = boot;
+  await world.captures.awaitEnd(instance);
+  if (hasClients(instance)) await evictClients(world, instance, signal);
+  const paths = await diskPaths(world, instance);
+  const driver = hypervisorOf(world.drivers, instance.hypervisor);
   await prepareVariableStore(world, instance, args.hvparams, check, signal);
   const mirrors = await world.controlGuest(instance.uuid, () =>
-    mirrorsForStart(world, instance, driver, check),
+    mirrorsForStart(world, instance, driver, check, boot.fresh),
   );
   const now = instanceOf(world, args.instance);
   const beparams = { ...now.beparams, ...args.beparams };
@@ -141,17 +181,20 @@ export async function bootInstance(
   const spec = helper === undefined && hasMedia(now) ? await withMedia(world, now, bare, signal) : bare;
   // The configuration may have moved on while the disks were looked up.
   check();
-  const opened = clientRecorder(world, placedDisks(world, instance), check);
+  const recordClient = clientRecorder(world, placedDisks(world, instance), check);
+  const opened: DisksOpened = async () => {
+    boot.may_write = true;
+    await recordClient?.();
+  };
   const wanted = helper ? { ...spec, helper, nics: with_nics ? spec.nics : [] } : spec;
   const least_mib = leastMemory(world.state, { ...now, beparams }, world.node_uuid);
   await world.memory.launch(driver, wanted, least_mib, signal, (guest) => {
     // The wait for memory may have outlived the lease, or the epoch.
     check();
     // If it has ended since, another would run without its second copies, which the log believes in.
-    return driver.start(guest, { paused: args.paused, here: mirrors === null, ...(opened && { opened }) });
+    return driver.start(guest, { paused: args.paused, here: mirrors === null, opened });
   });
   if (mirrors?.size) await world.generations.advance(instance.uuid, true);
-  return null;
 }
 
 export const stopInstance = (

@@ -14,6 +14,7 @@ import { storageOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { discardOption } from './discard-option.ts';
 import { flushOption, type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
+import { type FreshEpochs, isSecondaryComplete } from './failed-start.ts';
 
 const attempts = 10;
 const retry_ms = 500;
@@ -25,6 +26,7 @@ export type MirrorSockets = ReadonlyMap<string, GuestMirror>;
  * @param check Throws if this host no longer owns the instance.
  * @param arrives Whether the guest has migrated here and not run here yet, so that replicas in sync are identical.
  * @param concerns Selects the disks by UUID. For a running guest, these are the disks that are not attached yet.
+ * @param fresh Gets the epochs that this call creates while the secondary replica is complete.
  * @throws if the Raft log does not record in time that only this host's replicas are in sync.
  */
 export async function prepareMirrors(
@@ -33,6 +35,7 @@ export async function prepareMirrors(
   check: () => void,
   arrives = false,
   concerns: (disk: string) => boolean = () => true,
+  fresh: FreshEpochs = new Map(),
 ): Promise<MirrorSockets> {
   const sockets = new Map<string, GuestMirror>();
   const { mirror } = world.drivers;
@@ -46,7 +49,7 @@ export async function prepareMirrors(
   // proposal, because this node never agrees to be a secondary while it owns the instance.
   const to_fence = disksOf(world, instance, concerns);
   const [{ disks, identical_in }] = await Promise.all([
-    markSecondariesOutOfSync(world, uuid, check, arrives, concerns),
+    markSecondariesOutOfSync(world, uuid, check, arrives, concerns, fresh),
     ...to_fence.map(({ disk, mirror: { epoch } }) => mirror.close(disk.uuid, epoch)),
   ]);
   const begin = async (mirrored: MirroredDisk): Promise<void> => {
@@ -83,6 +86,7 @@ async function markSecondariesOutOfSync(
   check: () => void,
   arrives: boolean,
   concerns: (disk: string) => boolean,
+  fresh: FreshEpochs,
 ): Promise<{
   readonly disks: readonly MirroredDisk[];
   /**
@@ -111,8 +115,10 @@ async function markSecondariesOutOfSync(
       if_epoch: instance.owner.epoch,
       disks: others.map(({ disk, mirror }) => ({ uuid: disk.uuid, if_epoch: mirror.epoch })),
     };
+    const complete = others.filter((one) => isSecondaryComplete(world, one));
     await world.propose(command).then(
       () => {
+        for (const { disk, mirror } of complete) fresh.set(disk.uuid, mirror.epoch + 1);
         for (const { disk, mirror } of others)
           if (mirror.even || (arrives && mirror.in_sync.length > 1))
             identical_in.set(disk.uuid, mirror.epoch + 1);

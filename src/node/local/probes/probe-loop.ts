@@ -63,6 +63,7 @@ class RepeatedProbe {
   readonly probe: Probe;
   problems: readonly HostProblem[] = [];
   checked_s: number | null = null;
+  guest_networks: ProbeReport['guest_networks'];
   readonly #deps: ProbeLoopDeps;
   #last_found: readonly HostProblem[] = [];
   #running: Promise<void> | null = null;
@@ -129,6 +130,8 @@ class RepeatedProbe {
     const { env, mayRun } = this.#deps;
     if (this.#is_stopped || !mayRun()) {
       this.checked_s = null;
+      // Guests must not be moved for a fault that may have ended meanwhile.
+      this.guest_networks = undefined;
       return confirm_ms;
     }
     const withFailure = (reason: string): readonly HostProblem[] => {
@@ -165,7 +168,11 @@ class RepeatedProbe {
   #publish(problems: readonly HostProblem[]): void {
     const [before, now] = [this.problems, problems].map((list) => list.map(({ id }) => id));
     this.problems = problems;
-    if (this.#is_stopped || sameData(before, now)) return;
+    const networks_before = this.guest_networks;
+    const has_failed = problems.some(({ id }) => id === noResult(this.probe, '').id);
+    this.guest_networks = has_failed ? undefined : this.probe.guestNetworks?.();
+    if (this.#is_stopped || sameData([before, networks_before ?? null], [now, this.guest_networks ?? null]))
+      return;
     for (const { id, text } of problems)
       if (!before!.includes(id)) this.#deps.env.log('warn', `this node ${text}`);
     this.#deps.changed();
@@ -189,7 +196,9 @@ export function startProbeLoop(probes: readonly Probe[], deps: ProbeLoopDeps): P
   function report(): ProbeReport {
     // A result says nothing about a guest that was added or changed since.
     if (cancelWake !== null) for (const each of repeated) each.followChanges();
+    const guest_networks = repeated.find((each) => each.guest_networks)?.guest_networks;
     return {
+      ...(guest_networks && { guest_networks }),
       problems: [...repeated.flatMap(({ problems }) => problems), ...(deps.known?.() ?? []).map(bounded)],
       checked: Object.fromEntries(repeated.map(({ probe, checked_s }) => [probe.name, checked_s])),
     };

@@ -1,6 +1,6 @@
 /** The interface of a probe: a check that a host repeats in the background (docs/internals/probes.md). */
 
-import type { HostProblem } from '../../../ops/host-problems.ts';
+import type { GuestNetworkFaults, HostProblem } from '../../../ops/host-problems.ts';
 import type { AgentOptions } from '../../base/agent-options.ts';
 import type { Records } from '../../base/host/host.ts';
 import type { ActProgress } from '../../base/steps/running-acts.ts';
@@ -29,6 +29,8 @@ export interface Probe {
   isOutdated?(): boolean;
   /** Its result is void as soon as anything else finds a change on this host, so that no two reports contradict each other. */
   readonly follows_others?: true;
+  /** What repair must know about the networks of guests, as of the last run. Only one probe has it. */
+  guestNetworks?(): GuestNetworkFaults | undefined;
   stop?(): void;
 }
 

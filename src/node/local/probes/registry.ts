@@ -1,5 +1,6 @@
 /** All probes. */
 
+import { createBridgeProbe } from './bridges/bridge-probe.ts';
 import { createDirectoryProbe } from './host/directories.ts';
 import { createFirewallProbe } from './host/firewall-probe.ts';
 import { createSettingsProbe } from './host/settings.ts';
@@ -19,6 +20,7 @@ export const probe_factories: readonly ProbeFactory[] = [
   createFirewallProbe,
   createSyncProbe,
   startProbe,
+  createBridgeProbe,
   createPortProbe,
   createNetworkProbe,
   createTunnelProbe,

@@ -266,8 +266,14 @@ interface Tried {
  */
 function lastRepair(state: StateView, { name }: Instance): readonly string[] {
   const last: { repair: Tried | null; somebody: Tried | null } = { repair: null, somebody: null };
+  let elsewhere: Tried | null = null;
   for (const job of state.list('jobs'))
     for (const op of job.ops) {
+      // Its error is about other nodes, and must not hide why the guest did not start on its own.
+      if (op.input['skein_cause'] === 'does-not-start' && op.status === 'error') {
+        if (op.input.instance_name === name) elsewhere = { job, op };
+        continue;
+      }
       const who = op.input.skein_repair === true ? 'repair' : 'somebody';
       if (who === 'somebody' && !starts.has(op.input.OP_ID)) continue;
       if (op.input.instance_name === name && job.id > (last[who]?.job.id ?? 0)) last[who] = { job, op };
@@ -283,6 +289,9 @@ function lastRepair(state: StateView, { name }: Instance): readonly string[] {
     `the last ${who} (job ${job.id}) failed: ${errorText(op.result)}`;
   return [
     ...(repair?.op.status === 'error' ? [failed('automatic repair', repair)] : []),
+    ...(elsewhere !== null && repair?.op.status === 'error'
+      ? [failed('attempt on other nodes', elsewhere)]
+      : []),
     ...(latest === somebody ? [failed('manual start', latest)] : []),
   ];
 }

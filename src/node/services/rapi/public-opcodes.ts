@@ -14,7 +14,7 @@ export const public_opcodes: readonly string[] = [...opcodes.values()]
   .sort();
 
 /** With these, a job would pass for one of the cluster's own. */
-export const internal_params = ['skein_repair', 'skein_if_ended', 'admin_state_source'];
+export const internal_params = ['skein_repair', 'skein_cause', 'skein_if_ended', 'admin_state_source'];
 
 /** The JSON Schema of what {@link readPublicOpcode} accepts for this opcode. */
 export function publicOpcodeSchema(id: string): object {

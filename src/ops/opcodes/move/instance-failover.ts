@@ -23,7 +23,7 @@ import type { Evidence, Instance, Node, Owner } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, moveEnv, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, name, nullable, optional, parser, wrongInput } from '../../params.ts';
-import { nodesNotHeld } from '../../planning/opportunistic.ts';
+import { nodesNotHeld, nodesTaken } from '../../planning/opportunistic.ts';
 import {
   admitOnReplica,
   built_in_allocator,
@@ -49,9 +49,11 @@ import {
 import { needLastReplica } from '../disk/last-replica.ts';
 import { primaryHangs } from '../disk/stalled-storage.ts';
 import { stopStep } from '../instance/instance-steps.ts';
+import { dryStartArgs } from '../instance/start-check.ts';
 import { repairMayMove, startSomewhere } from './failover-start.ts';
 import { keptSource, prepareKeptDisks } from './from-kept-replica.ts';
 import { cleanUp } from './migration-cleanup.ts';
+import { needStillDown, type RepairCause, repair_cause, unfitNodes } from './repair-cause.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
 import { firstAble, type Needs, needsOn, type PassedOver, problemsOn } from './target-check.ts';
 
@@ -65,6 +67,7 @@ const parse = parser({
   cleanup: optional(flag, false),
   iallocator: { ...nullable(built_in_allocator), unused: true },
   skein_repair: optional(flag, false),
+  skein_cause: repair_cause,
   // Ours: by default it does what its name says.
   allow_restart: optional(flag, true),
   skein_from_kept: optional(flag, false),
@@ -82,6 +85,8 @@ export interface FailoverParams {
   readonly skein_from_kept?: boolean;
   /** Submitted by the repair decider, not by a person. */
   readonly skein_repair: boolean;
+  /** Why repair takes the guest from a node that is alive. */
+  readonly skein_cause?: RepairCause | null;
   /** false: refused for an instance that is to run, which would be stopped and started elsewhere. */
   readonly allow_restart: boolean;
   /** The target of an instance that is about to be removed, which needs no room there. */
@@ -145,9 +150,11 @@ export const instanceFailover: Opcode<FailoverParams> = {
       ctx,
       first,
       async ({ target, needs }, step) => (needs ? problemsOn(ctx, step, target.uuid, needs) : []),
-      first.may_choose ? (passed) => makePlan(ctx, { ...given, target: null }, passed) : null,
+      first.may_choose ? (passed) => makePlan(ctx, given, passed) : null,
     );
     const { facts, target } = plan;
+    const did_not_start = given.skein_cause === 'does-not-start';
+    if (did_not_start) await needStillDown(ctx, facts);
     ctx.foretell({ target: target.uuid });
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
@@ -157,15 +164,21 @@ export const instanceFailover: Opcode<FailoverParams> = {
     await ctx.log(`instance ${facts.name} now belongs to node ${target.name} (epoch ${owner.epoch})`);
     if (facts.admin_state !== 'up') return null;
     const by = given.skein_repair ? 'repair' : given.target === null ? 'placement' : 'named';
-    const was_stopped = plan.source === 'ask';
-    await startSomewhere(ctx, { facts, target, epoch: owner.epoch, passed, was_stopped, by });
+    const was_stopped = plan.source === 'ask' && !did_not_start;
+    const tried: PassedOver = did_not_start ? [...passed, [facts.owner.node, 'could not start it']] : passed;
+    await startSomewhere(ctx, { facts, target, epoch: owner.epoch, passed: tried, was_stopped, by });
     return null;
   },
 };
 
-export async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOver): Promise<Plan> {
+/** @param passed the nodes that could not take the guest; if there are any, a named target is among them */
+export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: PassedOver): Promise<Plan> {
   const { state } = ctx;
+  const given = passed.length === 0 ? asked : { ...asked, target: null };
   const facts = instanceFacts(state, given.instance);
+  const did_not_start = given.skein_cause === 'does-not-start';
+  if (given.skein_cause && !repairMayMove(ctx, facts.uuid))
+    throw new OpError('OpPrereqError', `repair may no longer move instance ${facts.name}`, 'wrong_state');
   if (!given.allow_restart && facts.admin_state === 'up') {
     throw new OpError(
       'OpPrereqError',
@@ -204,7 +217,7 @@ export async function makePlan(ctx: RunContext, given: FailoverParams, passed: P
       ? { node: needNode(state, holder), warning: '' }
       : holder
         ? await pickCopy(ctx, instance, new Set([holder]), needNode(state, holder), false)
-        : await chooseTarget(ctx, instance, given, rebooted, passed);
+        : await chooseTarget(ctx, instance, given, rebooted, passed, leftOut(ctx, asked, facts.uuid));
   const source = rebooted
     ? 'rebooted'
     : ctx.ports.evidence(facts.owner.node, facts.uuid) === null
@@ -215,11 +228,12 @@ export async function makePlan(ctx: RunContext, given: FailoverParams, passed: P
     ? `${compared.text}, so the guest gets the data of node ${target.name}`
     : '';
   // A guest that is down already is not kept down by a stricter count of memory than that of placement.
-  const held_mib = source === 'ask' ? 0 : Number.POSITIVE_INFINITY;
+  const held_mib = source === 'ask' && !did_not_start ? 0 : Number.POSITIVE_INFINITY;
   // The age of a replica that the administrator has chosen does not matter, and prepareKeptDisks checks that it exists.
   const needs = {
     ...needsOn(state, facts.uuid, target.uuid, held_mib),
     ...(kept && { disks: [] }),
+    ...(did_not_start && { dry_start: dryStartArgs(instance) }),
     ...(primaryHangs(instance, ctx.ports.live(facts.owner.node)) && { test_writes: true }),
   };
   const to_secondary =
@@ -239,25 +253,40 @@ export async function makePlan(ctx: RunContext, given: FailoverParams, passed: P
   };
 }
 
+/** The nodes that a repair may not choose. One with a named target has locked no other node, and may use those that are free. */
+function leftOut(
+  ctx: RunContext,
+  { skein_repair, skein_cause, target }: FailoverParams,
+  uuid: string,
+): PassedOver {
+  if (!skein_repair) return [];
+  const locked = target === null ? nodesNotHeld(ctx.state, ctx.job) : nodesTaken(ctx.state);
+  return [
+    ...locked.map((node) => [node, 'is locked by another job'] as const),
+    ...unfitNodes(ctx, uuid, skein_cause, true),
+  ];
+}
+
 async function chooseTarget(
   ctx: RunContext,
   instance: Instance,
-  { target, skein_repair, heir }: FailoverParams,
+  { target, skein_cause, heir }: FailoverParams,
   rebooted: boolean,
   passed: PassedOver,
+  left_out: PassedOver,
 ): Promise<Picked> {
   if (heir) return { node: heir, warning: '' };
   const { state, ports } = ctx;
   const named = target === null ? null : needNode(state, target).uuid;
-  const is_down = ports.evidence(instance.owner.node, instance.uuid) !== null;
-  const last_resort = is_down && passed.length === 0 ? lastResort(state, instance, named) : null;
+  const is_down =
+    skein_cause === 'does-not-start' || ports.evidence(instance.owner.node, instance.uuid) !== null;
+  const is_first_choice = passed.every(([node]) => node === instance.owner.node);
+  const last_resort = is_down && is_first_choice ? lastResort(state, instance, named) : null;
   if (last_resort !== null) {
     const { node, warning } = await admitOnReplica(ctx, instance, last_resort.node);
     return { node, warning: [last_resort.warning, warning].filter((text) => text !== '').join('; ') };
   }
-  const locked = skein_repair && named === null ? nodesNotHeld(state, ctx.job) : [];
-  const left_out = locked.map((uuid) => [uuid, 'is locked by another job'] as const);
-  return pickTarget(ctx, instance, target, rebooted, [...passed, ...left_out]);
+  return pickTarget(ctx, instance, target, rebooted, named === null ? [...passed, ...left_out] : passed);
 }
 
 /** After a recovery it takes two words: that the owner is off, and that the copy on node `holder` will do. */

@@ -57,6 +57,7 @@ import { awaitOldCopies, dropOldCopies, needMovableSnapshots, sendSnapshots } fr
 import { cleanUp } from './migration-cleanup.ts';
 import { migrationMemory, shrinkForMigration } from './migration-memory.ts';
 import { claimVolumes, shareVolumes } from './provider-access.ts';
+import { type RepairCause, repair_cause, unfitNodes } from './repair-cause.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
 import { firstAble, type Needs, type PassedOver, problemsOn } from './target-check.ts';
 
@@ -74,6 +75,7 @@ const parse = parser({
   allow_failover: optional(flag, false),
   // Its job runs in a slot of repair.
   skein_repair: { ...optional(flag, false), unused: true },
+  skein_cause: repair_cause,
   // The copy runs the very machine that the guest runs, or does not start.
   ignore_hvversions: { ...optional(flag, false), unused: true },
 });
@@ -92,6 +94,8 @@ interface MigrateParams {
   readonly cleanup: boolean;
   /** Stopped and started elsewhere where it cannot be migrated. */
   readonly allow_failover: boolean;
+  /** Why repair moves the guest, if its target must be checked for that. */
+  readonly skein_cause?: RepairCause | null;
 }
 
 interface Plan {
@@ -268,9 +272,10 @@ async function planMigration(
     );
   }
   if (with_disks) needMovableSnapshots(state, facts);
+  const left_out = [...passed, ...unfitNodes(ctx, facts.uuid, given.skein_cause, false)];
   const { node: target, warning } = with_disks
-    ? await pickTargetWithDisks(ctx, instance, given.target, passed)
-    : await pickTarget(ctx, instance, given.target, false, passed);
+    ? await pickTargetWithDisks(ctx, instance, given.target, left_out)
+    : await pickTarget(ctx, instance, given.target, false, left_out);
   checkMoveInProject(ctx.state, instance, target);
   const hvparams = fillHvParams(cluster, instance);
   return {

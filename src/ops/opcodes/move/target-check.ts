@@ -27,6 +27,8 @@ export interface Needs {
   readonly disks: readonly string[];
   /** The guest has not written for a while, so a replica that is in sync may be on storage that hangs too. */
   readonly test_writes?: boolean;
+  /** The guest has failed to start, perhaps because of its own settings, so the node's hypervisor must try them. */
+  readonly dry_start?: NodeVerbs['takeover.dry-start']['args'];
 }
 
 /** Nodes that are not to be chosen: pairs of a uuid and the reason, which follows the node's name in a message. */
@@ -64,7 +66,7 @@ export async function problemsOn(
   ctx: RunContext,
   step: string,
   node: string,
-  { check, disks, test_writes }: Needs,
+  { check, disks, test_writes, dry_start }: Needs,
 ): Promise<readonly string[]> {
   const answers = [
     ctx.step(step, node, 'node.check', check).then(({ problems }) => problems),
@@ -76,7 +78,11 @@ export async function problemsOn(
         ),
     ),
   ];
-  return (await Promise.all(answers.map((answer) => answer.catch(asProblem)))).flat();
+  const problems = (await Promise.all(answers.map((answer) => answer.catch(asProblem)))).flat();
+  if (problems.length > 0 || dry_start === undefined) return problems;
+  return await ctx
+    .step(`${step}-start`, node, 'takeover.dry-start', dry_start)
+    .then(({ problem }) => (problem === null ? [] : [problem]), asProblem);
 }
 
 export function asProblem(error: unknown): readonly string[] {

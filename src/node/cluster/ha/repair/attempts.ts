@@ -15,6 +15,11 @@ import type { HaView } from '../ha-types.ts';
 export const stable_ms = 60_000;
 const first_retry_ms = 1000;
 const last_retry_ms = 300_000;
+/** Other nodes are tried after this many attempts if the start fails, or after one that took `slow_start_ms` to fail. */
+const failed_starts = 2;
+const slow_start_ms = 10_000;
+/** They are also tried, but only once, after this many attempts if the guest starts and soon ends. */
+const short_runs = 3;
 
 /** How long an instance is left alone after its `count`th failure in a row: 1 s doubling to 5 min. */
 export function retryDelayMs(count: number): number {
@@ -32,6 +37,15 @@ export interface Attempt {
   /** In `running`, the job has not ended. In `started`, the guest was started but has not yet run for `stable_ms`. */
   readonly state: 'running' | 'started' | 'failed';
   readonly at_ms: number;
+  /** The job starts the guest on its own node. */
+  readonly is_in_place?: true;
+  /**
+   * The node that a job of this series was last meant to take the guest from, because it did not start there. It is null
+   * if the nodes have changed since.
+   */
+  readonly left?: string | null;
+  /** See {@link HaView.failures}. */
+  readonly try_elsewhere?: boolean;
 }
 
 export type Attempts = ReadonlyMap<string, Attempt>;
@@ -61,11 +75,21 @@ export function updateAttempts(attempts: Attempts, view: AttemptsView): Attempts
 /** Returns the attempt's next state, or null if the repair has succeeded. */
 function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): Attempt | null {
   const become = (state: Attempt['state']): Attempt => ({ ...attempt, state, at_ms: view.now_ms });
+  // A guest that has already moved in vain is probably at fault itself, and must not wander from node to node.
+  const has_moved = (attempt.left ?? instance.owner.node) !== instance.owner.node;
+  const may_move =
+    attempt.is_in_place === true && (!has_moved || retryDelayMs(attempt.count) === last_retry_ms);
+  const failed = (blames_node: boolean): Attempt => ({
+    ...become('failed'),
+    ...(blames_node && may_move && { try_elsewhere: true }),
+  });
   switch (attempt.state) {
     case 'running': {
       const job = view.job(attempt.job);
       if (job !== undefined && job.end_timestamp === null) return attempt;
-      return become(job?.status === 'success' ? 'started' : 'failed');
+      if (job?.status === 'success') return become('started');
+      const is_lasting = attempt.count >= failed_starts || view.now_ms - attempt.at_ms >= slow_start_ms;
+      return failed(is_lasting && job?.status === 'error');
     }
     case 'started': {
       // Another job may stop or start the guest, so the guest's state says nothing about the repair meanwhile.
@@ -73,7 +97,9 @@ function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): 
       const seen_ms = seenAtMs(instance, view);
       if (seen_ms === null) return attempt;
       if (seen_ms - attempt.at_ms >= stable_ms) return null;
-      return hasEnded(instance, view) ? become('failed') : attempt;
+      return hasEnded(instance, view)
+        ? failed(attempt.count >= short_runs && attempt.left === undefined)
+        : attempt;
     }
     case 'failed':
       // This repair must move the guest off a failed disk replica, so a guest that still runs there is no success.
@@ -134,16 +160,23 @@ export function isReportedDown(
   return guest === undefined || (awaitsStart(guest) && guest.epoch === instance.owner.epoch);
 }
 
-/** Returns a text that changes whenever a node fails, returns or becomes a possible failover target. */
-export const nodeStatesKey = (nodes: HaView['nodes']): string =>
-  nodes.map((node) => [node.boot, node.health, node.offline, node.drained, node.returns].join()).join(' ');
+/** Returns a text that changes whenever a node fails, returns, becomes a possible target, or gains or loses something that guests need. */
+export const nodeStatesKey = ({ nodes, live }: Pick<HaView, 'nodes' | 'live'>): string =>
+  nodes
+    .map(({ uuid, boot, health, offline, drained, returns }) => {
+      const unmet = live.get(uuid)?.probes?.problems.flatMap(({ unmet }) => unmet?.key ?? []) ?? [];
+      return [boot, health, offline, drained, returns, ...unmet].join();
+    })
+    .join(' ');
 
-/** Lets every failed repair be retried at once, because the cause of the failure may have gone or changed. */
+/** Lets every failed repair be retried at once and on any node, because its cause may have gone or changed. */
 export function withoutDelays(attempts: Attempts): Map<string, Attempt> {
   return new Map(
     [...attempts].map(([uuid, attempt]) => [
       uuid,
-      attempt.state === 'failed' ? { ...attempt, at_ms: -Infinity } : attempt,
+      attempt.state === 'failed'
+        ? { ...attempt, at_ms: -Infinity, ...(attempt.left && { left: null }) }
+        : attempt,
     ]),
   );
 }

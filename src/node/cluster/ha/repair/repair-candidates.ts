@@ -10,6 +10,7 @@ import type { StateView } from '../../../../config/api.ts';
 import { currentNodes } from '../../../../config/disks/generations.ts';
 import { type Kept, keep } from '../../../../config/memoize.ts';
 import type { Disk, Instance, Node } from '../../../../config/model.ts';
+import { hasLostNetwork } from '../../../../ops/host-problems.ts';
 import { primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
 import { type EvidenceView, evidenceFor, isHealthy } from '../evidence.ts';
@@ -55,12 +56,16 @@ export function createRepairCandidates(state: Pick<StateView, 'get' | 'find'>): 
   };
 }
 
-/** Whether the node is healthy, is neither proven down nor degraded, and has reported from the boot in the Raft log. */
+/**
+ * Whether the node is healthy, is neither proven down nor degraded, has all its guest networks, and has reported from the
+ * boot in the Raft log.
+ */
 function isInGoodStanding(view: NodeView, node: Node): boolean {
   return (
     isHealthy(view, node) &&
     evidenceFor(view, node.uuid) === null &&
     node.ailing === undefined &&
+    !hasLostNetwork(view.live.get(node.uuid)?.probes) &&
     view.live.get(node.uuid)?.boot === node.boot
   );
 }

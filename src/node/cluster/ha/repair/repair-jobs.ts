@@ -52,6 +52,7 @@ function repairOp(state: StateView, action: Repair): OpInput {
         instance_name,
         ...(action.target ? { target_node: nodeName(state, action.target) } : {}),
         ...(action.shutdown_timeout_s ? { shutdown_timeout: action.shutdown_timeout_s } : {}),
+        ...(action.does_not_start && { skein_cause: 'does-not-start' }),
         skein_repair: true,
       };
     case 'remake':
@@ -106,10 +107,17 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
 
   async function repair(action: Repair): Promise<void> {
     const { instance, reason } = action;
-    const count = (attempts.get(instance)?.count ?? 0) + 1;
+    const before = attempts.get(instance);
+    const goes_elsewhere = action.type === 'failover' && action.does_not_start === true;
+    const count = Math.max(1, (before?.count ?? 0) + (goes_elsewhere ? 0 : 1));
+    const node = state.get('instances', instance)?.owner.node ?? '';
     const job = await submit(instance, repairOp(state, action), reason, count);
     if (job === null) return;
-    attempts.set(instance, { job, count, state: 'running', at_ms: env.now_ms() });
+    attempts.set(instance, {
+      ...{ job, count, state: 'running', at_ms: env.now_ms() },
+      ...(action.type === 'start' && { is_in_place: true }),
+      ...(goes_elsewhere ? { left: node } : before?.left !== undefined && { left: before.left }),
+    });
   }
 
   function review(seen: AttemptsView): HaWorld['failures'] {
@@ -125,7 +133,7 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
         wait_ms,
       });
     }
-    const now = attempts.size === 0 ? null : nodeStatesKey(seen.nodes);
+    const now = attempts.size === 0 ? null : nodeStatesKey(seen);
     if (standing !== null && now !== standing) attempts = withoutDelays(attempts);
     standing = now;
     forgetRemoved(state, submitted);

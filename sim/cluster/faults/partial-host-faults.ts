@@ -1,0 +1,16 @@
+/** A host cannot start guests for a while, and one of its guests ends. */
+import type { Knobs } from '../../kit/knobs.ts';
+import type { FaultScene } from './fault-scene.ts';
+
+export function breakStarts(scene: FaultScene, knobs: Knobs): void {
+  const { cluster, acts } = scene;
+  const host = knobs.pick(cluster.hosts).name;
+  acts.perform({
+    do: 'partial-fault',
+    host,
+    fault: knobs.pick(['no-bridge', 'launch-fails', 'guests-die'] as const),
+  });
+  acts.perform({ do: 'end-guest', host });
+  scene.later(knobs.range(1_000, 60_000), { do: 'partial-fault', host, fault: null });
+  cluster.marks.hit('fault: host cannot start guests');
+}

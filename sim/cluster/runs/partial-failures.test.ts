@@ -1,0 +1,7 @@
+/** Every partial failure of a host, on `mirror` and on DRBD. */
+import { test } from 'node:test';
+import { runPartialFailures } from './run-partial-failures.ts';
+
+for (const seed of [1, 3])
+  test(`guests work again after partial failures with seed ${seed}`, () =>
+    runPartialFailures(seed, setImmediate));

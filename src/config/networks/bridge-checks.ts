@@ -1,0 +1,13 @@
+/** The tag that turns off the check whether a bridge reaches the other hosts. Pure. */
+import { cluster_key } from '../keys.ts';
+import type { TableReader } from '../store/table-reader.ts';
+
+/** The name of the bridge follows it. */
+export const no_bridge_check_tag = 'skein:no-bridge-check:';
+
+/** Whether the node may send frames on that bridge. The tag counts on the node, its group and the cluster. */
+export function checksBridge(state: Pick<TableReader, 'get'>, node_uuid: string, bridge: string): boolean {
+  const node = state.get('nodes', node_uuid);
+  const objects = [node, node && state.get('groups', node.group), state.get('cluster', cluster_key)];
+  return !objects.some((object) => object?.tags.includes(`${no_bridge_check_tag}${bridge}`));
+}

@@ -1,0 +1,70 @@
+/**
+ * Puts the secondary replicas back in sync after a start that failed before the guest could write
+ * (docs/internals/mirror.md, "Failed starts"). Every start gives them up first, so without this a guest that its host
+ * cannot start could not start on the other host either.
+ */
+import { isUnwritten } from '../../../config/disks/generations.ts';
+import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
+import { cluster_key } from '../../../config/keys.ts';
+import { levelHas } from '../../../config/levels.ts';
+import type { Instance } from '../../../config/model.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+import { type MirroredDisk, mirroredDisks } from './disks.ts';
+import { hasGuest } from './guest-here.ts';
+
+/** By the UUID of a disk, the epoch that one start has created while the secondary replica still had every write. */
+export type FreshEpochs = Map<string, number>;
+
+/** Whether the secondary replica has every flushed write, although a change of owner may have marked it out of sync. */
+export function isSecondaryComplete(
+  { state }: Pick<ActionWorld, 'state'>,
+  { instance, disk, mirror }: MirroredDisk,
+): boolean {
+  // A migration gives its source up only after a disk error there.
+  const is_migrated = instance.owner_log.at(-1)?.evidence.kind === 'migrated';
+  return mirror.in_sync.length > 1 || (isUnwritten(state, disk) && !is_migrated);
+}
+
+/**
+ * The caller must know that its hypervisor never got as far as writing the disks. It never rejects.
+ * @param check Throws if the start's step is over, because another start may then have used the same epoch.
+ */
+export async function restoreSecondaries(
+  world: ActionWorld,
+  uuid: string,
+  fresh: FreshEpochs,
+  check: () => void,
+): Promise<void> {
+  const { state, drivers, env } = world;
+  const instance = state.get('instances', uuid);
+  if (instance === undefined || !mayRestore(world, instance)) return;
+  const unwritten = mirroredDisks(state, instance).filter(
+    (one) =>
+      one.mirror.in_sync.length === 1 &&
+      (fresh.get(one.disk.uuid) === one.mirror.epoch || isSecondaryComplete(world, one)),
+  );
+  try {
+    for (const { disk, mirror } of unwritten) {
+      // From now on every writer must raise the epoch first, and the entry below is then refused.
+      await drivers.mirror.withdraw(disk.uuid, mirror.epoch);
+      if (await hasGuest(world, uuid)) return;
+      await drivers.mirror.close(disk.uuid, mirror.epoch);
+      check();
+      await world.propose({
+        type: 'mirror-in-sync',
+        time: env.wall_s(),
+        uuid,
+        if_epoch: instance.owner.epoch,
+        disk: disk.uuid,
+        if_disk_epoch: mirror.epoch,
+      });
+    }
+  } catch (error) {
+    const fields = { instance: instance.name, error: (error as Error).message };
+    env.log('warn', 'the secondary replica stays out of sync after a failed start', fields);
+  }
+}
+
+const mayRestore = ({ state }: ActionWorld, instance: Instance): boolean =>
+  levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the repair of partial failures') &&
+  stoppedSyncObstacle(state, instance) === null;

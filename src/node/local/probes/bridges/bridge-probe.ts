@@ -1,0 +1,164 @@
+/**
+ * Checks that the bridges of guests reach the other hosts, and tells the leader which networks this host has lost
+ * (docs/internals/probes.md, "Bridges").
+ */
+
+import { haParams, timeScale } from '../../../../config/ha/ha-settings.ts';
+import type { Node } from '../../../../config/model.ts';
+import { checksBridge } from '../../../../config/networks/bridge-checks.ts';
+import type { BridgeFrames, Bridges } from '../../../../drivers/network/types.ts';
+import type { GuestNetworkFaults, HostProblem } from '../../../../ops/host-problems.ts';
+import { groupRing, ringAfter } from '../paths/peers.ts';
+import type { Probe, ProbeFactory } from '../probe.ts';
+import { wantedOn } from '../starts/wanted.ts';
+import { type Exchange, type ExchangeWorld, FrameExchange } from './exchange.ts';
+import { bridgeProblem, judgeBridge, type Verdict } from './verdicts.ts';
+
+/** The pause between two exchanges while all is well. It grows with the group, because every frame reaches all hosts. */
+const least_pause_ms = 15_000;
+const pause_per_node_ms = 250;
+/** A fault that has been confirmed is looked at this often. */
+const while_failing_ms = 5_000;
+const most_peers = 4;
+const most_bridges = 32;
+
+const no_faults: GuestNetworkFaults = { lost: [], unreached: [] };
+
+export class BridgeProbe implements Probe {
+  readonly name = 'bridge checks';
+  /** Most runs only find that no exchange is due. */
+  readonly every_ms = 2_000;
+  readonly #world: ExchangeWorld;
+  readonly #frames: BridgeFrames;
+  readonly #exchange: FrameExchange;
+  /** The bridges that have reached another host; null until the record is read. */
+  #worked: Set<string> | null = null;
+  #tested: readonly string[] = [];
+  #due_ms = 0;
+  #was_on_secondary = false;
+  /** What the last exchange found, and the part of it that the one before had found too. */
+  #found = no_faults;
+  #confirmed = no_faults;
+  #problems: readonly HostProblem[] = [];
+  #problem_ids: readonly string[] = [];
+
+  constructor(world: ExchangeWorld, frames: BridgeFrames, listBridges: () => Promise<Bridges>) {
+    this.#world = world;
+    this.#frames = frames;
+    this.#exchange = new FrameExchange(world, frames, listBridges);
+  }
+
+  guestNetworks(): GuestNetworkFaults | undefined {
+    const { lost, unreached, working_without_primary } = this.#confirmed;
+    return lost.length + unreached.length > 0 || working_without_primary ? this.#confirmed : undefined;
+  }
+
+  isOutdated(): boolean {
+    return this.#wantedBridges().some((name) => !this.#tested.includes(name));
+  }
+
+  async run(is_requested: boolean): Promise<readonly HostProblem[]> {
+    const { env, state, node_uuid, mesh } = this.#world;
+    const self = state.get('nodes', node_uuid);
+    if (self === undefined) return [];
+    const ring = groupRing(state, self);
+    const others = ringAfter(self, state.list('nodes'));
+    const is_on_secondary =
+      self.vm_capable && others.some(({ member }) => mesh.networksTo(member).in_use === 'secondary');
+    const is_news = is_requested || is_on_secondary !== this.#was_on_secondary || this.isOutdated();
+    if (!is_news && env.now_ms() < this.#due_ms) return this.#problems;
+    this.#was_on_secondary = is_on_secondary;
+    const names = this.#wantedBridges();
+    // A witness has no bridges, but it shows whether the other hosts still have the primary network.
+    const peers = [...new Set([...ring, ...(is_on_secondary ? others : [])])].slice(0, most_peers);
+    const is_settled = await this.#test(names, peers, is_on_secondary);
+    this.#tested = names;
+    const is_failing = is_on_secondary || this.#confirmed.lost.length > 0;
+    const pause_ms = is_failing
+      ? while_failing_ms
+      : Math.max(least_pause_ms, pause_per_node_ms * ring.length);
+    this.#due_ms = env.now_ms() + (is_settled ? pause_ms * timeScale({ ha: haParams(state) }) : 0);
+    return this.#problems;
+  }
+
+  #wantedBridges(): readonly string[] {
+    const { state, node_uuid } = this.#world;
+    const links = [...wantedOn(state, node_uuid).values()].flatMap(({ requirement: one }) =>
+      one.type === 'link' && one.nic.mode === 'bridged' && this.#frames.concerns(one.hypervisor)
+        ? one.nic.link
+        : [],
+    );
+    return [...new Set(links)]
+      .filter((name) => checksBridge(state, node_uuid, name))
+      .sort()
+      .slice(0, most_bridges);
+  }
+
+  /** Resolves to false if it has found a new fault, which the next exchange has to confirm. */
+  async #test(names: readonly string[], peers: readonly Node[], is_on_secondary: boolean): Promise<boolean> {
+    this.#worked ??= new Set(await this.#frames.recall());
+    const worked = this.#worked;
+    const judge = ({ bridges, own, peers }: Exchange, name: string): Verdict =>
+      judgeBridge(name, bridges[name], own.get(name), peers.get(name) ?? []);
+    const isQuiet = (exchange: Exchange, name: string): boolean =>
+      judge(exchange, name).state === 'works' ||
+      (!worked.has(name) && !exchange.bridges[name]?.uplinks.length);
+    let exchange: Exchange | null = null;
+    if (peers.length > 0 && (names.length > 0 || is_on_secondary)) {
+      // One peer is enough to show that all is well. It takes more to tell whose fault it is.
+      const is_suspect = is_on_secondary || this.#problems.length + this.#found.lost.length > 0;
+      const first = await this.#exchange.run(names, is_suspect ? peers : peers.slice(0, 1));
+      const is_enough = is_suspect || peers.length === 1 || names.every((name) => isQuiet(first, name));
+      exchange = is_enough ? first : await this.#exchange.run(names, peers);
+    }
+    const verdicts = exchange === null ? [] : names.map((name) => [name, judge(exchange, name)] as const);
+    const working = verdicts.flatMap(([name, { state }]) => (state === 'works' ? name : []));
+    const apart = verdicts.flatMap(([, verdict]) => (verdict.state === 'apart' ? verdict : []));
+    this.#problems = verdicts.flatMap(
+      ([name, verdict]) => bridgeProblem(name, verdict, worked.has(name)) ?? [],
+    );
+    const is_settled = this.#confirm({
+      lost: apart
+        .filter(({ bridge }) => worked.has(bridge))
+        .map(({ bridge, reason, is_certain }) => ({ bridge, reason, is_certain })),
+      unreached: apart.flatMap(({ bridge }) => (worked.has(bridge) ? [] : bridge)),
+      ...(is_on_secondary && exchange?.lacks_primary && { working_without_primary: working }),
+    });
+    await this.#record(working);
+    return is_settled;
+  }
+
+  #confirm(found: GuestNetworkFaults): boolean {
+    const before = this.#found;
+    const lost = found.lost.filter(({ bridge }) => before.lost.some((loss) => loss.bridge === bridge));
+    const unreached = found.unreached.filter((bridge) => before.unreached.includes(bridge));
+    const working = before.working_without_primary && found.working_without_primary;
+    const has_new_problem = this.#problems.some(({ id }) => !this.#problem_ids.includes(id));
+    this.#problem_ids = this.#problems.map(({ id }) => id);
+    this.#found = found;
+    this.#confirmed = { lost, unreached, ...(working && { working_without_primary: working }) };
+    return (
+      !has_new_problem &&
+      lost.length + unreached.length === found.lost.length + found.unreached.length &&
+      working === found.working_without_primary
+    );
+  }
+
+  /** Turning the check off for a bridge also forgets that it has worked. */
+  async #record(working: readonly string[]): Promise<void> {
+    const { state, node_uuid, env } = this.#world;
+    const before = [...this.#worked!];
+    const now = [...new Set([...before, ...working])].filter((name) => checksBridge(state, node_uuid, name));
+    if (now.join() === before.join()) return;
+    this.#worked = new Set(now);
+    await this.#frames.remember(now).catch(({ message }: Error) => {
+      env.log('warn', 'cannot record which bridges have reached other nodes', { error: message });
+    });
+  }
+}
+
+export const createBridgeProbe: ProbeFactory = (world) => {
+  const { bridge_frames, network } = world.drivers;
+  const listBridges = network.get('bridged')?.bridges;
+  return bridge_frames && listBridges ? new BridgeProbe(world, bridge_frames, listBridges) : null;
+};

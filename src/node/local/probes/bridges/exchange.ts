@@ -1,0 +1,116 @@
+/**
+ * One exchange of frames among a few hosts (docs/internals/probes.md, "Bridges"). First all of them broadcast on each
+ * bridge, and then each says whose frames it has received.
+ */
+import type { Node } from '../../../../config/model.ts';
+import { checksBridge } from '../../../../config/networks/bridge-checks.ts';
+import type { BridgeFrames, Bridges } from '../../../../drivers/network/types.ts';
+import type { PeerParams, PeerResult } from '../../../base/peer-calls.ts';
+import type { ProbeWorld } from '../probe.ts';
+import { linkFault, type Participant } from './verdicts.ts';
+
+export type ExchangeWorld = Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'ask'> & {
+  readonly mesh: Pick<ProbeWorld['mesh'], 'handle' | 'isUp' | 'networksTo' | 'testNetworks'>;
+};
+
+export interface Exchange {
+  readonly bridges: Bridges;
+  /** By the name of a bridge. */
+  readonly own: ReadonlyMap<string, Participant>;
+  readonly peers: ReadonlyMap<string, readonly Participant[]>;
+  /** This host reaches none of the peers over the primary network, although they reach each other there. */
+  readonly lacks_primary: boolean;
+}
+
+/** Sending takes a second. */
+const ask_timeout_ms = 3_000;
+
+export class FrameExchange {
+  readonly #world: ExchangeWorld;
+  readonly #frames: BridgeFrames;
+  readonly #listBridges: () => Promise<Bridges>;
+  #bridges: Bridges = {};
+
+  constructor(world: ExchangeWorld, frames: BridgeFrames, listBridges: () => Promise<Bridges>) {
+    this.#world = world;
+    this.#frames = frames;
+    this.#listBridges = listBridges;
+    world.mesh.handle('probe.send-frames', (_from, params) => this.#send(params));
+    world.mesh.handle('probe.frames-heard', (_from, params) => this.#heard(params));
+  }
+
+  /** A peer that does not answer is left out, as one of an older release is. */
+  async run(names: readonly string[], peers: readonly Node[]): Promise<Exchange> {
+    const { env, ask, mesh } = this.#world;
+    const began_ms = env.now_ms();
+    const members = peers.map(({ member }) => member);
+    const request = { bridges: names, members };
+    const [own_sent, ...sent] = await Promise.all([
+      this.#send(request),
+      ...peers.map(({ uuid }) => ask(uuid, 'probe.send-frames', request, ask_timeout_ms).catch(() => null)),
+    ]);
+    const bridges = this.#bridges;
+    const addresses = [own_sent, ...sent].flatMap((macs) => Object.values(macs ?? {}));
+    // The kernel counts whole seconds, and the question takes time to arrive.
+    const question = { ...request, addresses, within_ms: env.now_ms() - began_ms + 1_000 };
+    const [own_heard, ...heard] = await Promise.all([
+      this.#heard(question),
+      ...peers.map(({ uuid }, at) =>
+        sent[at] ? ask(uuid, 'probe.frames-heard', question, ask_timeout_ms).catch(() => null) : null,
+      ),
+    ]);
+    const participant = (node: string, name: string, macs: Sent | null, said: Heard | null): Participant[] =>
+      macs?.[name] && said?.heard[name] ? [{ node, mac: macs[name], heard: said.heard[name] }] : [];
+    const peersOn = (name: string): readonly Participant[] =>
+      peers.flatMap((peer, at) => participant(peer.name, name, sent[at]!, heard[at]!));
+    return {
+      bridges,
+      own: new Map(
+        names.flatMap((name) => participant('', name, own_sent, own_heard).map((one) => [name, one])),
+      ),
+      peers: new Map(names.map((name) => [name, peersOn(name)])),
+      lacks_primary:
+        members.every((member) => !mesh.networksTo(member).primary) &&
+        heard.some((said) => said?.on_primary.length),
+    };
+  }
+
+  #others(members: readonly number[]): readonly number[] {
+    const { state, node_uuid } = this.#world;
+    return members.filter((member) => member !== state.get('nodes', node_uuid)?.member);
+  }
+
+  async #send({ bridges: names, members }: PeerParams<'probe.send-frames'>): Promise<Sent> {
+    const { state, node_uuid, mesh } = this.#world;
+    // An idle connection may look open long after its network has failed.
+    if (members.length > 1) for (const member of this.#others(members)) mesh.testNetworks(member);
+    const bridges = names.length === 0 ? {} : await this.#listBridges();
+    this.#bridges = names.length === 0 ? this.#bridges : bridges;
+    const usable = names.filter(
+      (name) => linkFault(name, bridges[name]) === null && checksBridge(state, node_uuid, name),
+    );
+    const sent = usable.map((name) =>
+      this.#frames.send(name).then(
+        () => [[name, bridges[name]!.mac ?? ''] as const],
+        () => [],
+      ),
+    );
+    return Object.fromEntries((await Promise.all(sent)).flat());
+  }
+
+  async #heard({ bridges, members, addresses, within_ms }: PeerParams<'probe.frames-heard'>): Promise<Heard> {
+    const heard = bridges.map(async (name) => {
+      const uplinks = this.#bridges[name]?.uplinks ?? [];
+      const macs =
+        uplinks.length === 0 ? null : await this.#frames.heard(name, uplinks, within_ms).catch(() => null);
+      return macs === null ? [] : [[name, addresses.filter((mac) => macs.includes(mac))] as const];
+    });
+    return {
+      heard: Object.fromEntries((await Promise.all(heard)).flat()),
+      on_primary: this.#others(members).filter((member) => this.#world.mesh.networksTo(member).primary),
+    };
+  }
+}
+
+type Sent = PeerResult<'probe.send-frames'>;
+type Heard = PeerResult<'probe.frames-heard'>;

@@ -1,0 +1,51 @@
+/**
+ * The checks of a repair that takes a guest from a node that is alive. The job may have waited, so it makes sure that the
+ * cause still holds, and that the guest would be better off on its target.
+ */
+import type { RunContext } from '../../engine/op-context.ts';
+import { nullable, oneOf } from '../../params.ts';
+import { cutOffOn, noRefugeFinder } from '../../planning/cut-off.ts';
+import { OpError } from '../../types.ts';
+import { type InstanceFacts, needInstance, needNode } from '../common/lookup.ts';
+import type { PassedOver } from './target-check.ts';
+
+/** The parameter `skein_cause`. Leaders below feature level 6 refuse it. */
+export const repair_cause = nullable(oneOf('does-not-start', 'cut-off'));
+
+export type RepairCause = 'does-not-start' | 'cut-off';
+
+const notNeeded = (text: string): OpError =>
+  new OpError('OpPrereqError', `${text}, so it stays there`, 'wrong_state');
+
+/**
+ * Returns the nodes that the repair must not choose. For use inside `learn`.
+ * @param restarts whether the guest would be restarted instead of migrated
+ * @throws OpError if the guest has its network again
+ */
+export function unfitNodes(
+  { state, ports }: RunContext,
+  uuid: string,
+  cause: RepairCause | null | undefined,
+  restarts: boolean,
+): PassedOver {
+  if (cause !== 'cut-off') return [];
+  const instance = needInstance(state, uuid);
+  const node = needNode(state, instance.owner.node);
+  const cut_off = cutOffOn(state, instance, node, ports.live(node.uuid));
+  if (cut_off === null || (restarts && !cut_off.justifies_restart))
+    throw notNeeded(`instance ${instance.name} is no longer cut off on node ${node.name}`);
+  return noRefugeFinder(state, (other) => ports.live(other))(instance);
+}
+
+/** @throws OpError if the guest that did not start is running by now */
+export async function needStillDown(ctx: RunContext, facts: InstanceFacts): Promise<void> {
+  const { uuid: instance, name, hypervisor, owner, node_name } = facts;
+  const said = await ctx.step(
+    'runs',
+    owner.node,
+    'instance.state',
+    { instance, hypervisor },
+    { tolerate_lost: true },
+  );
+  if (said?.runs === true) throw notNeeded(`instance ${name} is running on node ${node_name} again`);
+}

@@ -1,0 +1,85 @@
+/** Finds out from a node's report whether a guest is cut off from its network there, or would be. Pure. */
+import type { StateView } from '../../config/api.ts';
+import { nicLink } from '../../config/firewall/nic-link.ts';
+import { networkOfNic } from '../../config/firewall/policy.ts';
+import type { Instance, Node } from '../../config/model.ts';
+import { communication_link } from '../../drivers/network/types.ts';
+import type { LiveNode } from '../types.ts';
+import { obstacleFinder, unmetRequirements } from './obstacles.ts';
+
+type Reports = (node_uuid: string) => LiveNode | undefined;
+
+export interface CutOff {
+  /** A clause, such as `bridge "br1" is down`. */
+  readonly reason: string;
+  /** The node has lost the primary network. Without a second network, its guests would fail over by the timeout. */
+  readonly is_urgent: boolean;
+  /** The guest is of no use where it is, so a restart is no further outage. */
+  readonly justifies_restart: boolean;
+}
+
+function linksOn(state: StateView, { nics }: Instance, node: Node) {
+  const group = state.get('groups', node.group) ?? null;
+  return nics
+    .map((nic) => {
+      const { mode, link } = nicLink(state, nic, group);
+      const network = networkOfNic(state, nic);
+      // Tunnels use the secondary addresses, so only NAT depends on the host's primary network.
+      const is_tunneled = network?.vni !== undefined && network.nat !== true;
+      return { link, bridge: mode === 'bridged' ? link : null, is_tunneled };
+    })
+    .filter(({ link }) => link !== communication_link);
+}
+
+/** Returns null if the node has reported nothing that affects the instance's NICs. */
+export function cutOffOn(
+  state: StateView,
+  instance: Instance,
+  node: Node,
+  report: LiveNode | undefined,
+): CutOff | null {
+  const faults = report?.probes?.guest_networks;
+  if (faults === undefined) return null;
+  const { working_without_primary: working } = faults;
+  const links = linksOn(state, instance, node);
+  const losses = links.flatMap(({ bridge }) => faults.lost.find((loss) => loss.bridge === bridge) ?? []);
+  const certain = losses.filter(({ is_certain }) => is_certain);
+  if (working !== undefined) {
+    const in_doubt = links.filter(
+      ({ bridge, is_tunneled }) => !is_tunneled && !working.includes(bridge ?? ''),
+    );
+    if (in_doubt.length === 0) return null;
+    const reason = losses[0]?.reason ?? 'the host has lost the primary network';
+    return {
+      reason,
+      is_urgent: true,
+      justifies_restart: certain.length > 0 || in_doubt.length === links.length,
+    };
+  }
+  if (losses[0] === undefined) return null;
+  return { reason: losses[0].reason, is_urgent: false, justifies_restart: certain.length === links.length };
+}
+
+/**
+ * Returns a function that lists the nodes on which an instance would be no better off than on its own: pairs of a UUID
+ * and the reason, which follows the node's name.
+ */
+export function noRefugeFinder(
+  state: StateView,
+  live: Reports,
+): (instance: Instance) => readonly (readonly [string, string])[] {
+  const findObstacles = obstacleFinder(state, unmetRequirements(state, live));
+  function reasonOn(instance: Instance, node: Node): string | undefined {
+    const report = live(node.uuid);
+    const unreached = report?.probes?.guest_networks?.unreached;
+    const link =
+      unreached && linksOn(state, instance, node).find(({ bridge }) => unreached.includes(bridge ?? ''));
+    if (link) return `bridge "${link.link}" has never reached the other nodes`;
+    return findObstacles(instance)?.[node.uuid]?.reason ?? cutOffOn(state, instance, node, report)?.reason;
+  }
+  return (instance) =>
+    state.list('nodes').flatMap((node) => {
+      const reason = node.uuid === instance.owner.node ? undefined : reasonOn(instance, node);
+      return reason === undefined ? [] : [[node.uuid, `would be no better: ${reason}`] as const];
+    });
+}
