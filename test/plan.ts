@@ -243,6 +243,7 @@ export const plan: Readonly<Record<string, Row>> = {
   // Simulators.
   'test/simulator/big-cluster.test.ts': { seconds: 180, covers: ['consensus'] },
   'sim/cluster/acts.test.ts': { seconds: 15, covers: ['simulator'] },
+  'sim/cluster/runs/partial-failures.test.ts': { seconds: 60, covers: ['simulator'] },
   'sim/cluster/runs/run-shutdowns.test.ts': { seconds: 20, covers: ['power', 'simulator'] },
   'sim/cluster/runs/clocks.test.ts': { seconds: 20, covers: ['simulator'] },
   'sim/cluster/cluster.test.ts': { seconds: 47, covers: ['consensus', 'simulator'] },
@@ -375,6 +376,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/torture.test.ts': { seconds: 70, covers: ['consensus'] },
   'test/cluster/tutorial.test.ts': { seconds: 320, covers: ['commands', 'burnin'] },
   'test/cluster/slow-reload.test.ts': { seconds: 240, covers: ['upgrades'] },
+  'test/cluster/partial-failures.test.ts': { seconds: 150, covers: ['health', 'moves'] },
   'test/cluster/killed-guests.test.ts': { seconds: 70, covers: ['instances', 'networks'] },
   'test/cluster/upgrade-from-level-3.test.ts': { seconds: 130, covers: ['upgrades'] },
   'test/cluster/upgrade-from-level-4.test.ts': { seconds: 130, covers: ['upgrades'] },

@@ -39,6 +39,8 @@ export interface HostProblem {
   readonly cuts_off?: readonly string[];
   /** The key of a requirement that this node does not meet, and why. Guests with that requirement cannot start here. */
   readonly unmet?: { readonly key: string; readonly reason: string };
+  /** The fault is this host's own, so repair migrates the running guests that `unmet` or `cuts_off` concerns. */
+  readonly repels_guests?: true;
   /** `cluster verify` has a check of its own for this, whose error code scripts may rely on. */
   readonly has_verify_check?: true;
 }
@@ -67,11 +69,6 @@ export interface ProbeReport {
   readonly problems: readonly HostProblem[];
   /** By the name of a probe: the host's wall clock at its last result, or null if it has no current one. */
   readonly checked: Readonly<Record<string, number | null>>;
-}
-
-export function hasLostNetwork(report: ProbeReport | undefined): boolean {
-  const faults = report?.guest_networks;
-  return faults !== undefined && (faults.lost.length > 0 || faults.working_without_primary !== undefined);
 }
 
 /** The name of the probe that finds out which guests could start on its host. */

@@ -4,8 +4,10 @@ import { nicLink } from '../../config/firewall/nic-link.ts';
 import { networkOfNic } from '../../config/firewall/policy.ts';
 import type { Instance, Node } from '../../config/model.ts';
 import { communication_link } from '../../drivers/network/types.ts';
+import type { GuestNetworkFaults } from '../host-problems.ts';
 import type { LiveNode } from '../types.ts';
 import { obstacleFinder, unmetRequirements } from './obstacles.ts';
+import { networkKey, requirementsOf } from './requirements.ts';
 
 type Reports = (node_uuid: string) => LiveNode | undefined;
 
@@ -31,6 +33,13 @@ function linksOn(state: StateView, { nics }: Instance, node: Node) {
     .filter(({ link }) => link !== communication_link);
 }
 
+/** Whether any guest may be cut off on the node. It is cheap. */
+export function hasLostNetwork(report: LiveNode | undefined): boolean {
+  const { guest_networks: faults, problems = [] } = report?.probes ?? {};
+  if (faults !== undefined && (faults.lost.length > 0 || faults.working_without_primary)) return true;
+  return report?.broken_nics !== undefined || problems.some(({ repels_guests }) => repels_guests);
+}
+
 /** Returns null if the node has reported nothing that affects the instance's NICs. */
 export function cutOffOn(
   state: StateView,
@@ -38,8 +47,32 @@ export function cutOffOn(
   node: Node,
   report: LiveNode | undefined,
 ): CutOff | null {
-  const faults = report?.probes?.guest_networks;
-  if (faults === undefined) return null;
+  if (report === undefined || !hasLostNetwork(report)) return null;
+  const faults = report.probes?.guest_networks;
+  const lost = faults && lostLinks(state, instance, node, faults);
+  if (lost) return lost;
+  const reason = otherFault(state, instance, report);
+  // These checks read settings, or test only a part of the guest's traffic.
+  return reason === undefined ? null : { reason, is_urgent: false, justifies_restart: false };
+}
+
+function otherFault(state: StateView, instance: Instance, report: LiveNode): string | undefined {
+  const broken = report.broken_nics?.find((nic) => nic.instance === instance.name);
+  if (broken !== undefined) return `NIC ${broken.nic} cannot be restored: ${broken.reason}`;
+  const needed = new Set(requirementsOf(state, instance).map(({ key }) => key));
+  const problem = report.probes?.problems.find(
+    ({ repels_guests, unmet, cuts_off = [] }) =>
+      repels_guests && [unmet?.key ?? '', ...cuts_off.map(networkKey)].some((key) => needed.has(key)),
+  );
+  return problem && `the host ${problem.text}`;
+}
+
+function lostLinks(
+  state: StateView,
+  instance: Instance,
+  node: Node,
+  faults: GuestNetworkFaults,
+): CutOff | null {
   const { working_without_primary: working } = faults;
   const links = linksOn(state, instance, node);
   const losses = links.flatMap(({ bridge }) => faults.lost.find((loss) => loss.bridge === bridge) ?? []);

@@ -10,9 +10,8 @@ import { isWatcherPaused } from '../../../../config/ha/watcher-pause.ts';
 import { levelHas } from '../../../../config/levels.ts';
 import type { Instance, Job, Node } from '../../../../config/model.ts';
 import { mayInterrupt } from '../../../../ops/engine/guest-effects.ts';
-import { hasLostNetwork } from '../../../../ops/host-problems.ts';
 import { canMigrate } from '../../../../ops/planning/can-migrate.ts';
-import { type CutOff, cutOffOn, noRefugeFinder } from '../../../../ops/planning/cut-off.ts';
+import { type CutOff, cutOffOn, hasLostNetwork, noRefugeFinder } from '../../../../ops/planning/cut-off.ts';
 import { whyUnusable } from '../../../../ops/planning/pick-node.ts';
 import { inRepairOrder, isMovable } from '../decide.ts';
 import { isHealthy } from '../evidence.ts';
@@ -184,7 +183,7 @@ export function createCutOffHandler(
 
   return async (world) => {
     const affected = world.nodes.filter(
-      (node) => hasLostNetwork(world.live.get(node.uuid)?.probes) && isHealthy(world, node),
+      (node) => hasLostNetwork(world.live.get(node.uuid)) && isHealthy(world, node),
     );
     since_ms = new Map(affected.map(({ uuid }) => [uuid, since_ms.get(uuid) ?? world.now_ms]));
     if (affected.length === 0 || !levelHas(world.cluster.feature_level, 'the repair of partial failures'))

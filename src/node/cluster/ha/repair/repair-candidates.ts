@@ -10,8 +10,8 @@ import type { StateView } from '../../../../config/api.ts';
 import { currentNodes } from '../../../../config/disks/generations.ts';
 import { type Kept, keep } from '../../../../config/memoize.ts';
 import type { Disk, Instance, Node } from '../../../../config/model.ts';
-import { hasLostNetwork } from '../../../../ops/host-problems.ts';
 import { primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
+import { hasLostNetwork } from '../../../../ops/planning/cut-off.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
 import { type EvidenceView, evidenceFor, isHealthy } from '../evidence.ts';
 import type { HaView } from '../ha-types.ts';
@@ -65,7 +65,7 @@ function isInGoodStanding(view: NodeView, node: Node): boolean {
     isHealthy(view, node) &&
     evidenceFor(view, node.uuid) === null &&
     node.ailing === undefined &&
-    !hasLostNetwork(view.live.get(node.uuid)?.probes) &&
+    !hasLostNetwork(view.live.get(node.uuid)) &&
     view.live.get(node.uuid)?.boot === node.boot
   );
 }

@@ -36,6 +36,7 @@ export const createFirewallProbe: ProbeFactory = ({ state, node_uuid, measures }
           text: `blocks ${what}: ${reason}`,
           remedy: `Accept packets from and to ${device} in that chain. Docker, ufw and firewalld block them by default.`,
           unmet: { key, reason },
+          repels_guests: true,
         },
       ];
     });

@@ -85,6 +85,7 @@ async function* forwarding(world: CheckWorld): AsyncIterable<Difference> {
       text: `has IPv${family} forwarding turned off, so guests with routed NICs are unreachable there`,
       remedy: `Run "sysctl ${setting}=1" on that host, and add the setting to /etc/sysctl.d.`,
       unmet: { key: forwardingKey(family), reason: `${setting} is turned off` },
+      repels_guests: true,
       avoid: true,
     };
   }

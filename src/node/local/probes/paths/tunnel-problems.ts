@@ -17,6 +17,8 @@ export interface Reception {
   readonly is_at_fault: boolean;
 }
 
+const own_fault = { avoid: true, repels_guests: true } as const;
+
 export const mtuOf = ({ mtu = default_overlay_mtu }: Network): number => mtu;
 const overheadOf = ({ secondary_ip }: Node): number => (isIPv4(secondary_ip) ? 50 : 70);
 
@@ -39,7 +41,7 @@ export function underlayProblem(
   if (underlay === undefined) {
     const cause = `has no interface with its tunnel address ${self.secondary_ip}`;
     const remedy = 'Restore the address, or record the new one with "skein node modify --secondary-ip".';
-    return { ...cutOff('tunnel-address', networks, cause, remedy), avoid: true };
+    return { ...cutOff('tunnel-address', networks, cause, remedy), ...own_fault };
   }
   const { ifname, mtu } = underlay;
   const affected = networks.filter((network) => mtuOf(network) + overheadOf(self) > mtu);
@@ -47,7 +49,7 @@ export function underlayProblem(
   const needed = Math.max(...affected.map(mtuOf)) + overheadOf(self);
   const cause = `has an MTU of ${mtu} on ${ifname} where its tunnels need ${needed}`;
   const remedy = `Raise the MTU of ${ifname} to ${needed}, or lower the network's MTU to ${mtu - overheadOf(self)}.`;
-  return { ...cutOff('tunnel-mtu', affected, cause, remedy), avoid: true };
+  return { ...cutOff('tunnel-mtu', affected, cause, remedy), ...own_fault };
 }
 
 export function sendingProblem(
@@ -57,7 +59,7 @@ export function sendingProblem(
 ): HostProblem {
   const cause = `cannot send tunnel packets to UDP port ${tunnel_port} of ${named(peers)} (${code})`;
   const remedy = `Allow outgoing packets to UDP port ${tunnel_port} in this node's firewall, and check its routes.`;
-  return { ...cutOff('tunnel-sending', networks, cause, remedy), avoid: true };
+  return { ...cutOff('tunnel-sending', networks, cause, remedy), ...own_fault };
 }
 
 function lossProblem(
@@ -89,7 +91,7 @@ export function receptionProblems(
 ): readonly HostProblem[] {
   const lost = receptions.filter(({ lost_mtu }) => lost_mtu !== null);
   if (lost.length > 0 && lost.length === receptions.length)
-    return [{ ...lossProblem('tunnel', self, networks, lost), avoid: true }];
+    return [{ ...lossProblem('tunnel', self, networks, lost), ...own_fault }];
   return lost
     .filter(({ is_at_fault }) => !is_at_fault)
     .map((one) => ({
