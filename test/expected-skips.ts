@@ -42,6 +42,11 @@ export const expected_skips: readonly ExpectedSkip[] = [
     why: 'A kernel may be built without that.',
   },
   {
+    path: 'test/hosts/restore-nics.test.ts',
+    message: 'the bridges of this kernel do not filter VLANs',
+    why: 'A kernel may be built without that.',
+  },
+  {
     path: 'src/keeper/freezer.test.ts',
     message: 'needs root and a version 2 cgroup hierarchy',
     why: 'The machine may have only version 1, which another test of this file covers.',

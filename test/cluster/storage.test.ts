@@ -63,15 +63,17 @@ describe('storage that fails', { timeout: 600_000 }, () => {
     shared = join(lab.dir, 'shared');
   });
 
-  test('a master IP that is gone and a default bridge that is missing are errors', async () => {
-    on(leader, 'ip', 'address', 'del', '10.77.0.100/24', 'dev', 'br0');
+  test('a master IP that cannot be held and a default bridge that is missing are errors', async () => {
     await run('cluster', 'modify', '--force', '--nic-parameters', 'link=br9');
+    // No other host has this interface, so the lead stays where it is.
+    on(leader, 'ip', 'link', 'add', 'service', 'up', 'type', 'bridge');
+    await run('cluster', 'modify', '--force', '--master-netdev', 'service');
+    on(leader, 'ip', 'link', 'del', 'service');
     const { code, stdout } = await verify();
     assert.equal(code, 1);
     assert.match(stdout, new RegExp(`ERROR: node ${leader}: is the leader but does not hold the master IP`));
     assert.match(stdout, new RegExp(`ERROR: node ${other}: .*default link: bridge "br9" does not exist`));
-    on(leader, 'ip', 'address', 'add', '10.77.0.100/24', 'dev', 'br0');
-    await run('cluster', 'modify', '--nic-parameters', 'link=br0');
+    await run('cluster', 'modify', '--master-netdev', 'br0', '--nic-parameters', 'link=br0');
   });
 
   test('a node without the share is a warning until an instance needs it, then an error', async () => {

@@ -10,6 +10,7 @@ import { runTool } from '../../cli/lab/run-tool.ts';
 import { missingForNamespaces } from '../../src/drivers/testing/in-namespace.ts';
 import {
   allMembers,
+  cli,
   cliOk,
   commandLine,
   killAgent,
@@ -61,6 +62,15 @@ describe('guests on a private network', { skip, timeout: 600_000 }, () => {
       .split('\n')
       .map((line) => line.split(' '));
     return Number(values[names.indexOf(name)]);
+  }
+
+  const onHost = (name: string, script: string): Promise<string> =>
+    runTool(hostArgv(lab().node(name), ['sh', '-ec', script]));
+
+  /** Only the host's own processes see the namespaces that its agent has mounted. */
+  function inNetwork(name: string, script: string): Promise<string> {
+    const servers = hostProcesses(lab().node(name)).filter(({ pid }) => commandLine(pid).includes('--interface=lan'));
+    return runTool(['nsenter', '--target', String(servers[0]!.pid), '--net', 'sh', '-ec', script]);
   }
 
   let probes_sent = 0;
@@ -178,6 +188,49 @@ describe('guests on a private network', { skip, timeout: 600_000 }, () => {
     await assertProbeIsDropped();
   });
 
+  test('the tunnel, NAT and the link to the name servers are restored, with events on every node', async (t) => {
+    const texts: string[] = [];
+    const following = lab().node('n2').call('events', {}, { timeout_ms: null, signal: t.signal, onEvent: ({ text }) => texts.push(text) });
+    following.catch(() => undefined);
+    const device = (prefix: string): string => `$(ip -br link | grep -o '^${prefix}[0-9a-f]*')`;
+    for (const [where, script, expected] of [
+      [inNetwork, 'ip link del skein-vxlan', /had lost the link skein-vxlan/],
+      [inNetwork, 'bridge fdb del 00:00:00:00:00:00 dev skein-vxlan', /had lost the tunnel's entries/],
+      [inNetwork, 'nft flush ruleset', /had lost the rules/],
+      [onHost, `ip link del ${device('sknat')}`, /had lost the (link|address)/],
+      [onHost, `ip link set ${device('skdns')} down`, /had lost the link skdns/],
+      [onHost, 'echo 0 >/proc/sys/net/ipv4/conf/br0/forwarding', /forwarding for NAT on br0/],
+      [onHost, 'ip rule del priority 15', /forwarding for NAT on br0/],
+    ] as const) {
+      texts.length = 0;
+      await where('n1', script);
+      const began_ms = performance.now();
+      await waitUntil(() => texts.some((text) => expected.test(text)), `an event after ${script}`);
+      t.diagnostic(`${script}: ${Math.round(performance.now() - began_ms)} ms`);
+    }
+    await untilPrints('app', 'nc -w 2 web 80', 'welcome');
+    await assertNatAndForward();
+    await assertProbeIsDropped();
+  });
+
+  test('a guest whose bridge is gone is reported by verify, an alert and why, until the bridge is back', async () => {
+    const addBridge = () => onHost('n2', 'ip link add br1 up type bridge');
+    await addBridge();
+    await skein('instance add -t diskless -o noop --no-install --no-start -B memory=16m --net 0:link=br1 -n n2 lone');
+    await skein('instance start lone');
+    await onHost('n2', 'ip link del br1');
+    const isAlerted = async () => (await skein('alert list')).includes('cannot restore the network of 1 running instance');
+    await waitUntil(isAlerted, 'the alert');
+    assert.match(await skein('instance why lone'), /cannot restore \(NIC 0\): bridge br1 does not exist/);
+    const { code, stdout } = await cli(lab(), 'n1', ['cluster', 'verify']);
+    assert.equal(code, 1);
+    assert.match(stdout, /ERROR: node n2: cannot restore NIC 0 of the running instance lone: bridge br1/);
+    await addBridge();
+    await waitUntil(async () => !(await isAlerted()), 'the end of the alert');
+    assert.match(await onHost('n2', 'ip link show master br1'), /skein lone nic 0/);
+    await skein('instance remove -f --shutdown-timeout 0 lone');
+  });
+
   test('they find each other by name after a host has lost power', async () => {
     await labPowerOff(lab(), 'n3');
     await runsOnce(lab(), 'n1', 'web');
@@ -220,6 +273,9 @@ describe('guests on a private network', { skip, timeout: 600_000 }, () => {
     await untilServed(served());
     await killAgent(lab(), 'n1');
     await waitUntil(async () => (await statusOf(lab(), 'n1'))?.in_cluster, 'the new agent');
+    await untilServed(served());
+    // This agent has never had a lease.
+    await inNetwork('n1', 'ip link set lan down');
     await untilServed(served());
   });
 });

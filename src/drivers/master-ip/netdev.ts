@@ -24,7 +24,7 @@ async function show(name: string): Promise<Link | undefined> {
 }
 
 async function judge(name: string, device: Link | undefined): Promise<Omit<NetdevState, 'addresses'>> {
-  if (device === undefined) return { problem: `the interface ${name} does not exist` };
+  if (device === undefined) return { problem: `the interface ${name} does not exist`, is_missing: true };
   if (!device.flags.includes('UP')) return { problem: `the interface ${name} is down` };
   const kind = device.linkinfo?.info_kind;
   if (kind === 'bridge') {

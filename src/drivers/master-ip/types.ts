@@ -14,6 +14,7 @@ export interface MasterIpParams {
 export interface NetdevState {
   /** Why the interface leads nowhere; '' if nothing is known against it. */
   readonly problem: string;
+  readonly is_missing?: true;
   /** A bridge without any uplink may be meant for this host alone. */
   readonly may_be_intended?: true;
   readonly addresses: readonly string[];

@@ -112,17 +112,16 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
     return true;
   }
 
-  async function keepAddress(now: Tenure): Promise<void> {
+  async function keepAddress(now: Tenure, netdev: NetdevState): Promise<void> {
     const standing = role.standing();
-    if (standing === null) return;
+    // The script would fail without its interface, and so might the stop that follows a failed start.
+    if (standing === null || (now.is_on_interface && netdev.is_missing)) return;
     if (await driver.holds(now.params)) now.is_on_host = true;
     else if (now.is_on_host && role.restore(standing)) deps.onRestore();
   }
 
-  async function findTrouble(now: Tenure): Promise<Trouble | null> {
-    const found = await driver.inspect(now.params);
-    now.is_on_interface ||= found.addresses.map(canonical).includes(canonical(now.params.ip));
-    const netdev = now.is_on_interface ? found : null;
+  /** @param netdev null if the address does not depend on it */
+  async function findTrouble(now: Tenure, netdev: NetdevState | null): Promise<Trouble | null> {
     if (netdev?.problem)
       return { kind: 'interface', text: netdev.problem, may_be_intended: netdev.may_be_intended === true };
     // The back-off was earned by the missing interface, and not by the script.
@@ -164,8 +163,10 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
         served_ms: 0,
       };
     const now = tenure;
-    await keepAddress(now);
-    const trouble = await findTrouble(now);
+    const netdev = await driver.inspect(params);
+    now.is_on_interface ||= netdev.addresses.map(canonical).includes(canonical(params.ip));
+    await keepAddress(now, netdev);
+    const trouble = await findTrouble(now, now.is_on_interface ? netdev : null);
     // A script gets its own time to succeed once its interface is back.
     if (trouble?.kind !== now.trouble?.kind) now.since_ms = env.now_ms();
     now.trouble = trouble;

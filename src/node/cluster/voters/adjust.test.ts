@@ -203,3 +203,18 @@ test('voterTarget is odd, and bounded by pool, hosts and seven', () => {
   );
   assert.equal(voterTarget(9, 4), 3);
 });
+
+test('a leader that cannot serve the master IP hands over, but only to a fit voter that can', () => {
+  const heirOf = (cluster: string, trouble: string, able: readonly number[]) => {
+    const step = adjustVoters({ ...sketch(cluster), master_ip: { trouble, able: new Set(able) } });
+    return step.type === 'hand-over' ? step.to : step.type;
+  };
+  assert.equal(heirOf('n1* n2 n3', 'no carrier', [3]), 3);
+  assert.equal(heirOf('n1* n2 n3', '', [2, 3]), 'none');
+  assert.equal(heirOf('n1* n2 n3', 'no carrier', []), 'none');
+  assert.equal(heirOf('n1* n2 n3(drained)', 'no carrier', [3]), 'none');
+  assert.equal(heirOf('n1* n2 n3(witness)', 'no carrier', [3]), 3);
+  // The witness does not give the lead back to a host that would return it.
+  assert.equal(heirOf('n1 n2 n3*(witness)', '', []), 'none');
+  assert.equal(heirOf('n1 n2 n3*(witness)', '', [2]), 2);
+});
