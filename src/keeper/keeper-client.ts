@@ -6,6 +6,7 @@
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { MasterIpParams } from '../drivers/master-ip/types.ts';
+import { wasKilledForMemory } from '../drivers/process/oom-kills.ts';
 import { dropOomProtection } from '../drivers/process/oom-score.ts';
 import type { KeptProcess, ProcessKeeper, ProcessSpec } from '../drivers/process/types.ts';
 import { prepareFreeze } from './freezer.ts';
@@ -126,8 +127,9 @@ class KeeperEvents {
         this.released = event.released;
         return;
       case 'exit': {
-        const { name, tag, code, signal, log_tail } = event;
-        const exit = { name, tag, code, signal, log_tail };
+        const { name, tag, code, signal, log_tail, killed } = event;
+        const killer = typeof killed === 'number' ? wasKilledForMemory(killed) && ('oom' as const) : killed;
+        const exit = { name, tag, code, signal, log_tail, ...(killer && { killer }) };
         if (this.#exit.length === 0) this.#early_exits.push(exit);
         for (const handler of this.#exit) handler(exit);
         return;

@@ -90,6 +90,8 @@ export type FromKeeper =
       readonly code: number | null;
       readonly signal: string | null;
       readonly log_tail: string;
+      /** See `ProcessExit`. Older keepers leave it out. */
+      readonly killed?: 'keeper' | number;
     }
   /**
    * The keeper froze or killed protected processes because the lease ran out, or killed a frozen one whose proof of a

@@ -30,6 +30,8 @@ export interface ProcessExit {
   readonly code: number | null;
   readonly signal: string | null;
   readonly log_tail: string;
+  /** Set after a SIGKILL: `keeper` if the keeper has sent it, and otherwise the ID that the process had. */
+  readonly killed?: 'keeper' | number;
 }
 
 interface Entry {
@@ -59,7 +61,7 @@ interface Entry {
    */
   in_kernel: boolean;
   dying: boolean;
-  ended: { readonly code: number | null; readonly signal: string | null } | null;
+  ended: Pick<ProcessExit, 'code' | 'signal' | 'killed'> | null;
 }
 
 export interface ProcessTableOptions {
@@ -462,7 +464,8 @@ export class ProcessTable {
   }
 
   #ended(entry: Entry, code: number | null, signal: string | null): void {
-    entry.ended = { code, signal };
+    const killed = signal === 'SIGKILL' && (entry.dying ? 'keeper' : entry.child.pid);
+    entry.ended = { code, signal, ...(killed && { killed }) };
     this.#kill(entry); // Children of the process may remain in its group.
     void this.#removeWhenGone(entry);
   }
@@ -479,7 +482,7 @@ export class ProcessTable {
     this.#entries.delete(entry.spec.name);
     const { name, tag, log_file } = entry.spec;
     const how = entry.ended ?? { code: null, signal: null };
-    this.#options.onExit({ name, tag, code: how.code, signal: how.signal, log_tail: readTail(log_file) });
+    this.#options.onExit({ name, tag, ...how, log_tail: readTail(log_file) });
   }
 }
 

@@ -194,6 +194,7 @@ export interface LiveNode extends DiskSpace {
     /** Disks, by index, that are full: it stands still until there is room. */
     readonly full_disks?: readonly number[];
     readonly storage_hang?: StorageHang;
+    readonly halt?: import('../drivers/hypervisor/types.ts').GuestHalt;
   }[];
   /** The UUIDs of the instances whose killed processes cannot exit. They are not among `guests`. */
   readonly stuck_guests?: readonly string[];
@@ -238,6 +239,8 @@ export interface LiveNode extends DiskSpace {
   readonly probes?: ProbeReport;
   /** Guests that shut themselves down here, and the epoch that they had. Absent: none. */
   readonly ended?: readonly { readonly uuid: string; readonly epoch: number }[];
+  /** How the guests that should run here have ended, until they run again. Absent: none, or an earlier release. */
+  readonly endings?: readonly import('./guest-endings.ts').ReportedEnding[];
   /** Its wall clock when it sent its last renewal. Earlier releases do not report it. */
   readonly wall_s?: number;
   readonly age_ms: number;

@@ -1,12 +1,19 @@
-/** A guest that no job has stopped leaves nothing on its host. */
+/** A guest that no job has stopped leaves nothing on its host, runs again, and has its ending explained. */
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { labCut, labHeal } from '../../cli/lab/faults.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
-import { allMembers, cliOk, keeperPid, waitUntil, withLab } from './support.ts';
-import { guestProcesses, runsOnce } from './support-guest.ts';
+import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
+import { bootSector } from '../../src/drivers/hypervisor/kvm/host/boot-sector.ts';
+import {
+  port_writes,
+  startWatchdog,
+  typeInMonitor,
+} from '../../src/drivers/hypervisor/kvm/testing/guest-faults.ts';
+import { allMembers, cli, cliOk, keeperPid, rowOf, waitUntil, withLab } from './support.ts';
+import { consoleLog, guestProcesses, runsOnce } from './support-guest.ts';
 
 test('a host that is cut off removes the network of a killed guest, and its directory after the failover', {
   skip: process.getuid?.() !== 0 && 'needs root',
@@ -37,4 +44,63 @@ test('a host that is cut off removes the network of a killed guest, and its dire
   await labHeal(lab, 'n3');
   await allMembers(lab, 'n1');
   await waitUntil(() => !existsSync(directory), 'n3 to remove the runtime directory');
+});
+
+test('guests that crash or are halted run again, and why and the alerts tell the cause', {
+  skip: process.getuid?.() !== 0 && 'needs root',
+  timeout: 280_000,
+}, async (t) => {
+  const lab = await withLab(t, { nodes: 1, hypervisor: 'kvm', lease: 'default' });
+  const ok = (line: string) => cliOk(lab, 'n1', line.split(' '));
+  const alerts = async () => (await cli(lab, 'n1', ['alert', 'list', '--json'])).stdout;
+  const monitor = (name: string) => guestFiles(join(lab.node('n1').run_dir, 'kvm'), name).stats_qmp;
+  const pidOf = (name: string) => guestProcesses(lab, name)[0]?.pid;
+  const is = (name: string, condition: string) =>
+    waitUntil(
+      async () => (await rowOf(lab, 'n1', 'instance', name)).condition === condition,
+      `${name} to be ${condition}`,
+      120_000,
+    );
+  const floppy = join(lab.dir, 'floppy');
+  writeFileSync(floppy, Buffer.concat([bootSector('last \u001b[2Jwords\u0007\n', 'tick')], 1440 * 1024));
+  async function boot(name: string): Promise<number> {
+    const hardware = `-B memory=16m -H watchdog=true,boot_order=floppy,floppy_image_path=${floppy}`;
+    await ok(`instance add -t diskless -o noop --no-install --no-start --no-nics ${hardware} -n n1 ${name}`);
+    await ok(`instance startup ${name}`);
+    await waitUntil(() => consoleLog(lab, 'n1', name).includes('words'), `${name} to boot`);
+    return (await runsOnce(lab, 'n1', name)).pid;
+  }
+
+  // These two wait for their minute while the others are tried.
+  const halted = [await boot('typed'), await boot('stopped')];
+  await typeInMonitor(monitor('typed'), 'stop');
+  process.kill(halted[1]!, 'SIGSTOP');
+  await is('typed', 'paused');
+  await is('stopped', 'paused');
+  assert.match(
+    await ok('instance why typed'),
+    /paused through QEMU's monitor; its node resumes it after 60 s/,
+  );
+  assert.match(await ok('instance why stopped'), /a signal has stopped its process/);
+
+  const endings: readonly (readonly [string, (pid: number) => unknown, string])[] = [
+    ['panics', () => typeInMonitor(monitor('panics'), port_writes.panic), 'its kernel panicked'],
+    ['hangs', () => startWatchdog(monitor('hangs')), 'its watchdog fired'],
+    ['killed', (pid) => process.kill(pid, 'SIGKILL'), 'the signal SIGKILL'],
+    ['off', () => typeInMonitor(monitor('off'), port_writes.power_off).catch(() => null), 'shut itself down'],
+  ];
+  for (const [name, end, cause] of endings) {
+    const pid = await boot(name);
+    await end(pid);
+    await waitUntil(() => ![pid, undefined].includes(pidOf(name)), `${name} to be restarted`);
+    await runsOnce(lab, 'n1', name);
+    const why = await ok(`instance why ${name}`);
+    assert.ok(why.includes(cause) && why.includes('| last words\n'), why);
+  }
+  for (const [, , cause] of endings) await waitUntil(async () => (await alerts()).includes(cause), cause);
+  assert.doesNotMatch(await alerts(), /words|instance-crashed\/off/);
+
+  await is('typed', 'running');
+  await is('stopped', 'running');
+  assert.deepEqual([pidOf('typed'), pidOf('stopped')], halted);
 });

@@ -6,10 +6,11 @@ import { join } from 'node:path';
 import { before, describe, type TestContext, test } from 'node:test';
 import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
 import { queryStatus, withMonitor } from '../../src/drivers/hypervisor/kvm/guest-monitor.ts';
+import { port_writes, typeInMonitor } from '../../src/drivers/hypervisor/kvm/testing/guest-faults.ts';
 import { connectApi } from '../../src/node/services/api/api-client.ts';
 import { bootSector } from '../walk/guest.ts';
 import { powerOffInside } from './power-off-inside.ts';
-import { cliOk, rowOf, suiteLab, waitUntil } from './support.ts';
+import { cliOk, killAgent, rowOf, suiteLab, waitUntil } from './support.ts';
 import { imagesOf, inSync, instance, processOf } from './support-mirror.ts';
 
 const size_mib = 128;
@@ -105,6 +106,16 @@ describe('protection without a comparison', () => {
       await waitUntil(async () => (await row()).status === 'USER_down', 'the instance to stay down');
       await skipsComparison(t, () => run('instance startup VM'));
     }
+  });
+
+  test('after a panic while the agent is away, which is no shutdown by the user', async (t) => {
+    await skipsComparison(t, () =>
+      untilRestarted(async () => {
+        await killAgent(lab(), home);
+        await typeInMonitor(files().stats_qmp, port_writes.panic);
+      }),
+    );
+    assert.match(await run('instance why VM'), /its kernel panicked/);
   });
 
   test('but not if the agent dies between two mirror jobs', async (t) => {

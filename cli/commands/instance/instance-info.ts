@@ -25,9 +25,10 @@ const states: Readonly<Record<string, string>> = {
   ERROR_nodeoffline: 'unknown: its node is marked offline',
 };
 
-function stateOf({ status, forthcoming }: Row): unknown {
+function stateOf({ status, forthcoming, condition }: Row): unknown {
   if (forthcoming === true) return 'reserved, not created yet';
-  const words = states[String(status)];
+  const is_telling = condition === 'starting' || (condition === 'unresponsive' && status === 'running');
+  const words = is_telling ? condition : states[String(status)];
   return words === undefined ? status : `${words} (${status})`;
 }
 

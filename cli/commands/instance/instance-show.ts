@@ -1,5 +1,6 @@
 /** `skein instance info|why|list-fields`. */
 import type { Command } from 'commander';
+import { printable } from '../../../src/text/escape.ts';
 import { evidenceTerm, evidenceText } from '../../../src/text/terms.ts';
 import { dumpLines } from '../../output/dump.ts';
 import { formatTime } from '../../output/fields.ts';
@@ -7,7 +8,25 @@ import { printInfo } from '../../output/info.ts';
 import { addListFields } from '../../output/list.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';
+import type { Session } from '../../runtime/session.ts';
+import { plainText } from './console.ts';
 import { instanceInfoLines } from './instance-info.ts';
+
+const console_lines = 25;
+const console_line_chars = 200;
+const console_timeout_ms = 5_000;
+
+/** The guest's last console lines before it ended, made safe to print. `why` is useful without them, so errors are ignored. */
+async function lastWords(session: Session, instance: string): Promise<readonly string[]> {
+  const { base64 } = await session
+    .call('instance.console-log', { instance, ended: true }, { timeout_ms: console_timeout_ms })
+    .catch(() => ({ base64: '' }));
+  return plainText(Buffer.from(base64, 'base64').toString())
+    .split('\n')
+    .filter((line) => line.trim() !== '')
+    .slice(-console_lines)
+    .map((line) => printable(line.slice(0, console_line_chars).trimEnd()));
+}
 
 export function registerInstanceShow(parent: Command, wrap: Wrap): void {
   addExamples(parent.command('info'), 'skein instance info web1')
@@ -36,8 +55,9 @@ export function registerInstanceShow(parent: Command, wrap: Wrap): void {
     .action(
       wrap(async (session, name: string) => {
         const answer = await session.call('instance.why', { instance: name });
+        const words = 'has_last_words' in answer ? await lastWords(session, name) : [];
         if (session.globals.json) {
-          session.printJson(answer);
+          session.printJson({ ...answer, ...(words.length > 0 && { console: words }) });
           return;
         }
         session.printLines(
@@ -50,6 +70,11 @@ export function registerInstanceShow(parent: Command, wrap: Wrap): void {
           const { kind, text } = change.evidence;
           session.printLines(dumpLines(`${evidenceTerm(kind)}${text && `: ${evidenceText(text)}`}`, 2));
         }
+        if (words.length > 0)
+          session.printLines([
+            'last console lines before the guest ended:',
+            ...words.map((line) => `  | ${line}`),
+          ]);
       }),
     );
 }

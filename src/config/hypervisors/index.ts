@@ -24,6 +24,15 @@ export function hypervisorHas(name: string, feature: HypervisorFeature): boolean
   return hypervisorTraits(name)?.features.includes(feature) === true;
 }
 
+/** Leaves out the parameters that a cluster at this feature level does not have, and that a guest can do without. */
+export function withoutDispensable(hypervisor: string, hvparams: Params, feature_level: number): Params {
+  const table = hypervisorTraits(hypervisor)?.params ?? {};
+  const stays = ([name]: readonly [string, unknown]): boolean =>
+    !table[name]?.is_dispensable || (table[name].level ?? 1) <= feature_level;
+  const entries = Object.entries(hvparams);
+  return entries.every(stays) ? hvparams : Object.fromEntries(entries.filter(stays));
+}
+
 /** The hypervisors that have a feature, for an error that suggests them. */
 export function hypervisorsWith(feature: HypervisorFeature): string {
   return hypervisor_names.filter((name) => hypervisorHas(name, feature)).join(' or ');

@@ -284,6 +284,21 @@ export const kvm_parameters: ParameterTable = {
   ),
   migration_mode,
   migration_caps: parameter('host', capabilities, '', 'QEMU migration capabilities, separated by colons'),
+  pvpanic: {
+    ...parameterSince(
+      6,
+      { concerns: 'guest', members: 'any' },
+      bool,
+      'Let the guest report a kernel panic, so that it is restarted; new instances get true',
+    ),
+    is_dispensable: true,
+  },
+  watchdog: parameterSince(
+    6,
+    { concerns: 'guest', members: 'any' },
+    bool,
+    'Add a watchdog device (i6300esb); the guest is restarted if it starts the watchdog and then stops resetting it',
+  ),
   reboot_behavior: parameter(
     'guest',
     oneOf('reboot', 'exit'),

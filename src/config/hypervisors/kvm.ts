@@ -23,6 +23,8 @@ function conflict(params: Params, name: string, problem: string): Conflict {
   return { name, text: `hypervisor parameter ${name}=${JSON.stringify(params[name])} ${problem}` };
 }
 
+const isPc = (params: Params): boolean => /^(pc|q35)/.test(String(params['machine_version'] || 'pc'));
+
 /** The first parameter that cannot take effect because of the others; null if there is none. */
 export function kvmParameterConflict(params: Params): Conflict | null {
   const { spice_bind, spice_ip_version, vnc_bind_address: vnc, vnc_tls, vnc_x509_path } = params;
@@ -36,8 +38,8 @@ export function kvmParameterConflict(params: Params): Conflict | null {
   if (['multifd', 'postcopy-ram'].every((each) => String(params['migration_caps']).includes(each)))
     return conflict(params, 'migration_caps', 'may contain only one of multifd and postcopy-ram');
   const on_sata = ['disk_type', 'cdrom_disk_type'].find((name) => params[name] === 'sata');
-  if (on_sata && !/^(pc|q35)/.test(String(params['machine_version'] || 'pc')))
-    return conflict(params, on_sata, 'requires the machine type pc or q35');
+  const needs_pci = on_sata ?? (params['watchdog'] === true ? 'watchdog' : undefined);
+  if (needs_pci && !isPc(params)) return conflict(params, needs_pci, 'requires the machine type pc or q35');
   const privileged = isSandboxed(params) ? needsRoot(params) : null;
   if (privileged)
     return conflict(
@@ -105,6 +107,7 @@ export const kvm: HypervisorTraits = {
     ...hotplugForNewInstance(params, level),
     // QEMU 7.2 empties the filter in a migration, and the guest then receives no tagged frames.
     ...(level >= 3 && params['virtio_net_vlan_filter'] === undefined && { virtio_net_vlan_filter: false }),
+    ...(level >= 6 && params['pvpanic'] === undefined && isPc(params) && { pvpanic: true }),
   }),
   confineNewInstance: sandboxByDefault,
   // In Ganeti an empty type is QEMU's default model, which can migrate between different CPUs. Here it is the host's.

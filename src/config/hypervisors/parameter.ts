@@ -43,6 +43,8 @@ export interface HypervisorParameter extends ValueRule, HostAccess {
   readonly help: string;
   /** The feature level that introduced it, if that is not the first. */
   readonly level?: number;
+  /** Instances get it unasked and work without it, so it is left out below its level instead of being refused. */
+  readonly is_dispensable?: true;
 }
 
 export type ParameterTable = Readonly<Record<string, HypervisorParameter>>;

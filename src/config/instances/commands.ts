@@ -1,6 +1,7 @@
 /** The commands on instances, and the rules for a downgrade. */
 
 import { wantsCommonCpu } from '../hypervisors/common-cpu.ts';
+import { withoutDispensable } from '../hypervisors/index.ts';
 import { hypervisorRequirements, hypervisorUses, levelHas } from '../levels.ts';
 import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
@@ -30,7 +31,11 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
     if (level < 3 && 'overwritten_by' in instance)
       yield [24, 'instances with an unfinished rollback or restore; remove them first'];
   }
-  const uses = [...hypervisorUses(draft.cluster()), ...draft.values('instances')];
+  const own = [...draft.values('instances')].map(({ hypervisor, hvparams }) => ({
+    hypervisor,
+    hvparams: withoutDispensable(hypervisor, hvparams, level),
+  }));
+  const uses = [...hypervisorUses(draft.cluster()), ...own];
   // Older releases store this value like any other, so only a cluster that is at level 3 may refuse it.
   const loses_cpus = draft.cluster().feature_level >= 3 && level < 3;
   if (loses_cpus && uses.some(({ hvparams }) => wantsCommonCpu(hvparams)))
@@ -40,6 +45,10 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
 }
 
 export function forgetAbove(draft: Draft, level: number): void {
+  for (const instance of [...draft.values('instances')]) {
+    const hvparams = withoutDispensable(instance.hypervisor, instance.hvparams, level);
+    if (hvparams !== instance.hvparams) draft.put('instances', instance.uuid, { ...instance, hvparams });
+  }
   if (levelHas(level, 'the original UUID of an instance')) return;
   for (const { original_uuid, former_names, ...instance } of [...draft.values('instances')]) {
     const { [cloud_init_params.network]: network, ...osparams } = instance.osparams;

@@ -177,12 +177,33 @@ export interface Assignment {
   readonly memory?: 'normal' | 'huge';
 }
 
+export type GuestCrash = 'panic' | 'watchdog' | 'internal-error';
+
+/** Why a guest that has not ended does not run, or may not. src/ops/guest-halts.ts describes each. */
+export type GuestHalt =
+  | 'monitor'
+  | 'debugger'
+  | 'signal'
+  | 'sleep'
+  | 'freeze'
+  | 'start'
+  | 'disk'
+  | 'skein'
+  | 'migration'
+  | 'state-transfer'
+  | 'no-answer'
+  | 'unknown';
+
 export interface GuestInfo {
   readonly name: string;
   readonly uuid: string;
   readonly epoch: number;
   /** A `killed` guest is mirrored and can never run again, but its process cannot exit and may still write its replicas. */
   readonly state: 'running' | 'paused' | 'starting' | 'shutdown' | 'killed';
+  /** Its state is `shutdown`, but it has not powered off. */
+  readonly crash?: GuestCrash;
+  /** With `signal` and `no-answer`, `state` is the last known one, because fencing takes `paused` as proof. */
+  readonly halt?: GuestHalt;
   /** The guest is `killed`, and its network interfaces are gone. */
   readonly is_isolated?: true;
   /** A request to one of its mirrored replicas on this host makes no progress. */
@@ -608,6 +629,11 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   hasOrphan?(name: string): Promise<boolean>;
   /** Makes a guest with `full_disks` retry its writes. Does nothing for other guests, or after a {@link pause}. */
   retryWrites?(name: string): Promise<void>;
+  /**
+   * Resumes a guest that neither fencing nor a migration nor a disk has halted, and resolves with whether it did.
+   * @param isAllowed is asked immediately before
+   */
+  endHalt?(name: string, isAllowed: () => boolean): Promise<boolean>;
   /** Tells a running guest that a disk has grown. Not for mirrored disks. */
   growDisk?(name: string, disk: string, size_bytes: number): Promise<void>;
   /** Replaces the I/O limits of a running guest's disks, by uuid. Other disks keep theirs. */
@@ -624,6 +650,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   spice?(name: string): Promise<SpiceEndpoint | null>;
   /** The end of a guest's serial console output on this host, also after it has stopped. */
   consoleLog?(name: string, most_bytes: number): Promise<Uint8Array>;
+  /** The end of the serial console output of the guest's last process on this host that has ended. */
+  lastWords?(name: string): Promise<Uint8Array>;
   /** It does not wait for any guest. */
   details?(): Promise<readonly GuestDetails[]>;
   /** The counters of all guests. It must never delay another call, such as a pause. */

@@ -20,6 +20,8 @@ export interface ProcessKeeper {
       code: number | null;
       signal: string | null;
       log_tail: string;
+      /** Who has killed it, if that is known. Older keepers do not tell. */
+      killer?: 'keeper' | 'oom';
     }) => void,
   ): void;
 }

@@ -189,6 +189,8 @@ export interface PeerMethods {
   'console.survey': { params: OfInstance; result: ConsoleSurvey | null };
   /** Returns base64. */
   'console.log': { params: OfInstance; result: string };
+  /** The same from before the guest last ended. Releases up to 0.2.0 lack it. */
+  'console.last-words': { params: OfInstance; result: string };
   'guest.details': { params: None; result: readonly GuestDetails[] };
   /** The deliveries that fail on this node as the leader, by the UUID of the target. */
   'alerts.failures': { params: None; result: readonly (readonly [string, DeliveryFailure])[] };

@@ -4,7 +4,7 @@ import type { KnownLevels } from '../../config/levels.ts';
 import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import type { StorageProblem } from '../../drivers/health/types.ts';
 import type { HookReport } from '../../drivers/hooks/types.ts';
-import type { GuestPlatform, HostAccelerator } from '../../drivers/hypervisor/types.ts';
+import type { GuestHalt, GuestPlatform, HostAccelerator } from '../../drivers/hypervisor/types.ts';
 import type { BrokenNic, FoundName, NicLink } from '../../drivers/network/types.ts';
 import type { OobCommand, OobPayload } from '../../drivers/power/types.ts';
 import type { LvmFinding } from '../../drivers/storage/lvm/types.ts';
@@ -70,6 +70,7 @@ export interface NodeVerifyReport {
     epoch: number;
     state: string;
     full_disks?: readonly number[];
+    halt?: GuestHalt;
     accel?: 'kvm' | 'tcg';
   }[];
   /** What new KVM guests get. Absent: not known. */

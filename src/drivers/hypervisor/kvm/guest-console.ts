@@ -1,10 +1,11 @@
 /** What the console needs from a guest besides its socket: the output so far, and whether the guest waits to be started. */
-import { open } from 'node:fs/promises';
+import { open, writeFile } from 'node:fs/promises';
 import { type GuestFiles, readGuestRecord } from './guest-directory.ts';
 import { queryStatus } from './guest-monitor.ts';
 import type { QmpClient } from './qmp.ts';
 
 const status_timeout_ms = 2_000;
+const last_words_bytes = 16 * 1024;
 
 async function tail(path: string, most_bytes: number): Promise<Buffer> {
   try {
@@ -30,6 +31,19 @@ export async function readConsoleLog(
 ): Promise<Uint8Array> {
   const recent = await tail(console_log, most_bytes);
   return Buffer.concat([await tail(`${console_log}.1`, most_bytes - recent.length), recent]);
+}
+
+const lastWordsFile = ({ console_log }: GuestFiles): string => `${console_log}.last`;
+
+/** Call it before a new process starts, whose output would bury that of a crash. */
+export async function keepLastWords(files: GuestFiles): Promise<void> {
+  const words = await readConsoleLog(files, last_words_bytes);
+  // A full runtime directory must not fail a guest's start.
+  if (words.length > 0) await writeFile(lastWordsFile(files), words, { mode: 0o600 }).catch(() => undefined);
+}
+
+export function readLastWords(files: GuestFiles, has_process: boolean): Promise<Uint8Array> {
+  return has_process ? tail(lastWordsFile(files), last_words_bytes) : readConsoleLog(files, last_words_bytes);
 }
 
 /** Whether a guest was started paused and has never run. One that fencing or a migration has paused does not count. */

@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs';
 import { logTail } from '../../process/log-tail.ts';
 import { steadyMs } from '../../process/steady-clock.ts';
 import { DriverError } from '../../types.ts';
-import type { GuestInfo } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
 import { connectQmp, type QmpClient } from './qmp.ts';
 import { wasLeftRunning } from './resumed-marker.ts';
@@ -13,29 +12,6 @@ const retry_ms = 20;
 
 export const pause = (delay_ms: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, delay_ms));
-
-/** What QEMU's run state means for us; states in which the CPUs stand still are all `paused`. */
-export function guestState(status: string, started_paused: boolean): GuestInfo['state'] {
-  switch (status) {
-    case 'running':
-      return 'running';
-    case 'shutdown':
-      return 'shutdown';
-    case 'prelaunch':
-    case 'inmigrate':
-      return started_paused ? 'paused' : 'starting';
-    default:
-      return 'paused';
-  }
-}
-
-/**
- * Its CPUs stand still for something of QEMU's own, and go on when that is over: `stop` changes nothing about it (QEMU 7.2,
- * `do_vm_stop`, `migration_iteration_finish`).
- */
-export function goesOnByItself(status: string): boolean {
-  return ['finish-migrate', 'save-vm', 'suspended'].includes(status);
-}
 
 /** Connects, lets `act` talk, and hangs up. */
 export async function withMonitor<T>(

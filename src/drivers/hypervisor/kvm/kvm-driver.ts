@@ -22,7 +22,7 @@ import { checkFirmwarePackages } from './firmware/firmware-checks.ts';
 import { variableTemplate } from './firmware/ovmf.ts';
 import { exportTpmDisk } from './firmware/tpm.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
-import { isStartedPaused, readConsoleLog } from './guest-console.ts';
+import { isStartedPaused, readConsoleLog, readLastWords } from './guest-console.ts';
 import { type GuestFiles, needGuestRecord } from './guest-directory.ts';
 import { command_timeout_ms, isPausedByOthers, withMonitor } from './guest-monitor.ts';
 import { GuestProcesses, guestName } from './guest-processes.ts';
@@ -261,6 +261,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     whilePaused: (name, limit_ms, act) => status.whilePausedBetweenTurns(name, limit_ms, act),
     hasOrphan: (name) => isOrphaned(guests.files(name).qemu_log),
     retryWrites: (name) => status.retryWrites(name),
+    endHalt: (name, isAllowed) => status.endHalt(name, isAllowed),
     async list() {
       void capture.removeLeftovers();
       const processes = await guests.all();
@@ -320,6 +321,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
       return port === null ? null : spiceEndpoint(hvparams, port, spice_dir);
     },
     consoleLog: (name, most_bytes) => readConsoleLog(guests.files(name), most_bytes),
+    lastWords: async (name) => readLastWords(guests.files(name), await guests.exists(name)),
     eject: (name) => guests.monitor(name, ejectCdrom),
     isStartedPaused: (name) => guests.monitor(name, isStartedPaused),
     isPausedByAdministrator: (name) =>

@@ -6,6 +6,7 @@
 import { changesUser, isConfined, isSandboxed } from '../../../config/hypervisors/kvm-values.ts';
 import { siteVariables } from '../../outbound/site-settings.ts';
 import { default_path } from '../../process/program-path.ts';
+import { continueProcess } from '../../process/stopped-process.ts';
 import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
 import { otherGuestRunning, stoppedMeanwhile } from '../errors.ts';
@@ -20,6 +21,7 @@ import { beginReplicas } from './disks/replica-disks.ts';
 import { limitNewDisks } from './disks/throttle.ts';
 import { checkFirmwarePackages, checkStateDisks } from './firmware/firmware-checks.ts';
 import { exportTpmDisk, prepareTpm, tpmGrants } from './firmware/tpm.ts';
+import { keepLastWords } from './guest-console.ts';
 import {
   boundConsoleLog,
   type GuestFiles,
@@ -58,7 +60,7 @@ const image_lock_hint =
 export interface StarterDeps {
   readonly changes: Pick<ChangeCarrier, 'booting'>;
   readonly guests: GuestProcesses;
-  readonly status: Pick<GuestStatus, 'noteNewProcess' | 'noteRunning'>;
+  readonly status: Pick<GuestStatus, 'noteNewProcess' | 'noteRunning' | 'endHaltInTurn'>;
   readonly networks: Networks;
   readonly choice: QemuChoice;
   readonly models: Pick<CpuModels, 'decide'>;
@@ -125,6 +127,7 @@ export class GuestStarter {
     const running = await guests.find(guest.name);
     if (running !== undefined) {
       await checkSameGuest(running, files, guest, wanted.incoming === true);
+      if (!wanted.paused) continueProcess(running.pid);
       return await this.#finish(guest, finish);
     }
     status.noteNewProcess(guest.name);
@@ -144,6 +147,7 @@ export class GuestStarter {
     await writeGuestRecord(files, record);
     await removeSockets(files);
     await forgetKey(files);
+    await keepLastWords(files);
     await boundConsoleLog(files);
     try {
       this.#starting.add(guest.name);
@@ -240,6 +244,7 @@ export class GuestStarter {
     if (paused) return;
     // The mirror loop decides on which replicas such a guest continues.
     if ((await pausingDisks(client, disks)).length > 0) return this.#deps.status.noteRunning(guest.name);
+    if (await this.#deps.status.endHaltInTurn(guest.name, client, () => true)) return;
     // A guest whose disk was full is paused at its write. Whoever starts it has freed space.
     if (['prelaunch', 'io-error'].includes(await state())) {
       await client.execute('cont', undefined, command_timeout_ms);

@@ -1,5 +1,6 @@
 /** Lists, pauses and resumes guests. It remembers what each monitor said last, for when the monitor is busy or hangs. */
 import { steadyMs } from '../../process/steady-clock.ts';
+import { continueProcess, isStoppedBySignal } from '../../process/stopped-process.ts';
 import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestInfo, GuestSpec } from '../types.ts';
@@ -8,25 +9,37 @@ import { fullDisks, io_error } from './disks/full-disks.ts';
 import { failedDisks } from './disks/replica-disks.ts';
 import { exportTpmDisk, hasTpm } from './firmware/tpm.ts';
 import { boundConsoleLog, type GuestFiles, type GuestRecord } from './guest-directory.ts';
-import {
-  command_timeout_ms,
-  goesOnByItself,
-  guestState,
-  queryStatus,
-  stopForFencing,
-  withMonitor,
-} from './guest-monitor.ts';
+import { command_timeout_ms, queryStatus, stopForFencing, withMonitor } from './guest-monitor.ts';
 import { type GuestProcesses, guestIdentity, guestName } from './guest-processes.ts';
+import { hasWatchdog } from './hardware/crash-devices.ts';
 import { screenPort } from './hardware/screen.ts';
 import type { QmpClient } from './qmp.ts';
 import { memoryOf } from './resources/balloon.ts';
 import { assignmentOf } from './resources/cpu-binding.ts';
 import { noteLeftRunning, wasLeftRunning } from './resumed-marker.ts';
+import { goesOnByItself, type Meaning, meaningOf } from './run-states.ts';
+import { wasLastRunning } from './watchdog-log.ts';
 
 const console_check_interval_ms = 60_000;
+/** A busy host or a slow flush can delay the monitor for some seconds. */
+const no_answer_ms = 30_000;
+
+/** The halts that nothing in Skein relies on, and the monitor commands that end them. */
+const ending_commands: Readonly<Record<string, string>> = {
+  monitor: 'cont',
+  debugger: 'cont',
+  freeze: 'cont',
+  sleep: 'system_wakeup',
+};
 
 interface Observed {
   state?: GuestInfo['state'] | undefined;
+  /** What the monitor's last answer meant. */
+  meaning?: Meaning | undefined;
+  /** Since when the monitor has failed to answer. */
+  silent_since_ms?: number | undefined;
+  /** The process was frozen or stopped before its watchdog fired, and the monitor has told of no other state since. */
+  was_frozen?: boolean;
   /** This agent has started the guest or read its state, and the process has not been frozen since. */
   is_state_known?: boolean;
   details?: Pick<GuestInfo, 'memory_mib' | 'screen_port'> | undefined;
@@ -69,6 +82,7 @@ export class GuestStatus {
     this.#started_here.add(name);
     this.#note(name, { state: undefined, outlives_guest: false, paused_by_disks: undefined });
     this.#note(name, { failed_disks: undefined, details: undefined, own_pause: false, is_state_known: true });
+    this.#note(name, { meaning: undefined, silent_since_ms: undefined, was_frozen: false });
   }
 
   noteRunning(name: string): void {
@@ -84,6 +98,13 @@ export class GuestStatus {
   forgetAllBut(processes: readonly KeptProcess[]): void {
     const existing = new Set(processes.map(guestName));
     for (const name of this.#observed.keys()) if (!existing.has(name)) this.forget(name);
+  }
+
+  #meaningOf(name: string, status: string, started_paused = false): Meaning {
+    if (status !== 'watchdog') this.#note(name, { was_frozen: false });
+    const { was_frozen = false } = this.#observed.get(name) ?? {};
+    const left_running = status === 'paused' && wasLeftRunning(this.#guests.files(name).qmp);
+    return meaningOf(status, { started_paused, left_running, was_frozen });
   }
 
   async #query(client: QmpClient, name: string, guest: GuestSpec | undefined): Promise<string> {
@@ -136,14 +157,31 @@ export class GuestStatus {
           this.#query(client, name, record?.guest),
         ),
       );
-      const state = guestState(status, record?.paused ?? false);
-      this.#note(name, { state, is_state_known: true });
-      return state;
+      const meaning = this.#meaningOf(name, status, record?.paused);
+      this.#note(name, { state: meaning.state, meaning, is_state_known: true, silent_since_ms: undefined });
+      return meaning.state;
     } catch (error) {
       if (!(error instanceof DriverError)) throw error;
+      this.#note(name, { silent_since_ms: this.#observed.get(name)?.silent_since_ms ?? steadyMs() });
       // A process that does not answer must be assumed to be running.
       return this.#observed.get(name)?.state ?? 'running';
     }
+  }
+
+  /** Why a guest in this state does not run. */
+  #cause(process: KeptProcess, state: GuestInfo['state']): Pick<GuestInfo, 'crash' | 'halt'> {
+    const { meaning, silent_since_ms, paused_by_disks } = this.#observed.get(guestName(process)) ?? {};
+    if (process.frozen) return { halt: 'skein' };
+    if (state === 'shutdown') return meaning?.crash ? { crash: meaning.crash } : {};
+    if (silent_since_ms !== undefined && isStoppedBySignal(process.pid)) return { halt: 'signal' };
+    if (steadyMs() - (silent_since_ms ?? Infinity) >= no_answer_ms) return { halt: 'no-answer' };
+    if (state !== 'paused') return {};
+    return { halt: paused_by_disks ? 'disk' : (meaning?.halt ?? 'skein') };
+  }
+
+  async #noteFreeze(name: string, guest: GuestSpec | undefined): Promise<void> {
+    if (!hasWatchdog(guest?.hvparams ?? {}) || this.#observed.get(name)?.was_frozen) return;
+    if (await wasLastRunning(this.#guests.files(name))) this.#note(name, { was_frozen: true });
   }
 
   async info(process: KeptProcess, record: GuestRecord | null): Promise<GuestInfo> {
@@ -157,7 +195,10 @@ export class GuestStatus {
     const known = hang?.state ?? (hang?.storage_hang && this.#observed.get(name)?.state);
     const state = process.frozen ? 'paused' : (known ?? (await this.currentState(name, record)));
     // The start guard may have stopped a frozen guest without this driver's knowledge.
-    this.#note(name, process.frozen ? { is_state_known: false } : { state });
+    this.#note(name, process.frozen ? { is_state_known: false, silent_since_ms: undefined } : { state });
+    // A hang of the storage is reported by itself.
+    const cause = known && state !== 'shutdown' ? {} : this.#cause(process, state);
+    if (process.frozen || cause.halt === 'signal') await this.#noteFreeze(name, record?.guest);
     const is_state_assumed = !process.frozen && !this.#observed.get(name)?.is_state_known;
     const { memory_mib = 0, vcpus = 0 } = record?.guest ?? {};
     const assignment = record && (await assignmentOf(process.pid, record.guest));
@@ -166,6 +207,7 @@ export class GuestStatus {
       name,
       ...guestIdentity(process),
       state,
+      ...cause,
       ...(is_state_assumed && { is_state_assumed }),
       memory_mib,
       vcpus,
@@ -192,7 +234,7 @@ export class GuestStatus {
           'failed',
           `cannot pause ${name}: QEMU accepted "stop", but the guest is still running`,
         );
-      this.#note(name, { state: 'paused' });
+      this.#note(name, { state: 'paused', meaning: this.#meaningOf(name, status) });
       return !goesOnByItself(status) && !hasTpm(files);
     };
     return this.#guests.monitor(name, stop, timeout_ms);
@@ -271,9 +313,13 @@ export class GuestStatus {
   resume(name: string, onRunning: (client: QmpClient, files: GuestFiles) => Promise<void>): Promise<void> {
     return this.#guests.monitor(name, async (client, files) => {
       if (await this.#hasFailed(name, client)) return this.noteRunning(name);
-      await client.execute('cont', undefined, command_timeout_ms);
+      // QEMU would let a crashed guest go on, and the crash would be forgotten.
+      if (!this.#meaningOf(name, await queryStatus(client, command_timeout_ms)).crash)
+        await client.execute('cont', undefined, command_timeout_ms);
       const status = await queryStatus(client, command_timeout_ms);
-      this.#note(name, { state: guestState(status, false) });
+      const meaning = this.#meaningOf(name, status);
+      this.#note(name, { state: meaning.state, meaning });
+      if (meaning.crash || meaning.halt === 'sleep') return;
       if (status === 'running' || status === io_error) this.noteRunning(name);
       if (status === 'running') return await onRunning(client, files);
       // Its disk is still full, which `retryWrites` deals with.
@@ -281,6 +327,26 @@ export class GuestStatus {
       const message = `cannot resume ${name}: QEMU accepted "cont", but its state is "${status}"`;
       throw new DriverError('failed', message, `read ${files.qemu_log}`);
     });
+  }
+
+  /** See {@link HypervisorDriver.endHalt}. */
+  async endHalt(name: string, isAllowed: () => boolean): Promise<boolean> {
+    const process = await this.#guests.find(name);
+    if (process === undefined || process.frozen) return false;
+    if (isStoppedBySignal(process.pid)) return isAllowed() && continueProcess(process.pid);
+    return await this.#guests.monitor(name, (client) => this.endHaltInTurn(name, client, isAllowed));
+  }
+
+  async endHaltInTurn(name: string, client: QmpClient, isAllowed: () => boolean): Promise<boolean> {
+    const { halt = '' } = this.#meaningOf(name, await queryStatus(client, command_timeout_ms));
+    const command = ending_commands[halt];
+    if (command === undefined || (await this.#hasFailed(name, client))) return false;
+    // A snapshot relies on a pause that it has found, too.
+    if (this.#observed.get(name)?.brief_pause || !isAllowed()) return false;
+    await client.execute(command, undefined, command_timeout_ms);
+    this.#note(name, { state: 'running', was_frozen: false });
+    this.noteRunning(name);
+    return true;
   }
 
   /** Only {@link retryFailed} may resume such a guest, because the Raft log may have given up its local replicas. */

@@ -121,7 +121,7 @@ async function powerDown(
         ask_at_ms = steadyMs() + powerdown_interval_ms;
         const request = { name, pid, left_ms, keep_qemu, is_first, signal: waiting.signal };
         const reacts = !process.frozen && (await askToPowerOff(deps, request));
-        if (!reacts && is_first) return;
+        if (!reacts && (is_first || (await status.currentState(name, null)) === 'shutdown')) return;
         is_first = false;
       } else if (keep_qemu && steadyMs() >= poll_at_ms) {
         poll_at_ms = steadyMs() + state_poll_ms;

@@ -49,6 +49,8 @@ export interface ActionWorld {
   controlGuest<T>(uuid: string, step: () => Promise<T>): Promise<T>;
   /** Tells when its guest has ended, and whether by powering off, until the answer is called. That is not its user's wish. */
   watchEnd(uuid: string, onEnd: (powered_off: boolean) => void): () => void;
+  /** Runs the start of a guest, so that a process which fails to start is not reported as a crash. */
+  starting?<T>(uuid: string, start: () => Promise<T>): Promise<T>;
   /** A value that was sealed for this cluster. @throws Error that says why it cannot be read here */
   unseal(sealed: string): string;
   /** Asks another node; ends in bounded time. */

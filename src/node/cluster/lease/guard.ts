@@ -35,6 +35,8 @@ export interface Guard {
    * see.
    */
   acted(): void;
+  /** Whether the guard has paused the guest, or has yet to find out who has. */
+  isPausing(name: string): boolean;
   stop(): void;
 }
 
@@ -162,6 +164,7 @@ export function createGuard(deps: GuardDeps): Guard {
     runEarly(within_ms) {
       if (!acting && due_ms - env.now_ms() <= within_ms) run();
     },
+    isPausing: (name) => fencer.paused.has(name),
     acted() {
       const stage = deps.stage();
       if (stage === 'pause' || stage === 'kill') run();

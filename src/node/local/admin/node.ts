@@ -134,13 +134,14 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
       const able = await driver.capabilities();
       hypervisors[hypervisor] = { available: able.available, reason: able.reason };
     }
-    for (const { name, uuid, epoch, state, full_disks, accel } of await driver.list())
+    for (const { name, uuid, epoch, state, full_disks, halt, accel } of await driver.list())
       guests.push({
         name,
         uuid,
         epoch,
         state,
         ...(accel && { accel }),
+        ...(halt && { halt }),
         ...(full_disks === undefined ? {} : { full_disks }),
       });
   }

@@ -30,11 +30,13 @@ export function serveConsoles({ env, state, drivers, mesh }: ConsoleServerDeps):
     if (!instance) throw new Error('the instance is not in the configuration of its node');
     return await checkLocalConsole(env, hypervisorOf(drivers, instance.hypervisor), instance.name);
   });
-  mesh.handle('console.log', async (_from, params) => {
+  const readLog = async (params: unknown, ended: boolean): Promise<string> => {
     const instance = named(params);
     if (!instance) throw new Error('the instance is not in the configuration of its node');
-    return await localConsoleLog(hypervisorOf(drivers, instance.hypervisor), instance.name);
-  });
+    return await localConsoleLog(hypervisorOf(drivers, instance.hypervisor), instance.name, ended);
+  };
+  mesh.handle('console.log', (_from, params) => readLog(params, false));
+  mesh.handle('console.last-words', (_from, params) => readLog(params, true));
   mesh.handle('console.survey', async (_from, params) => {
     const instance = named(params);
     return instance ? surveyLocalConsoles({ env, state, drivers }, instance) : null;

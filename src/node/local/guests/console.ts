@@ -50,11 +50,13 @@ export async function checkLocalConsole(
   return { started_paused: await asked.catch(() => false) };
 }
 
-/** The end of a guest's console output on this host, in base64. */
+/** The end of a guest's console output on this host, in base64. @param ended from before the guest last ended */
 export async function localConsoleLog(
-  driver: Pick<HypervisorDriver, 'name' | 'consoleLog'>,
+  driver: Pick<HypervisorDriver, 'name' | 'consoleLog' | 'lastWords'>,
   instance: string,
+  ended = false,
 ): Promise<string> {
+  if (ended) return Buffer.from((await driver.lastWords?.(instance)) ?? []).toString('base64');
   if (!driver.consoleLog) throw new Error(`the ${driver.name} hypervisor has no console`);
   return Buffer.from(await driver.consoleLog(instance, max_log_bytes)).toString('base64');
 }

@@ -40,6 +40,7 @@ export function createFacts(
   ailing: () => string,
   pollEnded: EndedGuests['look'],
   diskSpace: () => Promise<Space>,
+  endingsOf: (lingering: readonly GuestInfo[]) => NonNullable<LiveNode['endings']> = () => [],
 ): Facts {
   const { now_ms } = env;
   const patience_ms = measures.storage_patience_ms;
@@ -95,7 +96,11 @@ export function createFacts(
         .flatMap((driver, at) => (driver.mirror ? lists[at]! : []))
         .filter(({ state }) => state === 'shutdown');
       // After the guests were listed: what is missing there has told of its end by now.
-      const gone = ended(new Set(guests.map(({ uuid }) => uuid)), lingering);
+      const gone = ended(
+        new Set(guests.map(({ uuid }) => uuid)),
+        lingering.filter(({ crash }) => !crash),
+      );
+      const endings = endingsOf(lingering);
       return {
         ...host,
         os: names,
@@ -103,6 +108,7 @@ export function createFacts(
         ...(backups.length === 0 ? {} : { backups }),
         ...(wrong === '' ? {} : { ailing: wrong }),
         ...(gone.length === 0 ? {} : { ended: gone }),
+        ...(endings.length > 0 && { endings }),
         ...(stuck_guests.length > 0 && { stuck_guests }),
         guests,
       };
@@ -120,6 +126,7 @@ function reportedGuest(guest: GuestInfo): LiveNode['guests'][number] {
     vcpus: guest.vcpus,
     ...(guest.assignment && { assignment: guest.assignment }),
     ...(guest.storage_hang && { storage_hang: guest.storage_hang }),
+    ...(guest.halt && { halt: guest.halt }),
     ...(guest.accel && { accel: guest.accel }),
     ...(guest.screen_port === undefined ? {} : { screen_port: guest.screen_port }),
     ...(guest.full_disks === undefined ? {} : { full_disks: guest.full_disks }),

@@ -192,7 +192,8 @@ async function launch(
     // The wait for memory may have outlived the lease, or the epoch.
     check();
     // If it has ended since, another would run without its second copies, which the log believes in.
-    return driver.start(guest, { paused: args.paused, here: mirrors === null, opened });
+    const start = () => driver.start(guest, { paused: args.paused, here: mirrors === null, opened });
+    return world.starting?.(instance.uuid, start) ?? start();
   });
   if (mirrors?.size) await world.generations.advance(instance.uuid, true);
 }

@@ -22,6 +22,7 @@ import type { EndedGuests } from './ended-guests.ts';
 import { createFacts } from './facts.ts';
 import { createFullDisks } from './full-disks.ts';
 import { followGuestLimits } from './guest-limits.ts';
+import { type HaltedGuestsDeps, watchHaltedGuests } from './halted-guests.ts';
 import { createHealthWatch } from './health-watch.ts';
 import { defaultHypervisor } from './host-resources.ts';
 import { followSwitch } from './host-switch.ts';
@@ -29,7 +30,7 @@ import { spaceOfPool, watchVolumeGroup } from './pools.ts';
 import { watchSharedPools } from './shared-pools.ts';
 import { createStorageWatch } from './storage-watch.ts';
 
-export interface NodeReportDeps {
+export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'endProcess'> {
   readonly env: Env;
   readonly options: Pick<AgentOptions, 'data_dir' | 'reboot_program'>;
   readonly version: string;
@@ -37,7 +38,7 @@ export interface NodeReportDeps {
   readonly drivers: Drivers;
   readonly measures: Measures;
   readonly events: Pick<EventLog, 'note'>;
-  readonly ended_guests: Pick<EndedGuests, 'look'>;
+  readonly ended_guests: Pick<EndedGuests, 'look' | 'endings'>;
   readonly memory: Pick<HostMemory, 'report'>;
   readonly node_uuid: string;
   readonly boot: number;
@@ -101,12 +102,18 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     health.ailing,
     ended_guests.look,
     diskSpace,
+    (lingering) =>
+      ended_guests.endings(lingering, ({ uuid, epoch }) => {
+        const { owner, admin_state } = state.get('instances', uuid) ?? {};
+        return admin_state === 'up' && owner?.node === node_uuid && owner.epoch === epoch;
+      }),
   );
 
   const volumes = watchVolumeGroup({ env, state, drivers, node_uuid }, noteStorage);
   const storageProblems = (): readonly string[] => [...storage.problems(), ...volumes.warnings()];
   const sharedPoolSpace = watchSharedPools({ state, drivers }, node_uuid);
   const tryFullDisks = createFullDisks({ env, state, drivers, node_uuid, boot, mayStart });
+  const tendHalted = watchHaltedGuests(deps);
   const limitGuests = followGuestLimits({ env, state, drivers, node_uuid, mayStart });
   const keepSwitch = followSwitch({ env, state, drivers, node_uuid, mayStart });
 
@@ -137,6 +144,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         ...(broken_nics.length > 0 && { broken_nics }),
       };
       void tryFullDisks(found.guests);
+      void tendHalted(found.guests);
       if (thorough || state.index !== followed_index) {
         followed_index = mayStart() === null ? state.index : -1;
         void limitGuests(found.guests);

@@ -1,8 +1,8 @@
 /**
- * Ends the process of a mirrored guest that has powered itself off. That process stays to report on the replicas, so
- * that the next start needs no comparison (clean-stop.ts).
+ * Ends the process of a mirrored guest that has powered itself off, and of any guest that has crashed. That process
+ * stays to report on the replicas, so that the next start needs no comparison (clean-stop.ts).
  */
-import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import type { GuestCrash, GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { recordCleanStop } from './clean-stop.ts';
 
@@ -18,12 +18,12 @@ export async function endPoweredOff(
 
 /** Does that in the background, but never at the same time as a step that starts or stops the same guest. */
 export class PowerOffs {
-  readonly #onPowerOff: (uuid: string) => void;
+  readonly #onPowerOff: (uuid: string, crash?: GuestCrash) => void;
   readonly #ending = new Map<string, Promise<void>>();
   readonly #steps: string[] = [];
 
   /** @param onPowerOff is called before the process is killed */
-  constructor(onPowerOff: (uuid: string) => void) {
+  constructor(onPowerOff: (uuid: string, crash?: GuestCrash) => void) {
     this.#onPowerOff = onPowerOff;
   }
 
@@ -42,7 +42,7 @@ export class PowerOffs {
     // The guest may have been started again since the caller listed it.
     const guest = (await driver.list()).find((each) => each.uuid === uuid);
     if (guest?.state !== 'shutdown') return;
-    this.#onPowerOff(uuid);
+    this.#onPowerOff(uuid, guest.crash);
     await endPoweredOff(world, driver, guest);
   }
 

@@ -9,7 +9,7 @@ export function isUndecided(facts: Facts, { kind, subject }: Pick<Alert, 'kind' 
   const { state } = facts;
   if (kind === 'redundancy-lost') return facts.stranded === null && state.count('nodes') > 1;
   if (kind === 'site-unreachable' || kind === 'site-no-room') return !facts.sites && state.count('sites') > 0;
-  if (kind === 'instance-down' || kind === 'instance-disk-full') {
+  if (kind === 'instance-down' || kind === 'instance-paused' || kind === 'instance-disk-full') {
     const [instance] = state.find('instances', `name ${subject.name}`);
     if (instance === undefined) return false;
     return jobInTheWay(facts.jobs, instance.uuid) !== null || instanceState(facts, instance) === 'unknown';

@@ -22,6 +22,8 @@ export type ProblemKind =
   | 'service-failing'
   | 'instance-failover'
   | 'instance-crashed'
+  | 'instance-restarted'
+  | 'instance-paused'
   | 'instance-unprotected'
   | 'instance-down'
   | 'instance-disk-full'

@@ -1,15 +1,18 @@
-/** Instances that are down or paused on a full disk, and those that were restarted or failed over lately. Pure. */
+/** Instances that are down or paused, and those that were restarted or failed over lately. Pure. */
 import { waitForSite, waitForTurn } from '../../../config/ha/cold-start.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
 import type { Instance, Job } from '../../../config/model.ts';
 import { isRepair } from '../../../ops/engine/urgent-repairs.ts';
+import { reportedEnding } from '../../../ops/guest-endings.ts';
+import { haltRemedy, haltText } from '../../../ops/guest-halts.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { hangText } from '../../../ops/opcodes/disk/stalled-storage.ts';
 import { jobInTheWay } from '../../cluster/ha/repair/delayed-repairs.ts';
 import { type Facts, type Finding, instanceState, reportOf, sentence, shouldRun } from './facts.ts';
 import { causesOn, failoverCauses, formerCauses, fullPoolCauses } from './guest-causes.ts';
 import { maintenance_s } from './node-problems.ts';
+import { restartWording } from './restarted-guests.ts';
 
 /** A crash or a failover counts as a problem for this long. It exceeds the longest pause between two restarts. */
 export const recent_s = 10 * 60;
@@ -49,8 +52,13 @@ function down(facts: Facts, instance: Instance): Finding | null {
     kind: 'instance-down',
     severity: planned ? 'warning' : 'critical',
     text: `Instance ${instance.name} should be running but is not.`,
-    detail:
-      `Its node ${node.name} is ${isLost(node) ? 'down' : 'up'}. ${sentence('Reason', delay ?? '')}`.trim(),
+    detail: [
+      `Its node ${node.name} is ${isLost(node) ? 'down' : 'up'}.`,
+      sentence('How it ended', reportedEnding(instance, reportOf(facts, node))?.text ?? ''),
+      sentence('Reason', delay ?? ''),
+    ]
+      .filter((part) => part !== '')
+      .join(' '),
     next: is_repaired
       ? 'Wait for the repair job that is starting it.'
       : on_purpose
@@ -81,6 +89,30 @@ function fullDisks(facts: Facts): readonly Finding[] {
         causes: fullPoolCauses(facts, instance),
         since: null,
         alert_after_s: 10,
+      },
+    ];
+  });
+}
+
+/** Guests that have a process but do not run. Jobs pause guests on purpose, and a full disk is a problem of its own. */
+function halted(facts: Facts): readonly Finding[] {
+  const guests = facts.state.list('nodes').flatMap((node) => reportOf(facts, node)?.guests ?? []);
+  return guests.flatMap(({ uuid, epoch, halt, full_disks = [] }): Finding[] => {
+    const instance = halt && facts.state.get('instances', uuid);
+    if (!halt || instance?.owner.epoch !== epoch || !shouldRun(instance) || full_disks.length > 0) return [];
+    if (facts.jobs.holders.has(uuid) && halt !== 'signal' && halt !== 'monitor') return [];
+    const remedy = haltRemedy(facts.state, instance, halt, facts.wall_s);
+    return [
+      {
+        ...aboutInstance(instance),
+        id: `instance-paused/${instance.name}`,
+        kind: 'instance-paused',
+        severity: halt === 'start' || halt === 'no-answer' ? 'warning' : 'critical',
+        text: `Instance ${instance.name} ${haltText(halt)}.`,
+        detail: '',
+        next: `${remedy.charAt(0).toUpperCase()}${remedy.slice(1)}`,
+        since: null,
+        alert_after_s: halt === 'start' ? maintenance_s : 20,
       },
     ];
   });
@@ -139,15 +171,10 @@ function repaired(facts: Facts, job: Job): Finding | null {
     since: job.received_timestamp,
     alert_after_s: 0,
   } as const;
-  if (opcode === 'OP_INSTANCE_STARTUP')
-    return {
-      ...common,
-      id: `instance-crashed/${instance.name}`,
-      kind: 'instance-crashed',
-      text: `Instance ${instance.name} stopped unexpectedly and was restarted.`,
-      detail: '',
-      next: 'Look for the cause in the logs of the guest and of its node.',
-    };
+  if (opcode === 'OP_INSTANCE_STARTUP') {
+    const wording = restartWording(facts, job, instance);
+    return { ...common, ...wording, id: `${wording.kind}/${instance.name}` };
+  }
   if (opcode !== 'OP_INSTANCE_FAILOVER' && opcode !== 'OP_INSTANCE_REMAKE') return null;
   const what = opcode === 'OP_INSTANCE_REMAKE' ? 'reinstalled on empty disks' : 'restarted by a failover';
   const node = facts.state.get('nodes', instance.owner.node)?.name;
@@ -180,6 +207,7 @@ export function instanceProblems(facts: Facts): readonly Finding[] {
   return [
     ...wanted.flatMap((instance) => down(facts, instance) ?? []),
     ...fullDisks(facts),
+    ...halted(facts),
     ...recentRepairs(facts),
   ];
 }

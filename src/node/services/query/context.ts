@@ -4,6 +4,7 @@
 import type { Cluster, Instance, Node, Params } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { LiveNode } from '../../../ops/types.ts';
+import { type InstanceJobs, instanceJobs } from '../../cluster/ha/job-watch.ts';
 import type { QueryWorld } from './types.ts';
 
 export type LiveGuest = LiveNode['guests'][number];
@@ -22,6 +23,7 @@ export interface QueryContext extends QueryWorld {
   /** Instances whose mirrored disks have their other copy on a node. */
   secondariesOf(node: string): readonly Instance[];
   nodesOf(group: string): readonly Node[];
+  readonly instanceJobs: () => InstanceJobs;
   /** An instance's hypervisor parameters, filled, without those that only the cluster has. */
   hvparamsOf(instance: Instance): Params;
 }
@@ -92,6 +94,7 @@ export function createContext(world: QueryWorld): QueryContext {
         })
         .sort((a, b) => (a.uuid < b.uuid ? -1 : 1)),
     nodesOf: (group) => members().get(group) ?? [],
+    instanceJobs: once(() => instanceJobs(state)),
     hvparamsOf(instance) {
       const { hypervisor, os, hvparams } = instance;
       const key = JSON.stringify([hypervisor, os]);

@@ -15,6 +15,7 @@ import type { LiveNode, WritePath } from '../../../ops/types.ts';
 import { leftText } from '../../../text/resync-progress.ts';
 import { type LiveGuest, type QueryContext, secondNodes } from './context.ts';
 import { offline } from './field.ts';
+import { guestCondition } from './guest-condition.ts';
 
 export class InstanceRow {
   readonly context: QueryContext;
@@ -77,6 +78,13 @@ export class InstanceRow {
     const guests = context.guestsOf(instance.uuid);
     const here = guests.find((found) => found.node === instance.primary_node)?.guest;
     return instanceStatus(instance, node, context.heard(node), here, here === undefined && guests.length > 0);
+  }
+
+  get condition(): unknown {
+    const { context, instance } = this;
+    const of = (guest?: LiveGuest) => guestCondition(instance, guest, context.instanceJobs);
+    const found = this.ofGuest(of);
+    return found === null ? of() : found;
   }
 
   /** What `read` says of the guest; of one that does not run there is none. */
@@ -153,7 +161,7 @@ export function instanceStatus(
   instance: Pick<Instance, 'admin_state' | 'admin_state_source'>,
   node: Pick<Node, 'offline'> | undefined,
   report: LiveNode | undefined,
-  guest: Pick<LiveGuest, 'state' | 'storage_hang'> | undefined,
+  guest: Pick<LiveGuest, 'state' | 'storage_hang' | 'halt'> | undefined,
   elsewhere: boolean,
 ): string {
   const { admin_state } = instance;
@@ -163,7 +171,7 @@ export function instanceStatus(
   if (guest) {
     if (admin_state !== 'up') return 'ERROR_up';
     if (guest.storage_hang) return 'ERROR_down';
-    return guest.state === 'paused' ? 'paused' : 'running';
+    return guest.state === 'paused' || guest.halt === 'signal' ? 'paused' : 'running';
   }
   if (admin_state === 'up') return 'ERROR_down';
   return instance.admin_state_source === 'user' ? 'USER_down' : `ADMIN_${admin_state}`;

@@ -9,6 +9,7 @@ import { tooFewHosts } from '../../../config/ha/protected.ts';
 import { first_level } from '../../../config/levels.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { Stranded } from '../../../placement/redundancy/stranded.ts';
+import { haltRemedy, haltText } from '../../guest-halts.ts';
 import { ignoredTags } from '../../planning/ignored-tags.ts';
 import { violators } from '../../planning/policy-check.ts';
 import type { LiveNode } from '../../types.ts';
@@ -283,6 +284,14 @@ function verifyGuests(
         'instance',
         instance.name,
         `is running but should be ${instance.admin_state}`,
+      ]);
+    else if (guest.halt !== undefined && guest.halt !== 'start' && guest.full_disks === undefined)
+      found.push([
+        guest.halt === 'no-answer' ? 'WARNING' : 'ERROR',
+        'EINSTANCEDOWN',
+        'instance',
+        instance.name,
+        `${haltText(guest.halt)} (node ${node_name}); ${haltRemedy(state, instance, guest.halt, now_s)}`,
       ]);
     else if (guest.state === 'paused' && guest.full_disks === undefined)
       found.push([

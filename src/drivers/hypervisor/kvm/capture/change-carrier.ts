@@ -9,6 +9,7 @@ import { type GuestFiles, needGuestRecord } from '../guest-directory.ts';
 import { command_timeout_ms, queryStatus, withMonitor } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
 import type { QmpClient } from '../qmp.ts';
+import { hasEnded } from '../run-states.ts';
 import { adoptBitmaps, beginSequel, collectBitmaps } from './carried-bitmaps.ts';
 import {
   type Carried,
@@ -107,8 +108,8 @@ export class ChangeCarrier implements CarriedChanges {
         if (incoming || guest.helper || (may_pause && !has_token && (await stampsOf(paths)) === null))
           return null;
         if (may_pause) await client.execute('stop', undefined, save_timeout_ms);
-        if (!['paused', 'shutdown', 'prelaunch'].includes(await queryStatus(client, command_timeout_ms)))
-          return null;
+        const status = await queryStatus(client, command_timeout_ms);
+        if (!['paused', 'prelaunch'].includes(status) && !hasEnded(status)) return null;
         // The stamps come first, so every write is either in the bitmaps or changes a stamp.
         const stamps = await stampsOf(paths);
         if (stamps === null) return has_token ? await collectBitmaps(client, files, signal) : null;

@@ -11,6 +11,7 @@
 import { extraOptions, namedAccelerators } from '../../../../config/hypervisors/kvm-extra.ts';
 import { withImpliedMachine } from '../../../../config/hypervisors/kvm-firmware.ts';
 import type { GuestSpec } from '../../types.ts';
+import { withPanicDevice } from './crash-devices.ts';
 import { flag, hardware_revision, str } from './guest-devices.ts';
 
 type Params = GuestSpec['hvparams'];
@@ -49,9 +50,10 @@ function kvmFlag(params: Params): Params {
 export function withHardware(guest: GuestSpec): GuestSpec {
   const { hardware_revision: _never_inherited, ...given } = withImpliedMachine(guest.hvparams);
   const params: Params = { ...given, ...(!given['kernel_path'] && { initrd_path: '' }) };
-  if (without_pci.test(str(params, 'machine_version'))) return { ...guest, hvparams: params };
+  if (without_pci.test(str(params, 'machine_version')))
+    return { ...guest, hvparams: withPanicDevice(params) };
   const hardware = fitsRevision1(params)
     ? { vga: str(params, 'vga', 'std'), kvm_extra: default_devices }
     : { hardware_revision, ...kvmFlag(params) };
-  return { ...guest, balloon: true, hvparams: { ...params, ...hardware } };
+  return { ...guest, balloon: true, hvparams: withPanicDevice({ ...params, ...hardware }) };
 }

@@ -20,6 +20,7 @@ import { firmwareArguments } from '../firmware/firmware-arguments.ts';
 import type { GuestFiles } from '../guest-directory.ts';
 import { cdromDrives } from './cdrom-drives.ts';
 import { cpuOption } from './cpu-option.ts';
+import { watchdogArguments } from './crash-devices.ts';
 import {
   bootIndex,
   diskParts,
@@ -301,5 +302,6 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     ...(input.incoming === true ? ['-incoming', 'defer'] : []),
     ...(likeGaneti(guest.hvparams) ? ganetiDevices(attached) : namedDevices(attached)),
     ...firmwareArguments(guest, dirname(input.files.qmp), input.emulates_fua),
+    ...watchdogArguments(guest.hvparams),
   ];
 }

@@ -66,6 +66,7 @@ function ownSlots(params: Params): number {
     [params['disk_type'], cdrom].some((type) => String(type).startsWith('scsi')),
     params['usb_mouse'] || params['usb_devices'],
     params['use_guest_agent'] || params['spice_bind'],
+    params['watchdog'],
     ...soundCards(String(params['soundhw'] ?? '')),
     ...(cdrom === 'paravirtual' ? [params['cdrom_image_path'], params['cdrom2_image_path']] : []),
   ];

@@ -8,6 +8,7 @@ import { jobKey } from '../../../../config/keys.ts';
 import type { OpInput } from '../../../../config/model.ts';
 import { createSharedEntries } from '../../../../ops/engine/shared-entries.ts';
 import { repairRequestId } from '../../../../ops/engine/urgent-repairs.ts';
+import { endingReasons, reportedEnding } from '../../../../ops/guest-endings.ts';
 import { attempt, type HaPorts, instanceName, nodeName } from '../ha-ports.ts';
 import type { HaAction } from '../ha-types.ts';
 import { forgetRemoved } from '../job-watch.ts';
@@ -70,6 +71,8 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
    * `attempts`.
    */
   let standing: string | null = null;
+  /** The reports on which the current decision is based. */
+  let live: AttemptsView['live'] = new Map();
   let copies: CopyAttempts = new Map();
   /** How many jobs this leader has submitted for each instance. A submission with an unknown outcome is not counted. */
   const submitted = new Map<string, number>();
@@ -84,6 +87,8 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
     const instance = state.get('instances', instance_uuid);
     if (!instance) return null;
     const serial = (submitted.get(instance_uuid) ?? 0) + 1;
+    const time_ns = Math.round(env.wall_s() * 1e9);
+    const ending = reportedEnding(instance, live.get(instance.owner.node));
     // Jobs that are submitted in the same turn of the event loop share one Raft entry.
     queueMicrotask(entries.flush);
     const { value } = await entries.add({
@@ -95,7 +100,7 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
           ops: [op],
           priority: -10,
           depends: [],
-          reason: [['skein:repair', why, Math.round(env.wall_s() * 1e9)]],
+          reason: [['skein:repair', why, time_ns], ...endingReasons(ending, time_ns)],
         },
       ],
     });
@@ -121,6 +126,7 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
   }
 
   function review(seen: AttemptsView): HaWorld['failures'] {
+    live = seen.live;
     const before = attempts;
     attempts = new Map(updateAttempts(before, seen));
     for (const [uuid, { count, state: now, job }] of attempts) {

@@ -16,10 +16,11 @@ import { hypervisorOf } from '../../../base/host/drivers.ts';
 import type { Member } from '../../../base/member-types.ts';
 import type { ConsoleCheck, PeerResult } from '../../../base/peer-calls.ts';
 import { checkLocalConsole, localConsoleLog, openLocalConsole } from '../../../local/guests/console.ts';
-import { consoleOf } from '../../access/console-access.ts';
+import { consoleOf, mayUseConsole } from '../../access/console-access.ts';
 import { unknownLines } from '../../query/condition.ts';
 import { awaitLink } from '../await-link.ts';
 import { formerName } from '../former-names.ts';
+import { guestWhy } from '../guest-why.ts';
 import { whyLines } from '../instance-why.ts';
 import { choice_methods } from './choice-methods.ts';
 
@@ -30,13 +31,17 @@ const one_instance = z.object({ instance: z.string().min(1) });
 
 export const instance_methods = {
   ...choice_methods,
-  /** The end of what the guest has written to its serial console on its present node. */
+  /** The end of what the guest has written to its serial console on its present node; with `ended`, before it last ended. */
   'instance.console-log': clusterMethod({
-    params: one_instance,
-    access: (who, { instance }, pass) => pass({ instance: consoleOf(who, instance) }),
-    async run(member, { instance: name }) {
-      const { node, answer } = await askOwner(member, name, 'console.log', (instance) =>
-        localConsoleLog(hypervisorOf(member.drivers, instance.hypervisor), instance.name),
+    params: one_instance.extend({ ended: z.boolean().optional() }),
+    access: (who, params, pass) => pass({ ...params, instance: consoleOf(who, params.instance) }),
+    async run(member, { instance: name, ended }) {
+      const { node, answer } = await askOwner(
+        member,
+        name,
+        ended ? 'console.last-words' : 'console.log',
+        (instance) =>
+          localConsoleLog(hypervisorOf(member.drivers, instance.hypervisor), instance.name, ended),
       );
       return { node, base64: answer };
     },
@@ -85,14 +90,21 @@ export const instance_methods = {
     },
   }),
   'instance.why': clusterMethod({
-    /** `brief` leaves out the reasons, which may name any node, instance or job. */
-    params: one_instance.extend({ brief: z.boolean().optional() }),
+    /**
+     * `brief` leaves out the reasons, which may name any node, instance or job. The answer never has console output:
+     * `has_last_words` tells a caller who may read it to ask `instance.console-log`, which the audit trail records.
+     */
+    params: one_instance.extend({ brief: z.boolean().optional(), no_console: z.boolean().optional() }),
     access(who, params, pass) {
       const instance = pinned(who, 'instance', 'read', params.instance);
-      const name = who.state.get('instances', instance)?.name ?? instance;
-      return pass(mayRead(who, 'instance')(name) ? { instance } : { instance, brief: true });
+      const found = who.state.get('instances', instance);
+      return pass({
+        instance,
+        ...(!mayRead(who, 'instance')(found?.name ?? instance) && { brief: true }),
+        ...(!(found && mayUseConsole(who, found)) && { no_console: true }),
+      });
     },
-    async run(member, { instance: name, brief }) {
+    async run(member, { instance: name, brief, no_console }) {
       const { state } = member;
       await readState(member, false, true);
       const instance = findNamedInstance(state, name);
@@ -115,7 +127,9 @@ export const instance_methods = {
         evidence: brief ? { kind: change.evidence.kind, text: '' } : change.evidence,
       }));
       const [first = '', ...others] = whyLines(state, instance, member.env.wall_s());
-      if (brief) return { lines: [first], log };
+      const guest = guestWhy(state, instance, report, member.env.wall_s());
+      const last_words = guest.has_last_words && !no_console && { has_last_words: true };
+      if (brief) return { lines: [first, ...guest.lines], log, ...last_words };
       const unknown = unknownLines(
         { state, live: member.liveNodes(), wall_s: member.env.wall_s() },
         instance,
@@ -124,6 +138,7 @@ export const instance_methods = {
       return {
         lines: [
           first,
+          ...guest.lines,
           ...troubles.map((text) => `it ${text}`),
           ...others,
           ...obstacleLines(member, instance),
@@ -131,6 +146,7 @@ export const instance_methods = {
           ...held,
         ],
         log,
+        ...last_words,
       };
     },
   }),
@@ -165,7 +181,7 @@ export async function withOwner(member: Member, name: string): Promise<{ instanc
 }
 
 /** Answers a question about an instance on its node: by `here` if that is this one, otherwise by the mesh call `method`. */
-async function askOwner<M extends 'console.log' | 'instance.dry-start'>(
+async function askOwner<M extends 'console.log' | 'console.last-words' | 'instance.dry-start'>(
   member: Member,
   name: string,
   method: M,

@@ -233,6 +233,14 @@ const storage: readonly Field<InstanceRow>[] = [
 
 const state: readonly Field<InstanceRow>[] = [
   field('status', 'Status', 'text', status_doc, (row) => row.status, live),
+  field(
+    'condition',
+    'Condition',
+    'text',
+    'What the guest is doing: "starting", "running", "paused", "unresponsive" or "stopped"',
+    (row) => row.condition,
+    live,
+  ),
   field('oper_state', 'Running', 'bool', 'Actual state of instance', (row) => row.runs, live),
   field(
     'oper_ram',

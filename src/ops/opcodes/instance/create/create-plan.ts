@@ -3,7 +3,7 @@
 import { hasDisks } from '../../../../config/disk-templates.ts';
 import { dataDisks } from '../../../../config/disks/state-disks.ts';
 import { nicLink } from '../../../../config/firewall/nic-link.ts';
-import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
+import { hypervisorTraits, withoutDispensable } from '../../../../config/hypervisors/index.ts';
 import { levelHas } from '../../../../config/levels.ts';
 import type { Cluster, Disk, Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
@@ -201,7 +201,7 @@ function ownHvParams(
   given: CreateParams,
 ): Params {
   const asked = checkHvParams(hypervisor, given.hvparams);
-  if (!isNewSystem(given.data_source)) return asked;
+  if (!isNewSystem(given.data_source)) return withoutDispensable(hypervisor, asked, cluster.feature_level);
   const hvparams = withFirmwareDefaults(cluster, { hypervisor, os, disk_template, hvparams: asked });
   const filled = fillHvParams(cluster, { hypervisor, os, hvparams });
   return { ...hvparams, ...hypervisorTraits(hypervisor)?.forNewInstance?.(filled, cluster.feature_level) };

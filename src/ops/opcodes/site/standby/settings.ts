@@ -4,7 +4,7 @@ import type { StateView } from '../../../../config/api.ts';
 import { findByIdentity } from '../../../../config/backups/backup-owner.ts';
 import { nicFilter } from '../../../../config/firewall/nic-filter.ts';
 import { isSafeValue, parametersConcerning } from '../../../../config/hypervisors/host-access.ts';
-import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
+import { hypervisorTraits, withoutDispensable } from '../../../../config/hypervisors/index.ts';
 import { valueProblem } from '../../../../config/hypervisors/parameter.ts';
 import { cloud_init_params } from '../../../../config/instances/os-parameters.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
@@ -94,7 +94,8 @@ function paramsOf(
     !filled['cdrom_image_path'] && { boot_order: 'disk' };
   if (from_disk)
     scene.warn('it has boot_order=disk instead of cdrom, because CD-ROM images are not replicated');
-  const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...guest.hvparams, ...from_disk }));
+  const usable = withoutDispensable(hypervisor, guest.hvparams, cluster.feature_level);
+  const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...usable, ...from_disk }));
   checkValues(hypervisor, sent_hv);
   const sent_be = checkBeParams(only(guest_beparams, guest.beparams));
   return {

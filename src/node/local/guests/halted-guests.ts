@@ -1,0 +1,85 @@
+/**
+ * Deals with the guests of this host that have a process but do not run. It resumes those that something other than Skein has
+ * paused, and ends the processes of those that have crashed, so that repair starts them again.
+ */
+import type { StateView } from '../../../config/api.ts';
+import { usesDiskGate } from '../../../config/disk-templates.ts';
+import type { Instance } from '../../../config/model.ts';
+import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import { resumeDelayS } from '../../../ops/guest-halts.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { within } from '../../../runtime/within.ts';
+import type { Drivers } from '../../base/host/drivers.ts';
+
+const resume_timeout_ms = 10_000;
+const retry_ms = 5_000;
+
+export interface HaltedGuestsDeps {
+  readonly env: Pick<Env, 'after' | 'log' | 'now_ms' | 'wall_s'>;
+  readonly state: Pick<StateView, 'get'>;
+  readonly drivers: Pick<Drivers, 'hypervisors'>;
+  readonly node_uuid: string;
+  readonly boot: number;
+  /** Null under a valid lease whose entries are applied here. */
+  mayStart(): string | null;
+  /** The lease guard has paused the guest, or has told the keeper that it is paused, and has not undone that yet. */
+  isFenced(name: string): boolean;
+  /** Ends the process of a guest that has powered off or crashed, in the background. */
+  endProcess(driver: HypervisorDriver, uuid: string): void;
+}
+
+type Seen = Pick<GuestInfo, 'name' | 'uuid' | 'epoch' | 'halt'> & { readonly state: string };
+
+/** Call the result with the guests of this host whenever they were listed. It never rejects. */
+export function watchHaltedGuests(deps: HaltedGuestsDeps): (guests: readonly Seen[]) => Promise<void> {
+  const { env, state } = deps;
+  /** When each guest was first seen in its halt, by `UUID:HALT`. */
+  let since_ms = new Map<string, number>();
+  const keyOf = ({ uuid, halt }: Seen): string => `${uuid}:${halt}`;
+
+  /** A migration decides by itself what becomes of its two processes. */
+  function settledInstance({ uuid, epoch }: Seen): Instance | undefined {
+    const instance = state.get('instances', uuid);
+    if (instance === undefined || instance.migration !== undefined) return undefined;
+    const { owner } = instance;
+    return owner.node === deps.node_uuid && owner.boot === deps.boot && owner.epoch === epoch
+      ? instance
+      : undefined;
+  }
+
+  function isDue(guest: Seen): boolean {
+    const instance = settledInstance(guest);
+    if (instance?.admin_state !== 'up' || guest.halt === undefined) return false;
+    if (deps.mayStart() !== null || deps.isFenced(guest.name)) return false;
+    const delay_s = resumeDelayS(state, instance, guest.halt, env.wall_s());
+    return delay_s !== null && env.now_ms() - (since_ms.get(keyOf(guest)) ?? Infinity) >= delay_s * 1000;
+  }
+
+  const next_try_ms = new Map<string, number>();
+
+  async function tend(guest: Seen): Promise<void> {
+    const instance = settledInstance(guest);
+    const driver = deps.drivers.hypervisors.get(instance?.hypervisor ?? '');
+    // Other hypervisors end such a process themselves, and the mirror loop ends that of a mirrored guest.
+    if (instance === undefined || driver?.endHalt === undefined) return;
+    if (guest.state === 'shutdown' && !usesDiskGate(instance.disk_template))
+      return deps.endProcess(driver, guest.uuid);
+    if (!isDue(guest) || env.now_ms() < (next_try_ms.get(keyOf(guest)) ?? 0)) return;
+    next_try_ms.set(keyOf(guest), env.now_ms() + retry_ms);
+    const about = { guest: guest.name, halt: guest.halt };
+    try {
+      const resumed = driver.endHalt(guest.name, () => isDue(guest));
+      if (await within(env.after, resumed, resume_timeout_ms, 'resuming the guest'))
+        env.log('warn', 'resumed a guest that Skein had not paused', about);
+    } catch (error) {
+      env.log('warn', 'cannot resume a guest', { ...about, error: (error as Error).message });
+    }
+  }
+
+  return async (guests) => {
+    const halted = guests.filter(({ halt, state: now }) => halt !== undefined || now === 'shutdown');
+    since_ms = new Map(halted.map(keyOf).map((key) => [key, since_ms.get(key) ?? env.now_ms()]));
+    for (const key of next_try_ms.keys()) if (!since_ms.has(key)) next_try_ms.delete(key);
+    await Promise.all(halted.map(tend));
+  };
+}
