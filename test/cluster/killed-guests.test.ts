@@ -53,7 +53,7 @@ test('guests that crash or are halted run again, and why and the alerts tell the
   const lab = await withLab(t, { nodes: 1, hypervisor: 'kvm', lease: 'default' });
   const ok = (line: string) => cliOk(lab, 'n1', line.split(' '));
   const alerts = async () => (await cli(lab, 'n1', ['alert', 'list', '--json'])).stdout;
-  const monitor = (name: string) => guestFiles(join(lab.node('n1').run_dir, 'kvm'), name).stats_qmp;
+  const monitor = (name: string) => guestFiles(join(lab.node('n1').run_dir, 'kvm'), name).reset_qmp;
   const pidOf = (name: string) => guestProcesses(lab, name)[0]?.pid;
   const is = (name: string, condition: string) =>
     waitUntil(

@@ -112,7 +112,7 @@ describe('protection without a comparison', () => {
     await skipsComparison(t, () =>
       untilRestarted(async () => {
         await killAgent(lab(), home);
-        await typeInMonitor(files().stats_qmp, port_writes.panic);
+        await typeInMonitor(files().reset_qmp, port_writes.panic);
       }),
     );
     assert.match(await run('instance why VM'), /its kernel panicked/);

@@ -39,7 +39,7 @@ async function runningGuest(t: TestContext, hvparams = {}) {
   });
   const start = () => driver.start(spec, { paused: false });
   await start();
-  const { stats_qmp: socket, console_log } = guestFiles(dir, name);
+  const { reset_qmp: socket, console_log } = guestFiles(dir, name);
   await waitFor('the boot', 60_000, async () => (await readFile(console_log, 'utf8')).includes('booted'));
   const status = async () => ((await askMonitor(socket, 'query-status')) as { status: string }).status;
   return {

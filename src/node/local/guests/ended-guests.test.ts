@@ -51,3 +51,40 @@ test('one that ends while it is being listed is not forgotten', () => {
   assert.deepEqual(listed(new Set(['u-web'])), []);
   assert.deepEqual(ended.look()(none), [{ uuid: 'u-web', epoch: 3 }]);
 });
+
+const causes = (ended: ReturnType<typeof createEndedGuests>) =>
+  ended
+    .endings([], () => true)
+    .map(({ uuid: _uuid, epoch: _epoch, ...ending }) => Object.values(ending).join(' '));
+
+test('the ending names the signal, the status or the killer', () => {
+  const killed = { code: null, signal: 'SIGKILL' };
+  const cases: readonly (readonly [Partial<Exit>, string])[] = [
+    [{}, 'power-off'],
+    [{ code: 1 }, 'exit 1'],
+    [killed, 'signal SIGKILL'],
+    [{ log_tail: 'terminating on signal 15 from pid 1' }, 'signal SIGTERM'],
+    [{ ...killed, killer: 'oom' }, 'out-of-memory'],
+    [{ ...killed, killer: 'keeper' }, 'fencing'],
+  ];
+  for (const [changes, cause] of cases) {
+    const ended = createEndedGuests();
+    ended.exited(exit(changes));
+    assert.deepEqual(causes(ended), [cause]);
+  }
+});
+
+test('a panic is no shutdown by the user, and is remembered until a start succeeds', async () => {
+  const ended = createEndedGuests();
+  ended.poweredOff('u-web', 'panic');
+  ended.exited(exit({ code: null, signal: 'SIGKILL', killer: 'keeper' }));
+  assert.deepEqual(ended.look()(none), []);
+  const fail = async () => {
+    ended.exited(exit({ code: 1 }));
+    throw new Error('no bridge');
+  };
+  await assert.rejects(ended.starting('u-web', fail));
+  assert.deepEqual(causes(ended), ['panic']);
+  await ended.starting('u-web', async () => null);
+  assert.deepEqual(causes(ended), []);
+});

@@ -32,6 +32,12 @@ function plannedStop(ended_ago_s: number): Job {
   return { ...job, status: 'success', end_timestamp: now_s - ended_ago_s };
 }
 
+const endedBy = (cause: string): Job => ({
+  ...repair('OP_INSTANCE_STARTUP', 5),
+  reason: [[`skein:guest-ended:${cause}`, 'it ended', 0]],
+});
+const failedFailover: Job = { ...repair('OP_INSTANCE_FAILOVER', 9), id: 0, status: 'error' };
+
 const mirror = { nodes: ['u-n4', 'u-n5'], in_sync: ['u-n4'], epoch: 2, since: 1 };
 const behind = (n5: object, copy: object = {}): Scene =>
   withWeb({
@@ -144,6 +150,22 @@ const cases: readonly (readonly [string, Scene, ...string[]])[] = [
       ],
     }),
     'instance-crashed web warning 0',
+  ],
+  ['a power-off from inside', withWeb({ jobs: [endedBy('power-off')] }), 'instance-restarted web warning 0'],
+  [
+    'a start that failed during a failover',
+    withWeb({ jobs: [failedFailover, repair('OP_INSTANCE_STARTUP', 5)] }),
+    'instance-failover web warning 0',
+  ],
+  [
+    'a panic after a failed failover',
+    withWeb({ jobs: [failedFailover, endedBy('panic')] }),
+    'instance-crashed web warning 0',
+  ],
+  [
+    'a pause through the monitor',
+    withWeb({ reports: { n4: aReport({ guests: [{ ...running().guests[0]!, halt: 'monitor' }] }) } }),
+    'instance-paused web critical 20',
   ],
   ['a crash long ago', withWeb({ jobs: [repair('OP_INSTANCE_STARTUP', 601)] })],
   ['a failover', withWeb({ jobs: [repair('OP_INSTANCE_FAILOVER', 5)] }), 'instance-failover web warning 0'],

@@ -220,3 +220,21 @@ test('new instances get the sandbox from feature level 3, and older ones stay as
   const said = await run('INSTANCE_SET_PARAMS', 'new', { hvparams: { kvm_extra: '-cdrom /a.iso' } });
   assert.match(said, /sandbox=true is not possible, because "-cdrom \/a.iso" in kvm_extra/);
 });
+
+test('new instances get pvpanic from level 6; a downgrade removes it, but waits for a watchdog', async () => {
+  const { world, run, create, instance } = setUp();
+  const setLevel = (feature_level: number) =>
+    world.apply({ type: 'cluster-set', time: 1, changes: { feature_level } });
+  await runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', enabled_hypervisors: ['kvm', 'fake'] });
+  setLevel(5);
+  await create('old', {});
+  setLevel(6);
+  await create('new', { hvparams: { watchdog: true } });
+  await create('declined', { hvparams: { pvpanic: false } });
+  const panics = () => ['old', 'new', 'declined'].map((name) => instance(name).hvparams['pvpanic']);
+  assert.deepEqual(panics(), [undefined, true, false]);
+  assert.throws(() => setLevel(5), /hypervisor parameter watchdog/);
+  await run('INSTANCE_SET_PARAMS', 'new', { hvparams: { watchdog: 'default' } });
+  setLevel(5);
+  assert.deepEqual(panics(), [undefined, undefined, undefined]);
+});

@@ -1,4 +1,4 @@
-/** Does to QEMU's devices what a guest would do, through the I/O ports. It uses the monitor for statistics, which no test blocks. */
+/** Does to QEMU's devices what a guest would do, through the I/O ports. Use the monitor for resets, which the agent leaves free. */
 import { connectQmp } from '../qmp.ts';
 
 const timeout_ms = 20_000;

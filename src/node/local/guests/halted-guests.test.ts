@@ -1,0 +1,43 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { aCluster, aNode, anInstance, sceneState } from '../../../ops/testing/placement-state.ts';
+import { watchHaltedGuests } from './halted-guests.ts';
+
+/** Whether a guest that has had this halt for so long is resumed. */
+async function isResumed(halt: string, for_s: number, changes = {}, host = {}): Promise<boolean> {
+  const instance = { ...anInstance('web', 'n1'), hypervisor: 'kvm', ...changes };
+  const { node: node_uuid, boot, epoch } = instance.owner;
+  let now_ms = 0;
+  let resumed = false;
+  const endHalt = async (_name: string, isAllowed: () => boolean) => (resumed ||= isAllowed());
+  const tend = watchHaltedGuests({
+    env: { after: () => () => undefined, log: () => undefined, now_ms: () => now_ms, wall_s: () => 1 },
+    state: sceneState({ cluster: aCluster(), nodes: [aNode('n1')], instances: [instance] }),
+    drivers: { hypervisors: new Map([['kvm', { endHalt }]]) },
+    ...{ node_uuid, boot, mayStart: () => null, isFenced: () => false, ...host },
+  });
+  const guests = [{ name: 'web', uuid: instance.uuid, epoch, state: 'paused', halt }];
+  await tend(guests);
+  now_ms = for_s * 1000;
+  await tend(guests);
+  return resumed;
+}
+
+test('a pause by others ends after a minute, and one by Skein is left alone', async () => {
+  assert.equal(await isResumed('monitor', 59), false);
+  assert.equal(await isResumed('monitor', 60), true);
+  for (const halt of ['skein', 'migration', 'disk', 'start', 'no-answer'])
+    assert.equal(await isResumed(halt, 600), false, halt);
+});
+
+test('nothing is resumed without a lease, while it is fenced, or during a migration', async () => {
+  assert.equal(await isResumed('monitor', 60, {}, { mayStart: () => 'no lease' }), false);
+  assert.equal(await isResumed('monitor', 60, {}, { isFenced: () => true }), false);
+  assert.equal(await isResumed('monitor', 60, { migration: { node: 'u-n2' } }), false);
+});
+
+test('a suspension of repair keeps a pause, except one that a freeze has caused', async () => {
+  const suspended = { tags: ['ganeti:watcher:autorepair:suspend'] };
+  assert.equal(await isResumed('monitor', 600, suspended), false);
+  assert.equal(await isResumed('freeze', 0, suspended), true);
+});
