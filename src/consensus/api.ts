@@ -76,6 +76,11 @@ export interface ReplicaApi {
   readIndex(): Promise<{ index: number; term: number }>;
   /** Resolves once `index` is applied here; rejects with code `timeout`. */
   waitApplied(index: number, timeout_ms: number): Promise<void>;
+  /**
+   * Says that `peer` reaches a leader which this member does not. It is asked for committed entries at once, and in every
+   * tick while `waitApplied` waits, for `duration_ms`.
+   */
+  seekThrough(peer: MemberId, duration_ms: number): void;
   changeMembers(changes: readonly MemberChange[]): Promise<void>;
   /** Hands the lead to `to`, or to the most advanced voter. Resolves when this member no longer leads. */
   transferLeadership(to?: MemberId): Promise<void>;

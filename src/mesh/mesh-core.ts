@@ -15,6 +15,7 @@ import type { LinkSession } from './link-session.ts';
 import { MemberLinks } from './member-links.ts';
 import type { CallOptions, MeshPeer, PeerNetworks } from './mesh-types.ts';
 import { type ByteStream, type MeshCluster, type RawMesh, RpcError, type RpcHandler } from './mesh-types.ts';
+import { RelayedCalls } from './relayed-calls.ts';
 import { first_generation } from './rpc/rpc-frame.ts';
 import { loopbackSession, type RpcSession } from './rpc/rpc-session.ts';
 import { type LinkKind, standingLinks, type Topology } from './standing-links.ts';
@@ -51,6 +52,7 @@ export class MeshCore implements RawMesh, CarrierEvents {
   #peers: readonly MeshPeer[] = [];
   readonly #visitors = new Set<CarrierConnection>();
   readonly #join: JoinService;
+  readonly #relayed: RelayedCalls;
   readonly #local: RpcSession;
   readonly #peer_listeners = new Set<(member: number, up: boolean) => void>();
   readonly #raft_listeners: ((from: number, bytes: Uint8Array) => void)[] = [];
@@ -71,6 +73,13 @@ export class MeshCore implements RawMesh, CarrierEvents {
       forward_method,
       forwardHandler((...call) => this.#callDirectly(...call)),
     );
+    this.#relayed = new RelayedCalls({
+      env: options.env,
+      handlers: this.#handlers,
+      isPeer: (member) => this.#others.by_member.has(member),
+      isUp: (member) => this.isUp(member),
+      callDirectly: (...call) => this.#callDirectly(...call),
+    });
     this.raft = {
       send: (to, bytes) => this.#sendRaft(to, bytes),
       onMessage: (handler) => {
@@ -152,6 +161,14 @@ export class MeshCore implements RawMesh, CarrierEvents {
     this.#linkTo(member)?.testNetworks();
   }
 
+  setRelay(member: number, via: number, duration_ms: number): void {
+    this.#relayed.setRoute(member, via, duration_ms);
+  }
+
+  relayTo(member: number): number | null {
+    return this.#relayed.relayTo(member);
+  }
+
   isStanding(member: number): boolean {
     return this.#standing.has(member);
   }
@@ -172,6 +189,11 @@ export class MeshCore implements RawMesh, CarrierEvents {
   }
 
   call(member: number, method: string, params: unknown, options: CallOptions): Promise<unknown> {
+    const via = this.relayTo(member);
+    if (via !== null) {
+      this.connect(member);
+      return this.#relayed.call(via, member, method, params, options);
+    }
     const voter = forwarded_methods.has(method) ? this.#forwarderTo(member) : undefined;
     if (voter === undefined) return this.#callDirectly(member, method, params, options);
     const request = { member, method, params, timeout_ms: options.timeout_ms };

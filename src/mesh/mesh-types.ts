@@ -106,6 +106,10 @@ export interface RawMesh {
   networksTo(member: number): PeerNetworks;
   /** Dials and pings both networks. If only one of them works, `networksTo` shows that within 2 s. */
   testNetworks(member: number): void;
+  /** For this long, calls to the member go through `via` whenever it is not connected. Raft frames and byte streams do not. */
+  setRelay(member: number, via: number, duration_ms: number): void;
+  /** The member through which calls to this one go now; null if they go directly. */
+  relayTo(member: number): number | null;
   /** Whether this host keeps a connection to the member even when it has nothing to send. */
   isStanding(member: number): boolean;
   /** Starts an attempt to connect, unless a connection is open. */

@@ -101,6 +101,8 @@ export interface Core {
    * in delayed batches (batching.ts) then asks the leader for the committed entries that it lacks.
    */
   awaitIndex(index: number): void;
+  /** Without a leader, asks that member once for the committed entries that this one lacks. */
+  seekFrom(id: MemberId): void;
   /**
    * On a leader, returns the commit index if a member has entries that it was not told are committed. Otherwise it
    * returns 0.

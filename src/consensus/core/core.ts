@@ -44,7 +44,7 @@ import {
   tellCommit,
   untoldCommit,
 } from './replication.ts';
-import { announceStepDown, onSeek, seek, seekAwaited, seekOn } from './seek.ts';
+import { announceStepDown, onSeek, seek, seekAwaited, seekFrom, seekOn } from './seek.ts';
 import { continueTransfer, stepDown, transfer } from './transfer.ts';
 import { becomeFollower } from './transitions.ts';
 
@@ -190,6 +190,10 @@ class RaftCore implements Core {
   awaitIndex(index: number): void {
     const { awaited } = this.#s;
     if (index > awaited.index) awaited.index = index;
+  }
+
+  seekFrom(id: MemberId): void {
+    seekFrom(this.#s, id);
   }
 
   untoldCommit(): number {

@@ -42,6 +42,13 @@ function whomToAsk({ configuration, id: self }: CoreState): readonly MemberId[] 
   });
 }
 
+/** Asks this member at once, because the host knows that it reaches the leader. */
+export function seekFrom(s: CoreState, id: MemberId): void {
+  if (s.leader !== 0 || s.role === 'leader' || s.listensOnly || id === s.id) return;
+  s.sought = id;
+  ask(s, id);
+}
+
 /** Asks the same member again after it has sent entries, because it may have more. */
 export function seekOn(s: CoreState, m: Extract<Message, { type: 'append' }>): void {
   if (m.relayed === true && m.entries.length > 0 && m.from === s.sought && s.leader === 0) ask(s, m.from);

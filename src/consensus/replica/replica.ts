@@ -34,6 +34,7 @@ import { decodeFrame, encodeFrame, type Frame, WireError } from '../wire.ts';
 import { ApplyQueue, learnerRestMs } from './apply-queue.ts';
 import { LeaderProbe } from './leader-probe.ts';
 import { LogPipeline } from './log-pipeline.ts';
+import { PeerSeeker } from './peer-seeker.ts';
 import { ReplicaEmitter } from './replica-emitter.ts';
 import { limitsOf, type ReplicaDeps, type ReplicaOptions } from './replica-options.ts';
 import { startState } from './replica-start.ts';
@@ -66,6 +67,7 @@ class Replica implements ReplicaApi {
   readonly #receiver: SnapshotReceiver;
   readonly #clock: TickClock;
   readonly #probe: LeaderProbe;
+  readonly #seeker: PeerSeeker;
   readonly #proposals = new WaitingProposals();
   readonly #waits: Waits;
   readonly #emitter: ReplicaEmitter;
@@ -152,6 +154,12 @@ class Replica implements ReplicaApi {
     this.#emitter = new ReplicaEmitter(env);
     this.#clock = new TickClock(timing, env.now_ms());
     this.#probe = new LeaderProbe(timing, transport, env);
+    this.#seeker = new PeerSeeker(env, timing.tick_ms, {
+      applied: () => this.#apply.index,
+      ask: (peer) => {
+        if (!this.#closed && this.#held === null) this.#act(() => this.#core.seekFrom(peer));
+      },
+    });
     this.#shown = roleView(this.#core.status(), this.#apply.term);
     if (start.reset) this.#hold(log.reset(start.initial.snapshot, start.initial.hard_state));
     this.#receive(this.#receiver.begin());
@@ -191,7 +199,12 @@ class Replica implements ReplicaApi {
     if (this.#closed) return Promise.reject(closedError());
     if (index <= this.#apply.index) return Promise.resolve();
     this.#act(() => this.#core.awaitIndex(index));
+    this.#seeker.awaitIndex(index);
     return this.#waits.applied(index, timeout_ms);
+  }
+
+  seekThrough(peer: MemberId, duration_ms: number): void {
+    this.#seeker.setPeer(peer, duration_ms);
   }
 
   changeMembers(changes: readonly MemberChange[]): Promise<void> {

@@ -81,8 +81,8 @@ export interface PeerMethods {
   'lead.transfer': { params: { to: number | null }; result: null };
 
   // Membership.
-  /** Forwards a lease renewal for a node that cannot reach the leader. */
-  'relay.renew': PeerMethods['lead.renew'];
+  /** Forwards a lease renewal for a node that cannot reach the leader. Release 0.2.0 does not name the `leader`. */
+  'relay.renew': { params: { renewal: SentRenewal }; result: LeaseGrant & { leader?: number } };
   /** `peers` is null unless the answering member's state is newer than `index`. */
   'member.peers': { params: { index: number }; result: { index: number; peers: MeshPeer[] | null } };
   /** Tells that `member` has applied the Raft log up to `index`. Returns what an earlier `life` of its agent has told. */

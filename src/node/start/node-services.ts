@@ -164,6 +164,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     restore: deps.restore,
     peers: deps.peers,
     facts: report.collect,
+    onRelayed: leader.noteRelay,
     changed: () => onLeaseChange(),
   });
   const isCurrent = () => lease.mayStart() === null;

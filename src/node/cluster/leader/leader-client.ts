@@ -7,6 +7,7 @@ import type { ReplicaApi } from '../../../consensus/api.ts';
 import { RpcError } from '../../../mesh/mesh-types.ts';
 import type { PeerMethod, PeerNote, PeerParams, PeerResult } from '../../base/peer-calls.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
+import type { LeaseGrant } from '../ha/ha-types.ts';
 
 export interface LeaderClient {
   /**
@@ -18,7 +19,14 @@ export interface LeaderClient {
     params: PeerParams<M>,
     options: LeaderCallOptions<M>,
   ): Promise<PeerResult<M>>;
+  /** The member that calls go to, even if this node reaches it only through a peer; 0 if no leader is known. */
+  id(): number;
+  /** The peer `via` has brought a grant from this leader, so it can also carry calls and entries. */
+  noteRelay(leader: number, via: number, grant: Pick<LeaseGrant, 'lease_ms'>): void;
 }
+
+/** How long a peer that has relayed a granted renewal is used for calls. It outlasts one lost renewal. */
+export const relayMs = ({ lease_ms }: Pick<LeaseGrant, 'lease_ms'>): number => lease_ms / 2;
 
 export interface LeaderCallOptions<M extends PeerMethod = PeerMethod> {
   readonly timeout_ms: number;
@@ -35,14 +43,24 @@ const perhaps_done = new Set(['broken', 'timeout', 'lost', 'closed']);
 const deposed_grace_ms = 2_000;
 
 export interface LeaderClientDeps {
-  readonly mesh: Pick<Mesh, 'call'>;
-  readonly replica: Pick<ReplicaApi, 'status' | 'on'>;
+  readonly mesh: Pick<Mesh, 'call' | 'setRelay' | 'relayTo'>;
+  readonly replica: Pick<ReplicaApi, 'status' | 'on' | 'seekThrough'>;
   now_ms(): number;
   after(delay_ms: number, fn: () => void): () => void;
   random(): number;
 }
 
 export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
+  /** Raft on this node knows no leader that it cannot hear. */
+  let relayed_leader = 0;
+
+  function id(): number {
+    const { leader } = deps.replica.status();
+    return leader === 0 && relayed_leader !== 0 && deps.mesh.relayTo(relayed_leader) !== null
+      ? relayed_leader
+      : leader;
+  }
+
   /** Wakes at the next change of role, or after `delay_ms`. */
   function nextChance(delay_ms: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -97,6 +115,12 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
   }
 
   return {
+    id,
+    noteRelay(leader, via, grant) {
+      relayed_leader = leader;
+      deps.mesh.setRelay(leader, via, relayMs(grant));
+      if (deps.mesh.relayTo(leader) !== null) deps.replica.seekThrough(via, relayMs(grant));
+    },
     async call(method, params, options) {
       const deadline_ms = deps.now_ms() + options.timeout_ms;
       let last = 'no leader is known';
@@ -109,7 +133,7 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
             'no-quorum',
             `no leader answered within ${Math.round(options.timeout_ms / 1000)} s (${last})`,
           );
-        const { leader } = deps.replica.status();
+        const leader = id();
         if (leader !== 0) {
           // A new leader has yet to take up its duties: it is asked again soon, whatever went before.
           if (leader !== asked) attempt = 0;

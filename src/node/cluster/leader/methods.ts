@@ -12,6 +12,7 @@ import type { ClusterKey } from '../../base/secrets/cluster-key.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import type { LeaderDuties } from '../../start/leader-duties.ts';
 import { lagsOf } from './lags.ts';
+import { relayMs } from './leader-client.ts';
 import { proposeJoin } from './propose-join.ts';
 import { createSubmitter } from './submit-jobs.ts';
 
@@ -20,7 +21,7 @@ export interface LeaderMethodsDeps {
   readonly requests: Pick<RequestScheduler, 'run'>;
   readonly state: StateView;
   readonly replica: ReplicaApi;
-  readonly mesh: Pick<Mesh, 'call' | 'handle'>;
+  readonly mesh: Pick<Mesh, 'call' | 'handle' | 'setRelay'>;
   readonly secrets: Pick<ClusterKey, 'sealJobs'>;
   readonly node_uuid: string;
   /** The agent's name, for messages. */
@@ -75,12 +76,20 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
   });
   const submit = createSubmitter(deps, (command) => led().propose(command));
   mesh.handle('lead.submit', (from, params, { signal }) => afterTakeover(() => submit(params, from, signal)));
-  mesh.handle('lead.renew', (_from, { renewal }) => afterTakeover(() => led().granter.renew(renewal)));
-  mesh.handle('relay.renew', (from, params) => {
+  mesh.handle('lead.renew', async (from, { renewal }) => {
+    const grant = await afterTakeover(() => led().granter.renew(renewal));
+    const member = state.get('nodes', renewal.node)?.member ?? from;
+    if (member !== from) mesh.setRelay(member, from, relayMs(grant));
+    return grant;
+  });
+  mesh.handle('relay.renew', async (from, params) => {
     const status = replica.status();
     if (status.leader === 0 || status.leader === from)
       throw new NotLeader('cannot forward the lease renewal: no other leader is known');
-    return mesh.call(status.leader, 'lead.renew', params, { timeout_ms: haParams(state).lease_ms });
+    const grant = await mesh.call(status.leader, 'lead.renew', params, {
+      timeout_ms: haParams(state).lease_ms,
+    });
+    return { ...grant, leader: status.leader };
   });
   mesh.handle('lead.why', async (_from, { job }) => {
     return { why: led().engine.why(job), doing: led().engine.doing(job) };

@@ -33,6 +33,8 @@ export interface LeaseLoopDeps extends HostReportDeps {
   changed(): void;
   /** A routine renewal begins, and the next one follows after `interval_ms`. Other periodic work may share this wake-up. */
   onRoutine?(interval_ms: number): void;
+  /** A renewal that the peer `via` has forwarded to `leader` was granted. */
+  onRelayed?(leader: number, via: number, grant: LeaseGrant): void;
 }
 
 export interface LeaseLoop {
@@ -180,6 +182,8 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
         )
         .then((grant) => {
           report.term = grant.term;
+          if (!stopped && 'leader' in grant && typeof grant.leader === 'number')
+            deps.onRelayed?.(grant.leader, member, grant);
           return grant;
         })
         .then((grant) => take(grant, sent))

@@ -23,7 +23,7 @@ import { releaseUrl } from './who-server.ts';
 export interface NodeLeaseDeps
   extends Pick<
     LeaseLoopDeps,
-    'env' | 'replica' | 'node_uuid' | 'self_member' | 'peers' | 'facts' | 'changed' | 'machine'
+    'env' | 'replica' | 'node_uuid' | 'self_member' | 'peers' | 'facts' | 'changed' | 'machine' | 'onRelayed'
   > {
   readonly mesh: LeaseLoopDeps['mesh'] & Pick<Mesh, 'networksTo'>;
   readonly state: StateView;

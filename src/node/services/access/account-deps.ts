@@ -30,11 +30,11 @@ const leader_wait_ms = 2_000;
 
 /** Also starts to count the logins of the other nodes, which ask this one while it leads. */
 export function accountDeps(member: Member, { users }: UsersFile): AccountDeps {
-  const { env, state, leader, replica, mesh, seal, unseal } = member;
+  const { env, state, leader, mesh, seal, unseal } = member;
   const limits = new LoginLimits();
   for (const method of ['login.note', 'login.outcome'] as const)
     mesh.handle(method, async (_from, event) => limits.note(event, env.now_ms()));
-  const hasLeader = () => replica.status().leader !== 0;
+  const hasLeader = () => leader.id() !== 0;
   const isConfirmed = () =>
     member.readBarrier(leader_wait_ms, false).then(
       () => true,

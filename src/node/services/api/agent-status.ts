@@ -63,6 +63,12 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
     warnings.push(
       'this host is disarmed, because planned shutdowns ended the quorum: its guests keep running without a lease, and are not failed over; start the other hosts to end this',
     );
+  const leader = member?.leader.id() ?? 0;
+  const relay = member?.mesh.relayTo(leader) ?? null;
+  if (relay !== null)
+    warnings.push(
+      `this host reaches the leader ${nameOf(leader)} only through ${nameOf(relay)}; check the network between this host and ${nameOf(leader)}`,
+    );
   const too_few = member ? tooFewHosts(nodes) : '';
   if (too_few !== '') warnings.push(too_few);
   if (raft) warnings.push(...faultWarnings(raft, nameOf));
@@ -88,7 +94,7 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
       member && manualUrl(member.options.rapi, member.state.get('nodes', member.node_uuid)?.primary_ip),
     role: raft?.role ?? 'none',
     term: raft?.term ?? 0,
-    leader: nodes.find((node) => node.member === raft?.leader)?.name ?? '',
+    leader: nodes.find((node) => node.member === leader)?.name ?? '',
     established: raft?.established ?? false,
     raft_members: raft ? [...raft.configuration.voters, ...raft.configuration.learners] : [],
     commit: raft?.commit ?? 0,

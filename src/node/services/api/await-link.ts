@@ -9,13 +9,13 @@ const patience_ms = 5_000;
 
 interface Here {
   readonly file: Pick<Member['file'], 'member'>;
-  readonly mesh: Pick<Member['mesh'], 'isUp' | 'onPeer' | 'connect'>;
+  readonly mesh: Pick<Member['mesh'], 'isUp' | 'relayTo' | 'onPeer' | 'connect'>;
   readonly env: Pick<Member['env'], 'after'>;
 }
 
 /** Resolves when the link to a member is up, or should have been: what is called then says what is wrong. */
 export function awaitLink({ mesh, env, file }: Here, member: number): Promise<void> {
-  if (member === file.member || mesh.isUp(member)) return Promise.resolve();
+  if (member === file.member || mesh.isUp(member) || mesh.relayTo(member) !== null) return Promise.resolve();
   mesh.connect(member);
   return new Promise((resolve) => {
     const done = (): void => {

@@ -149,7 +149,7 @@ export function createFactCollector(member: Member): FactCollector {
       throw new ApiFailure('unavailable', 'this node has not received the configuration of the cluster yet');
     const status = replica.status();
     const nodes = state.list('nodes');
-    const leader = (led && nodes.find((node) => node.member === status.leader)) || null;
+    const leader = (led && nodes.find((node) => node.member === member.leader.id())) || null;
     const connected = nodes.filter((node) => node === self || mesh.isUp(node.member));
     return {
       ...{ state, cluster, self, leader, wall_s: env.wall_s(), jobs: jobs.now() },

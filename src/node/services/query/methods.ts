@@ -143,7 +143,8 @@ async function answer(member: Member, question: Question, { pace }: ApiContext):
             pace,
           )
         : null;
-    const { leader, configuration } = member.replica.status();
+    const { configuration } = member.replica.status();
+    const leader = member.leader.id();
     const world = await surveyed(member, what, {
       state: who && scope ? visibleState(who, scope.tables) : state,
       live: new Map(member.liveNodes()),
@@ -208,9 +209,7 @@ export const query_methods = {
     access: readsCluster,
     async run(member): Promise<Readonly<Record<string, unknown>>> {
       await readState(member, false);
-      const master = member.state
-        .list('nodes')
-        .find((node) => node.member === member.replica.status().leader);
+      const master = member.state.list('nodes').find((node) => node.member === member.leader.id());
       return clusterInfo(member.state.get('cluster', 'cluster')!, master?.name ?? null, version);
     },
   }),

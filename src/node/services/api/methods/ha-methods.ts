@@ -46,9 +46,7 @@ export const ha_methods = {
     access: readsCluster,
     async run(member): Promise<{ time: number }> {
       await member.readBarrier(read_timeout_ms, true);
-      const leader = member.state
-        .list('nodes')
-        .find((node) => node.member === member.replica.status().leader);
+      const leader = member.state.list('nodes').find((node) => node.member === member.leader.id());
       const { wall_s, age_ms = 0 } = member.liveNodes().get(leader?.uuid ?? '') ?? {};
       return { time: wall_s === undefined ? member.env.wall_s() : wall_s + age_ms / 1000 };
     },

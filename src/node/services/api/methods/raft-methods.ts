@@ -66,7 +66,8 @@ export const raft_methods = {
 
 /** Refuses what consensus would, in the operator's words. */
 function checkNewLeader(member: Member, node: Node): void {
-  const { leader, configuration } = member.replica.status();
+  const { configuration } = member.replica.status();
+  const leader = member.leader.id();
   const refuse = (why: string) => {
     throw new ApiFailure('refused', `node ${node.name} ${why}`, 'skein node list -o name,role,voter');
   };

@@ -192,7 +192,7 @@ export const report_methods = {
       await ctx.pace();
       const { cluster } = viewNow(member);
       await ctx.pace(sizeOf(cluster));
-      const { leader } = member.replica.status();
+      const leader = member.leader.id();
       const leads = member.state.list('nodes').find((node) => node.member === leader)?.uuid;
       const nodes = cluster.nodes.map((node) => (node.uuid === leads ? { ...node, master: true } : node));
       return { cluster: { ...cluster, nodes } };

@@ -1,0 +1,48 @@
+/**
+ * Fetches committed entries promptly for a member that reaches the leader only through a peer. The core's own seeking
+ * asks once in an election timeout, which keeps a lease but is too slow for reads and for the steps of jobs.
+ */
+import type { MemberId, ReplicaEnv } from '../types.ts';
+
+export interface SeekerPorts {
+  applied(): number;
+  ask(peer: MemberId): void;
+}
+
+export class PeerSeeker {
+  readonly #env: Pick<ReplicaEnv, 'now_ms' | 'after'>;
+  readonly #tick_ms: number;
+  readonly #ports: SeekerPorts;
+  #peer: MemberId = 0;
+  #until_ms = Number.NEGATIVE_INFINITY;
+  #awaited = 0;
+  #is_timer_set = false;
+
+  constructor(env: Pick<ReplicaEnv, 'now_ms' | 'after'>, tick_ms: number, ports: SeekerPorts) {
+    this.#env = env;
+    this.#tick_ms = tick_ms;
+    this.#ports = ports;
+  }
+
+  setPeer(peer: MemberId, duration_ms: number): void {
+    this.#peer = peer;
+    this.#until_ms = this.#env.now_ms() + duration_ms;
+    this.#ask();
+  }
+
+  awaitIndex(index: number): void {
+    this.#awaited = Math.max(this.#awaited, index);
+    this.#ask();
+  }
+
+  /** The question is repeated, because the peer learns of a commit after the leader, and does not answer before. */
+  #ask(): void {
+    if (this.#is_timer_set || this.#env.now_ms() >= this.#until_ms) return;
+    this.#is_timer_set = true;
+    this.#env.after(this.#tick_ms, () => {
+      this.#is_timer_set = false;
+      if (this.#ports.applied() < this.#awaited) this.#ask();
+    });
+    this.#ports.ask(this.#peer);
+  }
+}
