@@ -62,6 +62,8 @@ export type Act =
   /** Its writes to DRBD peers arrive only after so long, and its connections stay. */
   | { readonly do: 'congest-drbd'; readonly host: string; readonly ms: number }
   | { readonly do: 'cut' | 'heal'; readonly ways: string }
+  /** The hosts, which are `all` or names with spaces between them, lose one of their two networks or get it back. */
+  | { readonly do: 'unplug' | 'plug'; readonly network: 'primary' | 'secondary'; readonly hosts: string }
   /** Times as long as usual: 1 is usual. */
   | { readonly do: 'slow-disk'; readonly host: string; readonly times: number }
   /** null: as at the beginning. */
@@ -271,6 +273,13 @@ export class Acts {
       case 'cut':
       case 'heal':
         this.#ways(act.do, act.ways);
+        return true;
+      case 'unplug':
+      case 'plug':
+        cluster.note('network', `${act.do}s ${act.hosts} on the ${act.network} network`);
+        for (const { name, peer_id, secondary_ip } of cluster.hosts)
+          if (secondary_ip !== undefined && (act.hosts === 'all' || act.hosts.split(' ').includes(name)))
+            cluster.links.setUnplugged(peer_id, act.network, act.do === 'unplug');
         return true;
       case 'delays':
         cluster.note('network', act.delays === null ? 'as usual' : `slow ${JSON.stringify(act.delays)}`);

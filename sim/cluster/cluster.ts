@@ -171,13 +171,9 @@ export class SimCluster {
       partial: new PartialFaults(() => this.time.now_ms),
       slow_volume_calls: new Map(),
       volumeDeleted: (host, disk) => this.#deletions.deleted(host, disk),
-      reaches: (from, to) => {
-        const [a, b] = [from, to].map((name) => this.hosts.find((host) => host.name === name)?.peer_id);
-        if (a === undefined || b === undefined) return false;
-        return !links.isCut(a, b) && !links.isCut(b, a);
-      },
+      reaches: (from, to) => this.#reaches(from, to, 'secondary'),
       takeRelease: async (from, release) => {
-        const others = this.hosts.filter(({ name }) => name !== from && this.#world.reaches(from, name));
+        const others = this.hosts.filter(({ name }) => name !== from && this.#reaches(from, name));
         // An agent that ends meanwhile never answers.
         const asked = others.map((host) =>
           Promise.race([
@@ -206,6 +202,11 @@ export class SimCluster {
         (host) => this.clones.get(host.name)?.name === name && (host.member?.lease.left_ms() ?? 0) > 0,
       )?.name;
     this.weather.start();
+  }
+
+  #reaches(from: string, to: string, network?: 'secondary'): boolean {
+    const [a, b] = [from, to].map((name) => this.hosts.find((host) => host.name === name)?.peer_id);
+    return a !== undefined && b !== undefined && this.links.works(a, b, network);
   }
 
   get shared_files(): ReadonlyMap<string, number> {
@@ -413,6 +414,7 @@ export class SimCluster {
       cluster_name,
       node_name: first.name,
       primary_ip: first.ip,
+      ...first.network_settings,
       master_ip,
       master_netdev: 'eth0',
       master_netmask: 16,
@@ -463,7 +465,10 @@ export class SimCluster {
     await this.until(`the agent of ${names}`, 60_000, () => hosts.every((host) => host.agent?.up === true));
     const params = { expires_s: 3600, master_capable: true, vm_capable: true };
     const join = async (host: SimHost) => {
-      const made = await this.hosts[0]!.agent!.call('token.create', params);
+      const made = await this.hosts[0]!.agent!.call('token.create', {
+        ...params,
+        ...(host.secondary_ip && { settings: host.network_settings }),
+      });
       await host.agent!.join((made as { token: string }).token);
     };
     await this.done(`${names} to join`, 60_000, Promise.all(hosts.map(join)));

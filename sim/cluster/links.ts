@@ -2,6 +2,7 @@
  * The network between the simulated hosts: cuts by direction, and processes that stand still and so read nothing. It
  * keeps these two apart, because healing a cut must not wake a frozen host's connections.
  */
+import type { MeshNetwork } from '../../src/mesh/mesh-types.ts';
 import { createMemoryNetwork, type MemoryNetwork } from '../../src/mesh/testing/memory-mesh.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { VirtualTime } from './virtual-time.ts';
@@ -20,6 +21,7 @@ export class Links {
   /** How often, by sender, then by receiver: asked for all pairs several times a second. */
   readonly #cut = new Map<string, Map<string, number>>();
   readonly #frozen = new Set<string>();
+  readonly #unplugged = { primary: new Set<string>(), secondary: new Set<string>() };
   readonly #time: VirtualTime;
   #changed_ms = Number.NEGATIVE_INFINITY;
 
@@ -51,7 +53,7 @@ export class Links {
   /** Whether the two have been connected for `for_ms`, by a network that fast. */
   wasSound(a: string, b: string, for_ms: number, round_trip_ms: number): boolean {
     const is_fast = 2 * (this.#delays.least_ms + 5 * this.#delays.mean_ms) <= round_trip_ms;
-    return is_fast && this.#time.now_ms - this.#changed_ms > for_ms && !this.isCut(a, b) && !this.isCut(b, a);
+    return is_fast && this.#time.now_ms - this.#changed_ms > for_ms && this.works(a, b, 'primary');
   }
 
   /** Mean of what comes on top, in milliseconds. */
@@ -60,7 +62,27 @@ export class Links {
   }
 
   get has_cuts(): boolean {
-    return this.#cut.size > 0;
+    return this.#cut.size > 0 || (this.hasFailed('primary') && this.hasFailed('secondary'));
+  }
+
+  /** Whether any host has lost that network. */
+  hasFailed(network: MeshNetwork): boolean {
+    return this.#unplugged[network].size > 0;
+  }
+
+  /** Whether bytes go both ways between the two: on that network, or else on either. */
+  works(a: string, b: string, network?: MeshNetwork): boolean {
+    const isPlugged = (one: MeshNetwork): boolean =>
+      !this.#unplugged[one].has(a) && !this.#unplugged[one].has(b);
+    const is_plugged = network ? isPlugged(network) : isPlugged('primary') || isPlugged('secondary');
+    return is_plugged && !this.isCut(a, b) && !this.isCut(b, a);
+  }
+
+  setUnplugged(peer: string, network: MeshNetwork, is_unplugged: boolean): void {
+    this.#changed_ms = this.#time.now_ms;
+    if (is_unplugged) this.#unplugged[network].add(peer);
+    else this.#unplugged[network].delete(peer);
+    this.network.setUnplugged(peer, network, is_unplugged);
   }
 
   isCut(from: string, to: string): boolean {
@@ -85,6 +107,8 @@ export class Links {
   }
 
   healAll(): void {
+    for (const network of ['primary', 'secondary'] as const)
+      for (const peer of [...this.#unplugged[network]]) this.setUnplugged(peer, network, false);
     const pairs = [...this.#cut].flatMap(([from, cut]) => [...cut.keys()].map((to) => [from, to] as const));
     this.#cut.clear();
     this.#changed_ms = this.#time.now_ms;

@@ -20,6 +20,7 @@ export const mark_names = [
   'fault: lead moved',
   'fault: leader and a host lost',
   'fault: swizzle',
+  'fault: one of two networks lost',
   'fault: wall clock set',
   'fault: wall clock set by years',
   'fault: boot with a wrong date',

@@ -88,6 +88,8 @@ export interface HostHabits {
   readonly no_machine_ids?: boolean;
   /** The keepers hold no guest unless the agent asks, as those of earlier releases. */
   readonly old_keepers?: boolean;
+  /** The hosts have a secondary network, which carries their replicas and migrations. */
+  readonly two_networks?: boolean;
   /** The hosts check that their bridges reach each other. */
   readonly has_bridges?: boolean;
   /** DRBD has a network of its own, which no cut affects. */
@@ -129,7 +131,7 @@ export interface World {
   readonly mirrors: MirrorNet;
   readonly drbd: DrbdNet;
   readonly ceph: SimCeph;
-  /** Whether bytes go from one host to another, and back. */
+  /** Whether the data of disks and migrations goes from one host to another, and back. */
   reaches(from: string, to: string): boolean;
   /** A keeper without an agent asks the agents that it reaches; whether one has had it recorded. */
   takeRelease(from: string, release: Release): Promise<boolean>;

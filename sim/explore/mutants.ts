@@ -24,6 +24,7 @@ function wrapped(inner: Core, changed: Partial<Core>): Core {
     leaderLost: (id, delay_ticks) => inner.leaderLost(id, delay_ticks),
     peer: (id, up) => inner.peer(id, up),
     awaitIndex: (index) => inner.awaitIndex(index),
+    seekFrom: (id) => inner.seekFrom(id),
     untoldCommit: () => inner.untoldCommit(),
     tellCommit: (upto) => inner.tellCommit(upto),
     transfer: (to) => inner.transfer(to),

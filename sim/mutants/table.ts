@@ -17,6 +17,7 @@ import { latecomer_mutants } from './latecomers.ts';
 import { membership_mutants } from './membership.ts';
 import { mirror_mutants } from './mirrors.ts';
 import type { Mutant } from './mutant.ts';
+import { network_mutants } from './networks.ts';
 import { partial_failure_mutants } from './partial-failures.ts';
 import { quota_mutants } from './quotas.ts';
 import { relay_mutants } from './relays.ts';
@@ -65,4 +66,5 @@ export const mutants: readonly Mutant[] = [
   ...site_mutants,
   ...host_change_mutants,
   ...clone_mutants,
+  ...network_mutants,
 ];

@@ -53,6 +53,7 @@ const act = z.discriminatedUnion('do', [
   }),
   z.strictObject({ do: z.literal('agent-away'), host, ms, cause: z.enum(absence_causes) }),
   z.strictObject({ do: z.enum(['cut', 'heal']), ways }),
+  z.strictObject({ do: z.enum(['unplug', 'plug']), network: z.enum(['primary', 'secondary']), hosts: host }),
   z.strictObject({ do: z.literal('slow-disk'), host, times: z.number().min(1) }),
   z.strictObject({
     do: z.literal('delays'),
@@ -165,6 +166,7 @@ const cluster = z.strictObject({
       watchdog_ms: z.exactOptional(ms),
       no_machine_ids: z.exactOptional(z.boolean()),
       old_keepers: z.exactOptional(z.boolean()),
+      two_networks: z.exactOptional(z.boolean()),
       drbd_own_network: z.exactOptional(z.boolean()),
       raft_limits: z.exactOptional(
         z.strictObject({

@@ -20,6 +20,7 @@ import { startHostChanges } from './host-change-faults.ts';
 import { cutOff, flap, loseLeaderAnd, oneWay, partition, swizzle } from './link-faults.ts';
 import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts';
 import { startMissingAgents } from './missing-agent-faults.ts';
+import { startNetworkFailures } from './network-faults.ts';
 import { breakStarts } from './partial-host-faults.ts';
 import { startReloads } from './reload-faults.ts';
 import { spoilReplica } from './replica-faults.ts';
@@ -74,6 +75,7 @@ export class Faults {
       this.#repeat(stalls, calm * stalls.range(30_000, 100_000), () => stall(this.#scene, stalls));
     }
     startReloads(this.#scene, calm);
+    startNetworkFailures(this.#scene, calm);
     startMissingAgents(this.#scene, calm);
     const copies = new Knobs(seed ^ copy_salt);
     if (copies.chance(0.5))

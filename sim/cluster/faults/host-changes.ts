@@ -17,10 +17,9 @@ async function ask(host: SimHost, method: string, params: Record<string, unknown
 const submit = (host: SimHost, request_id: string, op: OpInput): Promise<unknown> =>
   ask(host, 'submit', { request_id, jobs: [{ ops: [op] }] });
 
-const hasAddress = ({ primary_ip, secondary_ip, addresses }: Node, { ip }: SimHost): boolean =>
-  [primary_ip, secondary_ip, ...addresses.map((address) => address.split('/')[2])].every(
-    (each) => each === ip,
-  );
+const hasAddress = ({ primary_ip, secondary_ip, addresses }: Node, host: SimHost): boolean =>
+  [host.ip, host.secondary_ip].includes(secondary_ip) &&
+  [primary_ip, ...addresses.map((address) => address.split('/')[2])].every((each) => each === host.ip);
 
 /** Whether the state of `viewer` has an outdated address of `host`. */
 export function hasOldAddress(viewer: SimHost, host: SimHost): boolean {

@@ -48,6 +48,7 @@ export interface AgentHost extends Host {
 export interface AgentDeps {
   readonly world: World;
   readonly name: string;
+  /** The address on which it listens. */
   readonly ip: string;
   readonly knobs: Knobs;
   readonly proc: SimProcess;

@@ -58,6 +58,8 @@ export class SimHost {
   /** Its name in the network, and its key unless it is a clone. */
   readonly peer_id: string;
   ip: string;
+  /** Undefined if the hosts have one network. */
+  readonly secondary_ip: string | undefined;
   /** The identity in its firmware; '' if it has none. */
   machine_id: string;
   was_readdressed = false;
@@ -120,12 +122,18 @@ export class SimHost {
     this.#key = this.peer_id;
     this.machine_id = world.habits.no_machine_ids ? '' : `machine-${index}`;
     this.ip = `10.0.${index >> 8}.${index & 255}`;
+    this.secondary_ip = world.habits.two_networks ? `10.1.${index >> 8}.${index & 255}` : undefined;
     this.#clock = {
       rate,
       now_ms: () =>
         this.#clock_from.shown_ms + (world.time.now_ms - this.#clock_from.at_ms) * this.#clock.rate,
     };
     world.links.add(this.peer_id);
+  }
+
+  /** What an operator gives to `cluster init` or `node add` for it. */
+  get network_settings(): { readonly secondary_ip?: string } {
+    return this.secondary_ip === undefined ? {} : { secondary_ip: this.secondary_ip };
   }
 
   get power(): boolean {
@@ -496,7 +504,7 @@ export class SimHost {
     const life: SimAgent = new SimAgent({
       world: this.#world,
       name: this.name,
-      ip: this.ip,
+      ip: this.secondary_ip === undefined ? this.ip : '0.0.0.0',
       knobs: this.#knobs,
       proc,
       life: `${this.name}-${this.#agents}`,
@@ -590,8 +598,13 @@ export class SimHost {
         usedBy: async () => 0,
         lookUpName: async () => null,
         isProgram: async () => true,
-        hasAddress: async (ip) => ip === this.ip,
+        hasAddress: async (ip) => ip === this.ip || ip === this.secondary_ip,
       },
+      ...(this.secondary_ip && {
+        addresses: () => [
+          { ip: this.ip, device: 'eth0', is: (ip) => ip === this.ip, isNeighbour: () => true },
+        ],
+      }),
       openPlacement: () => direct_placement_service,
       membership: this.membership.open(sync),
       openLogDisk: async () => this.log_disk.open((act) => (act === 'sync' ? sync() : undefined)),
@@ -618,6 +631,8 @@ export class SimHost {
           name: this.peer_id,
           self_member,
           addresses,
+          ...(this.secondary_ip &&
+            self_member !== 0 && { secondary_address: `/ip4/${this.secondary_ip}/tcp/1820` }),
           generation: meshGeneration(env),
           ...(cluster && { cluster }),
           env,

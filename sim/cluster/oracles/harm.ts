@@ -2,6 +2,8 @@
  * O7, no needless harm: a guest is paused, frozen or killed for its host's lease only where something was done to the
  * host, the leader, or what is between them and a majority. Judged by the weather (weather.ts), with time to get over
  * what was.
+ *
+ * O34 is the same rule for hosts with two networks: the loss of one of them is no such cause.
  */
 
 import { horizonMs } from '../../../src/config/ha/failover-timeout.ts';
@@ -12,22 +14,21 @@ import type { Weather } from './weather.ts';
 
 export type Harm = 'paused' | 'frozen' | 'killed';
 
+type Seen = Pick<Weather, 'servedMs' | 'quorateMs' | 'passedOverMs'> &
+  Partial<Pick<Weather, 'bothNetworksMs'>>;
+
 /** The longest wait before a member campaigns. */
 const election_ms = 2 * default_timing.election_ticks * default_timing.tick_ms;
 /** A leader is missed, and another elected, twice if votes were split; then the same. */
 const elect_ms = 8_000;
 
 export class HarmOracle {
-  readonly #weather: Pick<Weather, 'servedMs' | 'quorateMs' | 'passedOverMs'>;
+  readonly #weather: Seen;
   readonly #lease_ms: number;
   readonly #horizon_ms: number;
   readonly #fail: (what: string) => void;
 
-  constructor(
-    weather: Pick<Weather, 'servedMs' | 'quorateMs' | 'passedOverMs'>,
-    ha: HaParams,
-    fail: (what: string) => void,
-  ) {
+  constructor(weather: Seen, ha: HaParams, fail: (what: string) => void) {
     this.#weather = weather;
     this.#horizon_ms = horizonMs(ha, ha);
     // The host's clock may be slow.
@@ -49,6 +50,10 @@ export class HarmOracle {
             this.#weather.passedOverMs(host) < this.#horizon_ms
           ? `a majority was in reach for ${Math.round(quorate_ms)} ms`
           : null;
-    if (needless !== null) this.#fail(`O7: ${instance} is ${harm} on ${host} although ${needless}`);
+    if (needless === null) return;
+    const text = `${instance} is ${harm} on ${host} although ${needless}`;
+    if ((this.#weather.bothNetworksMs?.() ?? Infinity) > spent_ms) this.#fail(`O7: ${text}`);
+    // A scaled lease is shorter than the switch to the other network.
+    else if (spent_ms > election_ms) this.#fail(`O34: ${text}, over one of two networks`);
   }
 }

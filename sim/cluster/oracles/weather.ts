@@ -3,7 +3,8 @@
  * the leader reaches, where a majority is together. Oracles of liveness judge by it. It must never ask an agent how it
  * feels, only what is being done to it; who leads, who votes and who is sent a snapshot is read off the replicas.
  */
-import { meta_key } from '../../../src/config/keys.ts';
+import { cluster_key, meta_key } from '../../../src/config/keys.ts';
+import { levelHas } from '../../../src/config/levels.ts';
 import type { Member } from '../../../src/node/base/member-types.ts';
 import type { SimCluster } from '../cluster.ts';
 import { hasOldAddress } from '../faults/host-changes.ts';
@@ -32,6 +33,7 @@ export class Weather {
   readonly #served: Spells = new Map();
   readonly #quorate: Spells = new Map();
   readonly #passed_over: Spells = new Map();
+  #network_failed_ms = Number.NEGATIVE_INFINITY;
 
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
@@ -64,6 +66,11 @@ export class Weather {
     return this.#ageMs(this.#passed_over, host);
   }
 
+  /** For how long no host has lacked one of its two networks. */
+  bothNetworksMs(): number {
+    return this.#cluster.time.now_ms - this.#network_failed_ms;
+  }
+
   #ageMs(spells: Spells, host: string): number {
     const spell = spells.get(host);
     return spell === undefined ? 0 : this.#cluster.time.now_ms - spell.from_ms;
@@ -74,11 +81,13 @@ export class Weather {
     const slow = links.mean_ms > most_mean_delay_ms;
     // Hosts that the cluster was recovered without are in reach, and get nothing.
     const newest = Math.max(...hosts.map((host) => host.member?.file.generation ?? 0));
+    if (links.hasFailed('primary') || links.hasFailed('secondary'))
+      this.#network_failed_ms = this.#cluster.time.now_ms;
     const of = hosts.filter((host) => host.member?.file.generation === newest);
     const leader = this.#cluster.leader();
     const loading = this.#loading(leader);
     const well =
-      slow || awaited(of)
+      slow || awaited(of) || (links.hasFailed('primary') && !knowSecondaryNetwork(of))
         ? []
         : of.filter((host) => this.#isWell(host) && !loading.has(host.member!.file.member));
     for (const host of hosts) {
@@ -128,8 +137,7 @@ export class Weather {
   }
 
   #touch(a: SimHost, b: SimHost): boolean {
-    const { links } = this.#cluster;
-    return !links.isCut(a.peer_id, b.peer_id) && !links.isCut(b.peer_id, a.peer_id);
+    return this.#cluster.links.works(a.peer_id, b.peer_id);
   }
 
   /** Whoever reaches the fewest of the others goes, until all that are left reach one another. */
@@ -164,6 +172,15 @@ function majority(hosts: readonly SimHost[]): boolean {
   return [voters, voters_outgoing]
     .filter((set) => set.length > 0)
     .every((set) => 2 * set.filter((id) => there.has(id)).length > set.length);
+}
+
+/** Whether every agent has a configuration in which every node has a secondary address that the mesh may use. */
+function knowSecondaryNetwork(hosts: readonly SimHost[]): boolean {
+  return hosts.every(({ member }) => {
+    const level = member?.state.get('cluster', cluster_key)?.feature_level ?? 1;
+    const nodes = member?.state.list('nodes') ?? [];
+    return levelHas(level, 'a sparse mesh') && nodes.every((node) => node.secondary_ip !== node.primary_ip);
+  });
 }
 
 /** After a recovery leaders may grant nothing for T, as long as there is a node not seen since that nobody said is off. */

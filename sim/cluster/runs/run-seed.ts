@@ -94,6 +94,7 @@ function drawHabits(knobs: Knobs, seed: number): HostHabits {
     oob_fails: new Knobs(seed ^ 0x00bf).range(0, 0.5),
     ...drawRaftLimits(new Knobs(seed ^ 0xc0de)),
     ...drawWatchdog(new Knobs(seed ^ 0xd06)),
+    ...(new Knobs(seed ^ 0x2e70).chance(0.2) && { two_networks: true }),
   };
 }
 

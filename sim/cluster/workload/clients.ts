@@ -158,7 +158,12 @@ export class Clients {
       try {
         const by = knobs.pick(cluster.hosts);
         if (by.agent === null || host.agent?.up !== true) throw new Error('a host is down');
-        const asked = { expires_s: 3600, master_capable: true, vm_capable: true };
+        const asked = {
+          expires_s: 3600,
+          master_capable: true,
+          vm_capable: true,
+          ...(host.secondary_ip && { settings: host.network_settings }),
+        };
         const made = (await by.agent.call('token.create', asked)) as { token: string };
         await host.agent.join(made.token);
         cluster.marks.hit('host joined');

@@ -1,0 +1,45 @@
+/** Wrong variants of the mesh's second network and of calls through a peer (docs/internals/mesh.md). */
+import type { Mutant } from './mutant.ts';
+
+export const network_mutants: readonly Mutant[] = [
+  {
+    name: 'silent-network-is-used-until-its-timeout',
+    danger: 'One failed switch pauses guests, although their hosts reach each other over the second network.',
+    simulator: 'scenarios',
+    scenario: 'one-of-two-networks-fails',
+    edits: [
+      {
+        file: 'src/mesh/member-links.ts',
+        find: 'if (session !== null && this.#secondary !== null) this.#choice.awaitReply();',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'copy-admitted-beside-the-other-network',
+    danger:
+      'A copy of a host takes the place of its original, which is connected on the secondary network only.',
+    simulator: 'scenarios',
+    scenario: 'clone-while-primary-network-fails',
+    edits: [
+      {
+        file: 'src/mesh/peer-link.ts',
+        find: 'const [current] = sessions;',
+        replace: 'const current = this.#current;',
+      },
+    ],
+  },
+  {
+    name: 'steps-are-not-relayed',
+    danger: 'Jobs hang on a node that the leader reaches only through a peer.',
+    simulator: 'scenarios',
+    scenario: 'commands-through-a-peer',
+    edits: [
+      {
+        file: 'src/node/cluster/leader/methods.ts',
+        find: 'if (member !== from) mesh.setRelay(member, from, relayMs(grant));',
+        replace: '',
+      },
+    ],
+  },
+];
