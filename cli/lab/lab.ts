@@ -11,7 +11,7 @@ import type { ApiMethods } from '../../src/node/services/api/api-types.ts';
 import { counted } from '../../src/text/quantities.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 import { forEachLimited, untilMachineIsCalm } from './each.ts';
-import { deferSession, favorAgent, packageRoot, startHost, waitForAgent } from './host.ts';
+import { deferSession, favorAgent, labProgram, packageRoot, startHost, waitForAgent } from './host.ts';
 import {
   canonicalDir,
   defaultMasterIp,
@@ -60,7 +60,7 @@ export interface LabOptions {
   readonly namespaces?: boolean;
   /** Instead of bin/skeind (tests). */
   readonly daemon?: readonly string[];
-  /** Gives each agent its address with `--listen`. That is the default with `daemon`, because the oldest release needs it. */
+  /** Gives each agent its address with `--listen`. That is the default for another `daemon`, which may be a release that needs it. */
   readonly own_address_only?: boolean;
   readonly log?: LabLog;
 }
@@ -140,7 +140,7 @@ function makeRecord(dir: string, options: LabOptions): LabRecord {
       `skein lab down --dir ${dir}`,
     );
   }
-  const { own_address_only = options.daemon !== undefined } = options;
+  const { own_address_only = options.daemon?.includes(labProgram('skeind')) === false } = options;
   const nodes = Array.from({ length: count }, (_, at) => ({
     ...nodeLayout(dir, at + 1, namespaces),
     ...(own_address_only && { own_address_only }),

@@ -49,6 +49,7 @@ export class LinkSession {
   #unanswered_ms: number | null = null;
   /** When the session ends unless the peer answers the ping that was sent. */
   #give_up_ms: number | null = null;
+  #onHeard: (() => void) | null = null;
   #used_ms = 0;
   #byte_streams = 0;
   #released = false;
@@ -189,6 +190,12 @@ export class LinkSession {
     this.rpc.ping();
   }
 
+  /** Pings the peer, and calls `then` when anything arrives. It replaces an earlier function. */
+  confirm(then: () => void): void {
+    this.#onHeard = then;
+    this.challenge();
+  }
+
   /** Tells the peer to use this connection instead of its other one. */
   prefer(): void {
     this.#rpc_channel.send(encodeRpcFrame({ kind: 'prefer' }));
@@ -219,6 +226,9 @@ export class LinkSession {
     this.#heard_ms = this.#parts.env.now_ms();
     this.#unanswered_ms = null;
     this.#give_up_ms = null;
+    const then = this.#onHeard;
+    this.#onHeard = null;
+    then?.();
   }
 
   /** Notes a use of the session after which the peer should be heard. Returns the time. */

@@ -25,6 +25,8 @@ export class MemberLinks {
   #secondary: PeerLink | null = null;
   readonly #choice: NetworkChoice;
   readonly #backlog: LinkBacklog;
+  /** Calls that wait for a quiet connection to prove that its network still works. */
+  readonly #unconfirmed: LinkBacklog;
   /** The backlog fails when an attempt has failed on each of these. */
   readonly #awaited = new Set<MeshNetwork>();
   #cancelSecondDial: (() => void) | null = null;
@@ -40,15 +42,17 @@ export class MemberLinks {
     this.#peer = peer;
     this.#parts = parts;
     this.#backlog = new LinkBacklog(parts.env, peer.member);
+    this.#unconfirmed = new LinkBacklog(parts.env, peer.member);
     this.#choice = new NetworkChoice({
       env: parts.env,
       sessionOn: (network) => this.#sessionOn(network),
       dial: (network) => this.#linkOn(network)?.want(),
-      doubt_ms: () => (this.#kind === 'voters' ? mesh_limits.voter_doubt_ms : mesh_limits.doubt_ms),
+      doubt_ms: () => this.#doubt_ms,
       onSwitch: (network) => {
         // If the other connection has ended, the peer may just be stopping, and that end has been logged.
         if (this.#sessionOn(otherNetwork(network)) !== null)
           parts.env.log('warn', `switched to the ${network} network`, { member: this.member });
+        this.#sendUnconfirmed();
         parts.onPeer(this.member, true);
       },
     });
@@ -97,6 +101,7 @@ export class MemberLinks {
   /** Runs `use` now, or when a link has opened. Rejects with `unreachable` if it never ran. */
   use<T>(options: CallOptions, use: SessionUse<T>): Promise<T> {
     const session = this.#prepareToSend();
+    if (session !== null && this.#isQuiet(session)) return this.#confirmFirst(session, options, use);
     if (session !== null) return use(session, options.timeout_ms);
     return this.#mayWait() ? this.#backlog.add(options, use) : Promise.reject(notConnected(this.member));
   }
@@ -147,6 +152,27 @@ export class MemberLinks {
   get #usable(): LinkSession | null {
     const network = this.#choice.in_use;
     return network && this.#sessionOn(network);
+  }
+
+  get #doubt_ms(): number {
+    return this.#kind === 'voters' ? mesh_limits.voter_doubt_ms : mesh_limits.doubt_ms;
+  }
+
+  #isQuiet(session: LinkSession): boolean {
+    return this.#secondary !== null && this.#parts.env.now_ms() - session.heard_ms > this.#doubt_ms;
+  }
+
+  /** A call that is sent into a failed network has an unknown outcome, and would fail its job. A ping costs less. */
+  #confirmFirst<T>(session: LinkSession, options: CallOptions, use: SessionUse<T>): Promise<T> {
+    if (this.#unconfirmed.empty) session.confirm(() => this.#sendUnconfirmed());
+    this.#choice.test();
+    return this.#unconfirmed.add(options, use);
+  }
+
+  #sendUnconfirmed(): void {
+    const session = this.#usable;
+    if (session === null) this.#unconfirmed.fail();
+    else this.#unconfirmed.sendOn(session);
   }
 
   #linkOn(network: MeshNetwork): PeerLink | null {
@@ -226,6 +252,14 @@ export class MemberLinks {
     if (network === 'primary') this.#choice.planReturn();
     else this.#has_secondary_worked = true;
     if (this.#sessionOn(otherNetwork(network)) === null) this.#parts.onPeer(this.member, true);
+    else this.#separateNetworks();
+  }
+
+  /** A former primary address may have become the secondary one. Both connections would then fail together. */
+  #separateNetworks(): void {
+    const { addresses, secondary_address = '' } = this.#peer;
+    if (this.#primary.isDialledAt(secondary_address) && addresses.some((each) => each !== secondary_address))
+      this.#primary.session?.end('its address is now on the secondary network');
   }
 
   #down(network: MeshNetwork): void {
@@ -233,11 +267,13 @@ export class MemberLinks {
     const left = this.#sessionOn(other);
     if (left === null) {
       this.#choice.reset();
+      this.#unconfirmed.fail();
       this.#parts.onPeer(this.member, false);
       return;
     }
     // The peer may be dead, and an idle connection would hide that for a minute.
     left.challenge();
     this.#choice.switchTo(other);
+    if (!this.#unconfirmed.empty) left.confirm(() => this.#sendUnconfirmed());
   }
 }

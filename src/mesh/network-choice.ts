@@ -127,8 +127,8 @@ export class NetworkChoice {
         (network) => (this.#parts.sessionOn(network)?.heard_ms ?? Infinity) <= test.since_ms,
       );
       if (silent === undefined) {
-        this.#cancelWatch = null;
         this.#is_testing = false;
+        this.#checkReply();
         return;
       }
       this.#lookSoon(test);

@@ -84,7 +84,8 @@ export class PeerLink {
   #knocking: CarrierConnection | null = null;
   #knocked_ms = -Infinity;
   /** When this side greeted on a connection that it had dialled; null once that connection has ended. */
-  #outbound: { readonly session: LinkSession; readonly since_ms: number } | null = null;
+  #outbound: { readonly session: LinkSession; readonly since_ms: number; readonly address: string } | null =
+    null;
   /** Since when connections have been failing; null before the first attempt, and after a release. */
   #down_since_ms: number | null = null;
   /** The end of the back-off. */
@@ -111,6 +112,15 @@ export class PeerLink {
   /** The open session; null while the link is down. */
   get session(): LinkSession | null {
     return this.#current;
+  }
+
+  /** Whether this side has dialled the open session at that address. */
+  isDialledAt(address: string): boolean {
+    return (
+      this.#current !== null &&
+      this.#outbound?.session === this.#current &&
+      this.#outbound.address === address
+    );
   }
 
   setKind(kind: LinkKind): void {
@@ -440,7 +450,7 @@ export class PeerLink {
         connection.openStream(link_protocols[network].rpc, deadline.signal),
       ]);
       if (deadline.signal.aborted) throw new DialError('timeout', 'gave up connecting');
-      return { connection, raft, rpc };
+      return { connection, raft, rpc, address };
     };
     const finish = (): void => {
       this.#dialing = null;
@@ -453,6 +463,7 @@ export class PeerLink {
         this.#outbound = {
           session: this.#begin(made.connection, made.raft, made.rpc, true),
           since_ms: env.now_ms(),
+          address: made.address,
         };
       },
       (error: unknown) => {

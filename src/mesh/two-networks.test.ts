@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { mesh_limits } from './limits.ts';
 import type { MeshCore } from './mesh-core.ts';
-import type { Arrival, MeshCluster, MeshNetwork } from './mesh-types.ts';
+import type { Arrival, MeshCluster, MeshNetwork, MeshPeer } from './mesh-types.ts';
 import { first_generation } from './rpc/rpc-frame.ts';
 import type { Topology } from './standing-links.ts';
 import { createMemoryNetwork } from './testing/memory-mesh.ts';
@@ -85,7 +85,7 @@ async function makeCluster(size = 3, topology: Topology = { kind: 'sparse', vote
   }
   for (const member of members) start(member);
   await time.run(5000);
-  return { time, network, downs, arrivals, at, start, stop, call, after, talk, setFailed };
+  return { time, network, peers, downs, arrivals, at, start, stop, call, after, talk, setFailed };
 }
 
 test('voters switch within a second, and are never reported down', async () => {
@@ -106,6 +106,13 @@ test('a non-voter switches within two seconds', async () => {
   setFailed('primary', true);
   await after(1600, call(3, 1));
   assert.equal(await after(10, call(3, 1)), 'p1');
+});
+
+test('the first call on an idle link is not sent into the failed network', async () => {
+  const { time, call, after, setFailed } = await makeCluster(4);
+  setFailed('primary', true);
+  await time.run(3000);
+  assert.equal(await after(400, call(3, 4)), 'p4');
 });
 
 test('the loss of the unused network breaks no call, and a test finds it', async () => {
@@ -185,6 +192,24 @@ test('a copy is refused on one network while its original is connected on the ot
   const of_copy = arrivals.filter(({ claim }) => claim.machine.boot_id === 'copy');
   assert.ok(of_copy.some(({ address }) => address === '/first/copy'));
   assert.ok(arrivals.every(({ address, is_dialled }) => !is_dialled || address.startsWith('/first/')));
+});
+
+test('a connection to a former primary address moves when that becomes the secondary address', async () => {
+  const { time, at, peers, downs, talk, setFailed } = await makeCluster(2);
+  const setPeers = async (list: readonly MeshPeer[]): Promise<void> => {
+    for (const member of [1, 2]) at(member).setPeers(list);
+    await time.run(20_000);
+  };
+  setFailed('primary', true);
+  await setPeers(
+    peers.map(({ secondary_address, ...peer }) => ({ ...peer, addresses: [secondary_address] })),
+  );
+  setFailed('primary', false);
+  await setPeers(peers);
+  downs.length = 0;
+  setFailed('secondary', true);
+  assert.deepEqual(await talk(10_000), ['primary']);
+  assert.deepEqual(downs, []);
 });
 
 test('release 0.2.0 and a full mesh get one connection', async () => {

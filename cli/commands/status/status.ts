@@ -14,6 +14,12 @@ export function statusLines(status: AgentStatus): readonly string[] {
   const lease = status.lease_valid ? `valid for ${(status.lease_left_ms / 1000).toFixed(1)} s` : 'NONE';
   const up = status.peers.filter((peer) => peer.up);
   const down = status.peers.filter((peer) => !peer.up);
+  const onlyOn = (network: 'primary' | 'secondary'): string => {
+    const peers = up.filter(({ networks }) => networks?.[network] && networks.primary !== networks.secondary);
+    return peers.length === 0
+      ? ''
+      : `; only on the ${network} network: ${peers.map(({ name }) => name).join(', ')}`;
+  };
   return [
     head,
     ids,
@@ -21,7 +27,7 @@ export function statusLines(status: AgentStatus): readonly string[] {
     `leader:  ${status.leader === '' ? 'NONE KNOWN' : status.leader}, term ${status.term}${status.master_ip_held ? ', master IP held here' : ''}`,
     `log:     applied ${status.applied} of ${status.commit} committed`,
     `lease:   ${lease}`,
-    `peers:   ${up.length} of ${status.peers.length} up${down.length === 0 ? '' : `; DOWN: ${down.map((peer) => peer.name).join(', ')}`}`,
+    `peers:   ${up.length} of ${status.peers.length} up${down.length === 0 ? '' : `; DOWN: ${down.map((peer) => peer.name).join(', ')}`}${onlyOn('primary')}${onlyOn('secondary')}`,
     ...(status.guests.length === 0 ? ['guests:  none'] : []),
     ...status.guests.map(
       (guest, at) =>

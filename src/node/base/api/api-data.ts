@@ -118,7 +118,13 @@ export interface AgentStatus {
   readonly master_ip_held: boolean;
   readonly keeper: boolean;
   /** `up`: a connection is open. For a node that this host connects to only on demand, the leader's view counts too. */
-  readonly peers: readonly { name: string; member: number; up: boolean }[];
+  readonly peers: readonly {
+    name: string;
+    member: number;
+    up: boolean;
+    /** On which networks a connection is open. It is absent unless both hosts have two. */
+    networks?: { primary: boolean; secondary: boolean; in_use: 'primary' | 'secondary' | null };
+  }[];
   /** The number of nodes to which a connection is open. Older agents do not report it. */
   readonly connections?: number;
   readonly guests: readonly { name: string; state: string; epoch: number }[];

@@ -9,6 +9,10 @@ import { ApiFailure } from './api-server.ts';
 export const read_timeout_ms = 10_000;
 export const submit_timeout_ms = 30_000;
 
+/** The member that leads, even if this node reaches it only through a peer; 0 if none is known. */
+export const knownLeader = ({ replica, leader }: Pick<Member, 'replica' | 'leader'>): number =>
+  replica.status().leader || leader.relayed();
+
 /** Proposes a command once. If the leader changes before it answers, the outcome is unknown and the caller is told so. */
 export const propose = (
   { leader }: Pick<Member, 'leader'>,

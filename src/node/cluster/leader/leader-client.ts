@@ -19,8 +19,8 @@ export interface LeaderClient {
     params: PeerParams<M>,
     options: LeaderCallOptions<M>,
   ): Promise<PeerResult<M>>;
-  /** The member that calls go to, even if this node reaches it only through a peer; 0 if no leader is known. */
-  id(): number;
+  /** The leader, if this node reaches it only through a peer; otherwise 0. */
+  relayed(): number;
   /** The peer `via` has brought a grant from this leader, so it can also carry calls and entries. */
   noteRelay(leader: number, via: number, grant: Pick<LeaseGrant, 'lease_ms'>): void;
 }
@@ -54,12 +54,8 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
   /** Raft on this node knows no leader that it cannot hear. */
   let relayed_leader = 0;
 
-  function id(): number {
-    const { leader } = deps.replica.status();
-    return leader === 0 && relayed_leader !== 0 && deps.mesh.relayTo(relayed_leader) !== null
-      ? relayed_leader
-      : leader;
-  }
+  const relayed = (): number =>
+    relayed_leader !== 0 && deps.mesh.relayTo(relayed_leader) !== null ? relayed_leader : 0;
 
   /** Wakes at the next change of role, or after `delay_ms`. */
   function nextChance(delay_ms: number, signal: AbortSignal | undefined): Promise<void> {
@@ -115,7 +111,7 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
   }
 
   return {
-    id,
+    relayed,
     noteRelay(leader, via, grant) {
       relayed_leader = leader;
       deps.mesh.setRelay(leader, via, relayMs(grant));
@@ -133,7 +129,7 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
             'no-quorum',
             `no leader answered within ${Math.round(options.timeout_ms / 1000)} s (${last})`,
           );
-        const leader = id();
+        const leader = deps.replica.status().leader || relayed();
         if (leader !== 0) {
           // A new leader has yet to take up its duties: it is asked again soon, whatever went before.
           if (leader !== asked) attempt = 0;

@@ -1,8 +1,9 @@
 /** What logins and sessions need from the cluster, and how a member provides it. */
+
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { Env } from '../../../runtime/env.ts';
-import { propose } from '../../base/api/member-calls.ts';
+import { knownLeader, propose } from '../../base/api/member-calls.ts';
 import { readState } from '../../base/api/read-state.ts';
 import type { Member } from '../../base/member-types.ts';
 import { type LoginEvent, LoginLimits } from './login-limits.ts';
@@ -34,7 +35,7 @@ export function accountDeps(member: Member, { users }: UsersFile): AccountDeps {
   const limits = new LoginLimits();
   for (const method of ['login.note', 'login.outcome'] as const)
     mesh.handle(method, async (_from, event) => limits.note(event, env.now_ms()));
-  const hasLeader = () => leader.id() !== 0;
+  const hasLeader = () => knownLeader(member) !== 0;
   const isConfirmed = () =>
     member.readBarrier(leader_wait_ms, false).then(
       () => true,

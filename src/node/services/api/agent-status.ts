@@ -12,6 +12,7 @@ import { within } from '../../../runtime/within.ts';
 import type { AgentOptions } from '../../base/agent-options.ts';
 import type { AgentStatus } from '../../base/api/api-data.ts';
 import { manualUrl } from '../../base/api/manual-url.ts';
+import { knownLeader } from '../../base/api/member-calls.ts';
 import type { Host } from '../../base/host/host.ts';
 import { nodeVersionWarning } from '../../base/host/node-version.ts';
 import { who_port } from '../../base/host/ports.ts';
@@ -46,6 +47,11 @@ function isPeerUp(mesh: Member['mesh'], { member, health }: Node, leader: number
   return !mesh.isStanding(member) && mesh.isUp(leader) && (health === 'member' || health === 'returning');
 }
 
+function networksOf(mesh: Member['mesh'], { member }: Node): Pick<AgentStatus['peers'][number], 'networks'> {
+  const { primary, secondary, in_use } = mesh.networksTo(member);
+  return secondary === null ? {} : { networks: { primary, secondary, in_use } };
+}
+
 export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
   const { options, env, host, keeper, runtime } = deps;
   const [member, stood] = [deps.member(), deps.stood()];
@@ -63,7 +69,7 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
     warnings.push(
       'this host is disarmed, because planned shutdowns ended the quorum: its guests keep running without a lease, and are not failed over; start the other hosts to end this',
     );
-  const leader = member?.leader.id() ?? 0;
+  const leader = member ? knownLeader(member) : 0;
   const relay = member?.mesh.relayTo(leader) ?? null;
   if (relay !== null)
     warnings.push(
@@ -110,6 +116,7 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
         name: node.name,
         member: node.member,
         up: member !== null && isPeerUp(member.mesh, node, raft?.leader ?? 0),
+        ...(member && networksOf(member.mesh, node)),
       })),
     connections: member?.mesh.connectionCount() ?? 0,
     guests: guests.map((guest) => ({ name: guest.name, state: guest.state, epoch: guest.epoch })),

@@ -14,6 +14,7 @@ import type { CertificateReport } from '../../../ops/verbs/host-verbs.ts';
 import { toStranded } from '../../../placement/redundancy/stranded.ts';
 import { within } from '../../../runtime/within.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
+import { knownLeader } from '../../base/api/member-calls.ts';
 import type { Member } from '../../base/member-types.ts';
 import { createJobWatch } from '../../cluster/ha/job-watch.ts';
 import { predictionView } from '../../cluster/ha/prediction-view.ts';
@@ -149,7 +150,7 @@ export function createFactCollector(member: Member): FactCollector {
       throw new ApiFailure('unavailable', 'this node has not received the configuration of the cluster yet');
     const status = replica.status();
     const nodes = state.list('nodes');
-    const leader = (led && nodes.find((node) => node.member === member.leader.id())) || null;
+    const leader = (led && nodes.find((node) => node.member === knownLeader(member))) || null;
     const connected = nodes.filter((node) => node === self || mesh.isUp(node.member));
     return {
       ...{ state, cluster, self, leader, wall_s: env.wall_s(), jobs: jobs.now() },

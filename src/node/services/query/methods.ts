@@ -7,6 +7,7 @@ import type { Present } from '../../../ganeti/trial.ts';
 import { resourceCommand } from '../../../text/terms.ts';
 import { type ApiContext, ApiFailure } from '../../base/api/api-server.ts';
 import { inspectsCluster, needs, readsCluster } from '../../base/api/bearer.ts';
+import { knownLeader } from '../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
 import { runPaced } from '../../base/api/paced.ts';
 import { readState } from '../../base/api/read-state.ts';
@@ -144,7 +145,7 @@ async function answer(member: Member, question: Question, { pace }: ApiContext):
           )
         : null;
     const { configuration } = member.replica.status();
-    const leader = member.leader.id();
+    const leader = knownLeader(member);
     const world = await surveyed(member, what, {
       state: who && scope ? visibleState(who, scope.tables) : state,
       live: new Map(member.liveNodes()),
@@ -209,7 +210,7 @@ export const query_methods = {
     access: readsCluster,
     async run(member): Promise<Readonly<Record<string, unknown>>> {
       await readState(member, false);
-      const master = member.state.list('nodes').find((node) => node.member === member.leader.id());
+      const master = member.state.list('nodes').find((node) => node.member === knownLeader(member));
       return clusterInfo(member.state.get('cluster', 'cluster')!, master?.name ?? null, version);
     },
   }),

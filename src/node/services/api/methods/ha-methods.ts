@@ -7,7 +7,13 @@ import { tooFewHosts, tooSmallPool } from '../../../../config/ha/protected.ts';
 import { meta_key } from '../../../../config/keys.ts';
 import type { HaStatus, VouchLook } from '../../../base/api/api-data.ts';
 import { modifiesCluster, readsCluster, readsHosts, readsPlans } from '../../../base/api/bearer.ts';
-import { needNode, propose, read_timeout_ms, submit_timeout_ms } from '../../../base/api/member-calls.ts';
+import {
+  knownLeader,
+  needNode,
+  propose,
+  read_timeout_ms,
+  submit_timeout_ms,
+} from '../../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
 import { readState } from '../../../base/api/read-state.ts';
 import { failoverTimeline } from '../../../cluster/ha/failover-timeline.ts';
@@ -46,7 +52,7 @@ export const ha_methods = {
     access: readsCluster,
     async run(member): Promise<{ time: number }> {
       await member.readBarrier(read_timeout_ms, true);
-      const leader = member.state.list('nodes').find((node) => node.member === member.leader.id());
+      const leader = member.state.list('nodes').find((node) => node.member === knownLeader(member));
       const { wall_s, age_ms = 0 } = member.liveNodes().get(leader?.uuid ?? '') ?? {};
       return { time: wall_s === undefined ? member.env.wall_s() : wall_s + age_ms / 1000 };
     },

@@ -1,10 +1,11 @@
 /** API methods on the Raft group and on the events that its log produces. */
+
 import * as z from 'zod';
 import type { Node } from '../../../../config/model.ts';
 import type { ClusterEvent, RaftStatus } from '../../../base/api/api-data.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
 import { modifiesCluster, readsHosts } from '../../../base/api/bearer.ts';
-import { needNode, read_timeout_ms } from '../../../base/api/member-calls.ts';
+import { knownLeader, needNode, read_timeout_ms } from '../../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
 import { PacedEvents } from '../../../base/api/paced-events.ts';
 import { readState } from '../../../base/api/read-state.ts';
@@ -67,7 +68,7 @@ export const raft_methods = {
 /** Refuses what consensus would, in the operator's words. */
 function checkNewLeader(member: Member, node: Node): void {
   const { configuration } = member.replica.status();
-  const leader = member.leader.id();
+  const leader = knownLeader(member);
   const refuse = (why: string) => {
     throw new ApiFailure('refused', `node ${node.name} ${why}`, 'skein node list -o name,role,voter');
   };

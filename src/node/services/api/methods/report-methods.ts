@@ -31,7 +31,7 @@ import type { Report, ReportOf } from '../../../../placement/reports.ts';
 import { type ApiContext, ApiFailure } from '../../../base/api/api-server.ts';
 import { readsHosts, readsPlans } from '../../../base/api/bearer.ts';
 import { FairQueue } from '../../../base/api/fair-queue.ts';
-import { needNode } from '../../../base/api/member-calls.ts';
+import { knownLeader, needNode } from '../../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../../base/api/method.ts';
 import { sizeOf } from '../../../base/api/paced.ts';
 import { readState } from '../../../base/api/read-state.ts';
@@ -192,7 +192,7 @@ export const report_methods = {
       await ctx.pace();
       const { cluster } = viewNow(member);
       await ctx.pace(sizeOf(cluster));
-      const leader = member.leader.id();
+      const leader = knownLeader(member);
       const leads = member.state.list('nodes').find((node) => node.member === leader)?.uuid;
       const nodes = cluster.nodes.map((node) => (node.uuid === leads ? { ...node, master: true } : node));
       return { cluster: { ...cluster, nodes } };
