@@ -337,6 +337,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/master-ip-handover.test.ts': { seconds: 100, covers: ['networks'] },
   'test/cluster/membership.test.ts': { seconds: 90, covers: ['membership'] },
   'test/cluster/reinstall.test.ts': { seconds: 95, covers: ['membership', 'mirror'] },
+  'test/cluster/two-networks.test.ts': { seconds: 160, covers: ['membership', 'mirror'] },
   'test/cluster/addresses.test.ts': { seconds: 120, covers: ['membership', 'mirror'] },
   'test/cluster/migration-speed.test.ts': { seconds: 50, covers: ['moves'], alone: true },
   'test/cluster/migration.test.ts': { seconds: 200, covers: ['kvm', 'moves'] },

@@ -181,6 +181,8 @@ class Player {
       case 'cut':
       case 'heal':
         return { do: act.do, ways: act.ways === 'all' ? all() : act.ways };
+      case 'unplug':
+      case 'plug':
       case 'delays':
       case 'registers':
       case 'join':

@@ -83,17 +83,27 @@ export class Cluster {
       await this.shows('node', name, { condition: 'member', voter: 'Y', drained: 'N' });
   }
 
+  async #problems(): Promise<readonly Problem[]> {
+    const { problems } = JSON.parse(await this.skein('alert', 'list', '--json')) as { problems: Problem[] };
+    // That warning only tells of a past event, and stays for ten minutes.
+    return problems.filter(({ kind }) => kind !== 'instance-failover');
+  }
+
+  async hasOnlyProblem(id: string): Promise<void> {
+    await this.#eventually(`${id} to be the only problem`, async () =>
+      assert.deepEqual(
+        (await this.#problems()).map((problem) => problem.id),
+        [id],
+      ),
+    );
+  }
+
   /** Waits until nothing is wrong, and the instance would survive the loss of its host. */
   async protects(instance: string): Promise<void> {
     await this.#allVote();
     await this.shows('instance', instance, { status: 'running', mirror: 'in sync' });
     await this.#eventually('`cluster verify` to pass', () => this.skein('cluster', 'verify'));
-    await this.#eventually('all problems to end', async () => {
-      const { problems } = JSON.parse(await this.skein('alert', 'list', '--json')) as { problems: Problem[] };
-      // That warning only tells of a past event, and stays for ten minutes.
-      const present = problems.filter(({ kind }) => kind !== 'instance-failover');
-      assert.deepEqual(present, []);
-    });
+    await this.#eventually('all problems to end', async () => assert.deepEqual(await this.#problems(), []));
     const { primary, secondary } = await this.roles(instance);
     await this.#eventually(`${instance} to be able to fail over`, async () =>
       assert.match(

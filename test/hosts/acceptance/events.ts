@@ -1,10 +1,12 @@
 /** The table of events. `judge.ts` makes the checks that they all share. */
 import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { SystemdHost } from '../support/systemd-hosts.ts';
 import { lostCommits } from './client.ts';
 import type { Role, Roles } from './cluster.ts';
 import { Guest } from './guest.ts';
 import { reboot, restartNetworking, withFullStorage, withoutAgents, withoutPower } from './hosts.ts';
+import { withManagementNetwork } from './management.ts';
 import type { Site } from './site.ts';
 
 /** The site, and its hosts by the roles that they had when the event began. */
@@ -127,6 +129,25 @@ async function hangPrimary({ cluster, guest, client, primary, secondary }: Scene
   }
 }
 
+/** Longer than the failover timeout, so that a cluster without leases would have paused or moved the guest. */
+const outage_ms = 40_000;
+
+async function loseManagementSwitch({ cluster, guest, client, primary, third }: Scene): Promise<void> {
+  await withManagementNetwork(cluster, async (setFailed) => {
+    setFailed(true);
+    await Promise.all([sleep(outage_ms), cluster.hasOnlyProblem('path-failing/primary-network')]);
+    await client.commits();
+    await cluster.shows('instance', guest.name, {
+      status: 'running',
+      pnode: primary.name,
+      mirror: 'in sync',
+    });
+    await cluster.shows('node', third.name, { flags: 'leader' });
+    setFailed(false);
+    await cluster.protects(guest.name);
+  });
+}
+
 export const events: readonly Event[] = [
   { name: 'migration', leader: 'third', connection: 'survives', happen: migrate },
   { name: 'backup and restore', leader: 'third', connection: 'survives', happen: backUpAndRestore },
@@ -179,6 +200,12 @@ export const events: readonly Event[] = [
     leader: 'primary',
     connection: 'survives',
     happen: ({ primary }) => restartNetworking(primary),
+  },
+  {
+    name: 'loss of the management switch',
+    leader: 'third',
+    connection: 'survives',
+    happen: loseManagementSwitch,
   },
   { name: 'full disk on the primary', leader: 'third', connection: 'survives', happen: fillPrimary },
   { name: 'full disk on the secondary', leader: 'third', connection: 'survives', happen: fillSecondary },

@@ -28,6 +28,8 @@ export interface Container {
   run(argv: readonly string[], timeout_ms?: number): Promise<string>;
   /** The same for a shell command. */
   sh(command: string): Promise<string>;
+  /** Its init process, as this machine sees it. */
+  pid(): number;
   /** Its root directory, as this machine sees it while the container runs. */
   root(): string;
   /** A path that reaches the mounts of the option `mounts`, which this machine does not see otherwise. */
@@ -209,6 +211,7 @@ export async function bootContainer(
     sh,
     stop,
     mounted: (path) => `/proc/${nspawn.pid}/root${path}`,
+    pid: () => Number(initPid()),
     root: () => `/proc/${initPid()}/root`,
     isRunning: () => nspawn.exitCode === null && nspawn.signalCode === null,
   };
