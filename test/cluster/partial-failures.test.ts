@@ -8,7 +8,7 @@ import { allMembers, cli, cliOk, keeperPid, suiteLab, waitUntil } from './suppor
 import { guestProcesses, runsOnce } from './support-guest.ts';
 
 describe('partial failures', { skip: process.getuid?.() !== 0 && 'needs root', timeout: 600_000 }, () => {
-  const lab = suiteLab({ hypervisor: 'kvm', lease: 'default' });
+  const lab = suiteLab({ hypervisor: 'kvm', lease: 'default', own_address_only: false });
   const ok = (line) => cliOk(lab(), 'n1', line.split(' '));
   const on = (node, script) =>
     runTool(['nsenter', `--target=${keeperPid(lab(), node)}`, '--mount', '--net', 'sh', '-euc', script]);
