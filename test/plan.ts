@@ -379,7 +379,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/torture.test.ts': { seconds: 70, covers: ['consensus'] },
   'test/cluster/tutorial.test.ts': { seconds: 320, covers: ['commands', 'burnin'] },
   'test/cluster/slow-reload.test.ts': { seconds: 240, covers: ['upgrades'] },
-  'test/cluster/partial-failures.test.ts': { seconds: 150, covers: ['health', 'moves'] },
+  'test/cluster/partial-failures.test.ts': { seconds: 110, covers: ['health', 'moves'] },
   'test/cluster/killed-guests.test.ts': { seconds: 145, covers: ['instances', 'networks'] },
   'test/cluster/upgrade-from-level-3.test.ts': { seconds: 130, covers: ['upgrades'] },
   'test/cluster/upgrade-from-level-4.test.ts': { seconds: 130, covers: ['upgrades'] },
