@@ -6,7 +6,18 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { runTool } from '../../cli/lab/run-tool.ts';
 import { missingForNamespaces } from '../../src/drivers/testing/in-namespace.ts';
-import { allMembers, cli, cliOk, holdsMasterIp, leaderOf, othersThan, sleep, statusOf, suiteLab, waitUntil } from './support.ts';
+import {
+  allMembers,
+  cli,
+  cliOk,
+  holdsMasterIp,
+  leaderOf,
+  othersThan,
+  sleep,
+  statusOf,
+  suiteLab,
+  waitUntil,
+} from './support.ts';
 import { MasterIpWatch } from './support-master-ip.ts';
 
 const skip = await missingForNamespaces('nft');
@@ -21,7 +32,8 @@ describe('the master IP in a cluster with two networks', { skip, timeout: 600_00
   const skein = (line: string): Promise<string> => cliOk(lab(), 'n1', line.split(' '));
   const inside = (namespace: string, commands: string): Promise<string> =>
     runTool(['ip', 'netns', 'exec', namespace, 'sh', '-ec', commands]);
-  const on = (name: string, commands: string): Promise<string> => inside(lab().node(name).namespace!, commands);
+  const on = (name: string, commands: string): Promise<string> =>
+    inside(lab().node(name).namespace!, commands);
   const term = async (): Promise<number> => (await statusOf(lab(), 'n1'))!.term;
 
   async function isServedBy(name: string): Promise<void> {
@@ -57,7 +69,8 @@ describe('the master IP in a cluster with two networks', { skip, timeout: 600_00
       );
       await inside(client, `ip link set to-${name} master second up`);
     }
-    for (const [index, name] of names.entries()) await skein(`node modify --force --secondary-ip 10.78.0.${index + 1} ${name}`);
+    for (const [index, name] of names.entries())
+      await skein(`node modify --force --secondary-ip 10.78.0.${index + 1} ${name}`);
     await allMembers(lab(), 'n1');
     for (const name of names)
       await waitUntil(async () => {
@@ -82,7 +95,10 @@ describe('the master IP in a cluster with two networks', { skip, timeout: 600_00
     const [, able] = othersThan(lab(), old);
     for (const name of names) await on(name, 'ip link set up0 down');
     await waitUntil(
-      async () => /master IP .*: no uplink of the bridge br0 has a carrier/.test((await cli(lab(), old, ['cluster', 'verify'])).stdout),
+      async () =>
+        /master IP .*: no uplink of the bridge br0 has a carrier/.test(
+          (await cli(lab(), old, ['cluster', 'verify'])).stdout,
+        ),
       'verify to report it',
     );
     // Nothing must happen for longer than the leader's patience.
@@ -94,7 +110,9 @@ describe('the master IP in a cluster with two networks', { skip, timeout: 600_00
 
   test('a leader that has a carrier but is cut off from that network hands over', async () => {
     const old = await leaderOf(lab());
-    const chains = ['prerouting', 'postrouting'].map((hook) => `chain ${hook} { type filter hook ${hook} priority 0; policy drop; };`);
+    const chains = ['prerouting', 'postrouting'].map(
+      (hook) => `chain ${hook} { type filter hook ${hook} priority 0; policy drop; };`,
+    );
     await handsOver(old, () => on(old, `nft 'table bridge cut { ${chains.join(' ')} }'`));
     await on(old, 'nft delete table bridge cut');
   });

@@ -69,7 +69,9 @@ describe('guests on a private network', { skip, timeout: 600_000 }, () => {
 
   /** Only the host's own processes see the namespaces that its agent has mounted. */
   function inNetwork(name: string, script: string): Promise<string> {
-    const servers = hostProcesses(lab().node(name)).filter(({ pid }) => commandLine(pid).includes('--interface=lan'));
+    const servers = hostProcesses(lab().node(name)).filter(({ pid }) =>
+      commandLine(pid).includes('--interface=lan'),
+    );
     return runTool(['nsenter', '--target', String(servers[0]!.pid), '--net', 'sh', '-ec', script]);
   }
 
@@ -190,7 +192,9 @@ describe('guests on a private network', { skip, timeout: 600_000 }, () => {
 
   test('the tunnel, NAT and the link to the name servers are restored, with events on every node', async (t) => {
     const texts: string[] = [];
-    const following = lab().node('n2').call('events', {}, { timeout_ms: null, signal: t.signal, onEvent: ({ text }) => texts.push(text) });
+    const following = lab()
+      .node('n2')
+      .call('events', {}, { timeout_ms: null, signal: t.signal, onEvent: ({ text }) => texts.push(text) });
     following.catch(() => undefined);
     const device = (prefix: string): string => `$(ip -br link | grep -o '^${prefix}[0-9a-f]*')`;
     for (const [where, script, expected] of [
@@ -216,10 +220,13 @@ describe('guests on a private network', { skip, timeout: 600_000 }, () => {
   test('a guest whose bridge is gone is reported by verify, an alert and why, until the bridge is back', async () => {
     const addBridge = () => onHost('n2', 'ip link add br1 up type bridge');
     await addBridge();
-    await skein('instance add -t diskless -o noop --no-install --no-start -B memory=16m --net 0:link=br1 -n n2 lone');
+    await skein(
+      'instance add -t diskless -o noop --no-install --no-start -B memory=16m --net 0:link=br1 -n n2 lone',
+    );
     await skein('instance start lone');
     await onHost('n2', 'ip link del br1');
-    const isAlerted = async () => (await skein('alert list')).includes('cannot restore the network of 1 running instance');
+    const isAlerted = async () =>
+      (await skein('alert list')).includes('cannot restore the network of 1 running instance');
     await waitUntil(isAlerted, 'the alert');
     assert.match(await skein('instance why lone'), /cannot restore \(NIC 0\): bridge br1 does not exist/);
     const { code, stdout } = await cli(lab(), 'n1', ['cluster', 'verify']);

@@ -41,13 +41,24 @@ async function assertRestored(damage, expected, again = restore) {
 
 async function assertTraffic() {
   for (const guest of host.guests) await guest.linkIsUp();
-  const to = (from, { addresses }, port, allowed) => ({ from, address: addresses[0], protocol: 'tcp', port, allowed });
+  const to = (from, { addresses }, port, allowed) => ({
+    from,
+    address: addresses[0],
+    protocol: 'tcp',
+    port,
+    allowed,
+  });
   await host.probe([to(a, b, 80, true), to(a, b, 22, false), to(r, b, 80, true), to(a, r, 22, true)]);
 }
 
 /** A guest with only a tap, for what needs no packets. */
 async function lone(modes, fields) {
-  const networks = new GuestNetworks({ run_dir: '/run/lone', modes, services: [], onWarning: () => undefined });
+  const networks = new GuestNetworks({
+    run_dir: '/run/lone',
+    modes,
+    services: [],
+    onWarning: () => undefined,
+  });
   const nic = nicSpec(fields);
   const mode = networks.modes.get(nic.mode);
   await mode.up('vm', nic, []);
@@ -119,17 +130,20 @@ await inNamespaces(import.meta.url, ['nft', 'tc', 'ping', 'ovsdb-server'], () =>
       }
     });
 
-    await t.test('a filter of release 0.2.0 whose rules are gone stays closed until they are known', async () => {
-      await sh('rm /run/skein/filters/nic-b/plan.json');
-      await host.restartAgent();
-      await sh('nft flush ruleset', filter.namespace);
-      assert.match(await restore(), /^b: cannot restore NIC 0: .*until this node has a lease$/);
-      assert.match(await sh(`ip link show ${b.tap}`), /state DOWN/);
-      await host.update();
-      assert.equal(await restore(), '');
-      assert.deepEqual(host.networks.problems.brokenNics(), []);
-      await assertTraffic();
-    });
+    await t.test(
+      'a filter of release 0.2.0 whose rules are gone stays closed until they are known',
+      async () => {
+        await sh('rm /run/skein/filters/nic-b/plan.json');
+        await host.restartAgent();
+        await sh('nft flush ruleset', filter.namespace);
+        assert.match(await restore(), /^b: cannot restore NIC 0: .*until this node has a lease$/);
+        assert.match(await sh(`ip link show ${b.tap}`), /state DOWN/);
+        await host.update();
+        assert.equal(await restore(), '');
+        assert.deepEqual(host.networks.problems.brokenNics(), []);
+        await assertTraffic();
+      },
+    );
 
     await t.test('a stop that overtakes a round is not undone', async () => {
       await sh(`ip link set ${a.tap} nomaster`);
@@ -139,7 +153,11 @@ await inNamespaces(import.meta.url, ['nft', 'tc', 'ping', 'ovsdb-server'], () =>
 
   test('rate limits are restored, an opponent is reported, and so is a deleted tap', async () => {
     const rates = { in_bit_s: 1_000_001, out_bit_s: 40e9 };
-    const { networks, nic, mode, again, tap } = await lone([createBridgedNetworkDriver()], { mode: 'bridged', link: 'br0', rates });
+    const { networks, nic, mode, again, tap } = await lone([createBridgedNetworkDriver()], {
+      mode: 'bridged',
+      link: 'br0',
+      rates,
+    });
     for (const script of [
       `tc qdisc del dev ${tap} clsact`,
       `tc filter del dev ${tap} egress`,
@@ -172,9 +190,14 @@ await inNamespaces(import.meta.url, ['nft', 'tc', 'ping', 'ovsdb-server'], () =>
 
   test("an administrator's script runs again only when the tap has lost its bridge", async () => {
     const script = '/run/vif';
-    writeFileSync(script, '#!/bin/sh\necho >>/run/calls; ip link set "$INTERFACE" master own up; true\n', { mode: 0o755 });
+    writeFileSync(script, '#!/bin/sh\necho >>/run/calls; ip link set "$INTERFACE" master own up; true\n', {
+      mode: 0o755,
+    });
     await sh('ip link add own up type bridge');
-    const { nic, mode, again, tap } = await lone([createBridgedNetworkDriver({ script })], { mode: 'bridged', link: 'br0' });
+    const { nic, mode, again, tap } = await lone([createBridgedNetworkDriver({ script })], {
+      mode: 'bridged',
+      link: 'br0',
+    });
     assert.equal(readFileSync('/run/calls', 'utf8'), '\n');
     await sh('ip link del own');
     assert.match(await again(), /cannot restore NIC 0: own was removed/);
@@ -187,8 +210,18 @@ await inNamespaces(import.meta.url, ['nft', 'tc', 'ping', 'ovsdb-server'], () =>
   test('VLANs on a bridge', async (t) => {
     const bridge = 'ip link add br1 up type bridge vlan_filtering 1; ip link set wire master br1';
     await sh('ip link add wire type veth peer name far');
-    if (!(await sh(bridge).then(() => true, () => false))) return t.skip('the bridges of this kernel do not filter VLANs');
-    const { nic, mode, again, tap } = await lone([createBridgedNetworkDriver()], { mode: 'bridged', link: 'br1', vlan: '.10:20' });
+    if (
+      !(await sh(bridge).then(
+        () => true,
+        () => false,
+      ))
+    )
+      return t.skip('the bridges of this kernel do not filter VLANs');
+    const { nic, mode, again, tap } = await lone([createBridgedNetworkDriver()], {
+      mode: 'bridged',
+      link: 'br1',
+      vlan: '.10:20',
+    });
     const before = await sh(`bridge vlan show dev wire; bridge vlan show dev ${tap}`);
     await assertRestored(sh(`bridge vlan add dev ${tap} vid 1`), /its VLANs were changed/, again);
     await assertRestored(sh('bridge vlan del dev wire vid 20'), /an uplink of br1/, again);

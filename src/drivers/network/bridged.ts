@@ -4,6 +4,7 @@ import { DriverError } from '../types.ts';
 import { type Vlans, vlanIds } from '../vlan.ts';
 import { listed, mtuOf, run } from './host-commands.ts';
 import { type Device, isUp, type Listing } from './restore/listing.ts';
+import { setLink } from './restore/set-link.ts';
 import { createTapDriver, isGuestInterface, type TapOptions, vlansOf } from './tap.ts';
 import type { BridgeState, Bridges, Fault, NetworkDriver, NicLink, NicSpec } from './types.ts';
 
@@ -107,7 +108,7 @@ async function vlansListed(port: string, host: Listing): Promise<PortVlans['vlan
 }
 
 /** Whether a port is in these VLANs and in no other. Pure. */
-export function isInVlans(present: PortVlans['vlans'], vlans: Vlans): boolean {
+function isInVlans(present: PortVlans['vlans'], vlans: Vlans): boolean {
   const ids = new Set(vlanIds(vlans));
   const isRight = ({ vlan, flags = [] }: PortVlans['vlans'][number]): boolean => {
     // A VLAN that is listed both ways was last added as a tagged one.
@@ -135,7 +136,7 @@ async function inspect(tap: Device, nic: NicSpec, host: Listing): Promise<readon
   const is_joined = tap.master === link && isUp(tap);
   const text = tap.master === link ? `${tap.ifname} was down` : `it was not on bridge ${link}`;
   if (nic.vlan === '') {
-    const restore = () => run('ip', 'link', 'set', 'dev', tap.ifname, 'master', link, 'up');
+    const restore = () => setLink(tap.ifname, 'master', link, 'up');
     return is_joined ? faults : [...faults, { text, restore }];
   }
   // Without filtering, the guest would be in every VLAN.

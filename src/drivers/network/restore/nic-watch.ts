@@ -11,7 +11,7 @@ import { Listing } from './listing.ts';
 import { Rotation } from './rotation.ts';
 
 /** Each restoration mostly waits for the kernel, but starting hundreds of programs at once would stall the agent. */
-const parallel = 8;
+const parallel = 16;
 const filters_per_round = 3;
 /** After so many failures with the same faults, the next attempt waits. */
 const prompt_attempts = 3;

@@ -1,4 +1,7 @@
-/** Looking into a namespace costs programs, so only a few namespaces are due in each round. */
+/**
+ * Looking into a namespace costs programs, so only a few namespaces are due in each round. If two rounds cannot cover
+ * them all, a change is not found promptly anyway, and a single one is due.
+ */
 export class Rotation {
   readonly #per_round: number;
   #next = 0;
@@ -9,7 +12,8 @@ export class Rotation {
 
   due<T>(items: readonly T[]): ReadonlySet<T> {
     const first = this.#next < items.length ? this.#next : 0;
-    const due = [...items.slice(first), ...items.slice(0, first)].slice(0, this.#per_round);
+    const count = items.length > 2 * this.#per_round ? 1 : this.#per_round;
+    const due = [...items.slice(first), ...items.slice(0, first)].slice(0, count);
     this.#next = (first + due.length) % Math.max(1, items.length);
     return new Set(due);
   }
