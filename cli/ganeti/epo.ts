@@ -22,7 +22,7 @@ interface EpoOptions extends SubmitOptions {
   readonly powerDelay?: string;
 }
 
-const fields = ['name', 'group', 'master', 'voter', 'offline', 'ndparams'];
+const fields = ['name', 'group', 'master', 'voter', 'offline', 'ndparams', 'bmc'];
 
 /** Nodes named, or those of groups, or all. */
 async function chosen(
@@ -46,7 +46,7 @@ async function checkOff(session: Session, off: readonly Row[]): Promise<void> {
       `${left.length} of ${voters.length} voting nodes would be left: too few for a quorum, so the cluster could not power the nodes on again`,
       'select fewer nodes, or shut down the hosts directly; everything restarts automatically when they are back',
     );
-  const without = off.find(({ ndparams }) => !(ndparams as Row).oob_program);
+  const without = off.find(({ ndparams, bmc }) => !bmc && !(ndparams as Row).oob_program);
   if (without)
     throw new CliError(
       `node ${without.name} has no out-of-band script`,

@@ -14,6 +14,7 @@ import { disk_roles } from './disks/state-disks.ts';
 import { default_hvparams } from './hypervisors/index.ts';
 import { cluster_key } from './keys.ts';
 import type { Cluster, Disk, Instance, Nic, Node, NodeGroup, Params } from './model.ts';
+import { bmcUrl } from './nodes/bmc.ts';
 import type { TableReader } from './store/table-reader.ts';
 
 /** `debian+minimal` is variant `minimal` of the OS `debian`. */
@@ -117,8 +118,12 @@ export function fillNdParams(
   return { ...default_ndparams, ...cluster.ndparams, ...group.ndparams, ...node.ndparams };
 }
 
-/** Path of the out-of-band program that filled node parameters name; '' for none. `!` takes an inherited one away. */
-export function oobProgram(filled: Params): string {
+/**
+ * The URL of the node's BMC if it has one, and otherwise the path of the out-of-band program that filled node parameters
+ * name; '' for none. `!` takes an inherited program away.
+ */
+export function oobProgram(filled: Params, node?: Pick<Node, 'bmc'>): string {
+  if (node?.bmc) return bmcUrl(node.bmc);
   const program = String(filled.oob_program ?? '');
   return program === '!' ? '' : program;
 }

@@ -34,6 +34,7 @@ function availability(row: Row): readonly Fact[] {
     ['Last heartbeat', typeof row.heard_ms === 'number' ? `${(row.heard_ms / 1000).toFixed(1)} s ago` : ''],
     ['Fencing', fencing],
     ['Confirmed off', confirmed_by],
+    ['BMC', String(row.bmc ?? '')],
     ['Powered', yesNo(row.powered)],
     ['Master capable', yesNo(row.master_capable)],
     ['VM capable', yesNo(row.vm_capable)],

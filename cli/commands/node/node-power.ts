@@ -36,9 +36,7 @@ function addCommon(command: Command): Command {
 
 export function describePower(command: Command): Command {
   return addCommon(command)
-    .description(
-      'control or query the power of nodes through their out-of-band script (node parameter oob_program)',
-    )
+    .description('control or query the power of nodes through their BMC or out-of-band script')
     .argument('<on|off|cycle|status>', 'off and cycle are refused for the leader')
     .argument('[nodes...]', 'the nodes (default for on and status: all)')
     .option('-f, --force', 'do not ask for confirmation before off and cycle')

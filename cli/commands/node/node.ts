@@ -18,6 +18,7 @@ import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 import { registerRestricted } from '../cluster/remote-commands.ts';
+import { registerBmc } from './node-bmc.ts';
 import { type ConfirmOffOptions, confirmOffCommand, describeConfirmOff } from './node-confirm-off.ts';
 import {
   type DrainOptions,
@@ -252,6 +253,7 @@ export const register: Register = (program, wrap) => {
       powerCommand(session, word, names, options),
     ),
   );
+  registerBmc(node, wrap);
   describeHealth(addExamples(node.command('health'), 'skein node health n2')).action(
     wrap((session, names: string[], options: PowerOptions) => healthCommand(session, names, options)),
   );

@@ -153,8 +153,15 @@ export const node_commands = {
       if (machine && command.boot === node.boot && !node.machine)
         draft.put('nodes', node.uuid, { ...node, machine });
       if (command.boot <= node.boot) return node.boot;
-      const { powered: _, word: __, machine: ___, ...rest } = node;
-      const booted = { ...rest, boot: command.boot, ...(machine && { machine }) };
+      const { powered: _, word: __, machine: former, bmc, ...rest } = node;
+      // The BMC of the former machine would report that this node is off while it runs.
+      const has_moved = Boolean(former?.id && machine?.id && former.id !== machine.id);
+      const booted = {
+        ...rest,
+        boot: command.boot,
+        ...(machine && { machine }),
+        ...(bmc && !has_moved && { bmc }),
+      };
       const is_back =
         isPlannedDown(node) && levelHas(draft.cluster().feature_level, 'a shutdown that ends with a boot');
       draft.put(

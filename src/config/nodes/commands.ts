@@ -4,6 +4,7 @@ import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { mergeUnique } from '../store/merge-unique.ts';
 import { ballooning_commands } from './apply-ballooning.ts';
+import { bmc_commands } from './apply-bmc.ts';
 import { group_commands } from './apply-group.ts';
 import { join_commands } from './apply-join.ts';
 import { node_commands } from './apply-node.ts';
@@ -12,6 +13,7 @@ import { setsBallooning } from './balloon-parameters.ts';
 
 export const commands = mergeUnique([
   ballooning_commands,
+  bmc_commands,
   group_commands,
   join_commands,
   node_commands,
@@ -19,6 +21,8 @@ export const commands = mergeUnique([
 ]);
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  if (level < 6 && [...draft.values('nodes')].some(({ bmc }) => bmc))
+    yield [9, 'nodes with a BMC; run skein node bmc remove for each'];
   if (level < 5 && hasShutdownState(draft)) yield [9, 'hosts that are shutting down; start them again first'];
   if (level >= 3) return;
   for (const { ndparams } of [draft.cluster(), ...draft.values('groups'), ...draft.values('nodes')])

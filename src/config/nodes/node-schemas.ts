@@ -50,6 +50,28 @@ export const cpuSupport = z.strictObject({
   flags: cpuWords,
 });
 
+/** Fence agents read one option from each line, and `fence_ipmilan` splits some of them as a shell does. */
+const plainWord = (pattern: RegExp, expected: string) =>
+  z.string().max(255).regex(pattern, `expected ${expected}`);
+
+/** How to reach the management controller of a node's host. */
+export const bmc = z.strictObject({
+  protocol: z.enum(['ipmi', 'redfish']),
+  host: plainWord(/^[0-9a-z:][0-9a-z.:-]*$/, 'a host name or an IP address'),
+  /** What `host` stood for when it was set. A failover must not depend on DNS, or follow it to another machine. */
+  ip: is.ip,
+  port: z.int().min(1).max(65_535),
+  user: plainWord(/^[!#-~]([ -~]*[!#-~])?$/, 'printable ASCII characters'),
+  /** It is sealed. */
+  password: is.text,
+  /** IPMI: the cipher suite. */
+  cipher: z.exactOptional(z.int().min(1).max(17)),
+  /** Redfish: the path of the computer system. */
+  system: z.exactOptional(plainWord(/^\/[\w.~:+%/-]+$/, 'a path such as /redfish/v1/Systems/1')),
+  /** Redfish: the SHA-256 of the only certificate that is trusted. Without it, the host's authorities are. */
+  fingerprint: z.exactOptional(plainWord(/^[0-9a-f]{64}$/, 'a SHA-256 fingerprint')),
+});
+
 /** The machine that a host runs on, and the boot of its kernel. */
 export const machine = z.strictObject({
   /** From its firmware; '' if it has no identity. */
@@ -202,6 +224,8 @@ export const node = z.strictObject({
   boot: is.count,
   /** Where that boot runs. It is recorded from feature level 6. */
   machine: z.exactOptional(machine),
+  /** It takes the place of the node parameter `oob_program` (feature level 6). */
+  bmc: z.exactOptional(bmc),
   health: nodeHealth,
   health_since: is.time,
   health_reason: is.text,

@@ -20,6 +20,7 @@ export type PowerOff = NonNullable<Node['power_off']>;
 export type Noted = NonNullable<Node['noted']>;
 export type Ailing = NonNullable<Node['ailing']>;
 export interface CpuSupport extends Infer<typeof schemas.cpuSupport> {}
+export interface Bmc extends Infer<typeof schemas.bmc> {}
 export interface Machine extends Infer<typeof schemas.machine> {}
 export interface NodeNote extends Infer<typeof schemas.nodeNote> {}
 export interface WatchdogTest extends Infer<typeof schemas.watchdogTest> {}

@@ -1,4 +1,5 @@
 /** The driver interface for rebooting hosts and out-of-band power control. */
+import type { Bmc } from '../../config/nodes/tables.ts';
 
 export type OobCommand = 'power-on' | 'power-off' | 'power-cycle' | 'power-status' | 'health';
 
@@ -10,7 +11,29 @@ export type OobPayload =
   | readonly (readonly [string, (typeof oob_health_states)[number]])[]
   | null;
 
+/** Where Debian installs the programs that each protocol needs. The first is its fence agent. */
+export const bmc_programs = {
+  ipmi: ['/usr/sbin/fence_ipmilan', '/usr/bin/ipmitool'],
+  redfish: ['/usr/sbin/fence_redfish'],
+} as const;
+
+/** A BMC as the state holds it, but with its password in the clear. */
+export type BmcLogin = Bmc;
+
+/** No error of it contains the password. */
+export interface BmcDriver {
+  /**
+   * Logs in to a BMC that is about to be set, and adds what later calls need: its IP address, and its cipher suite or system.
+   * @throws DriverError unless it tells whether its host has power
+   */
+  discover(given: Omit<BmcLogin, 'ip'>): Promise<{ readonly bmc: BmcLogin; readonly powered: boolean }>;
+  /** Carries out a command of Ganeti's out-of-band interface. @throws DriverError unless the outcome is certain */
+  run(bmc: BmcLogin, command: OobCommand, timeout_ms: number): Promise<OobPayload>;
+}
+
 export interface PowerDriver {
+  /** Absent on a simulated host. */
+  readonly bmc?: BmcDriver;
   /**
    * Runs the operator's program that reboots this host, `PROGRAM NODE`. The host may be gone before this resolves.
    * @param hard `PROGRAM NODE hard`: at once, whatever runs there

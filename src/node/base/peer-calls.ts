@@ -156,6 +156,8 @@ export interface PeerMethods {
   // Requests that the local API forwards to another node.
   'firewall.counters': { params: { nics: readonly string[]; skip_zeros: boolean }; result: CounterReport };
   'firewall.drops': { params: { nics: readonly string[]; cursor: string }; result: DropReport };
+  /** Whether this node can ask the BMC of another, as it must when it leads. The result is why not, or null. */
+  'bmc.check': { params: { node: string }; result: string | null };
   'firewall.enforced': {
     params: { index: number };
     result: { nics: readonly EnforcedNic[]; problems: readonly string[] };

@@ -1,4 +1,5 @@
 /** Follows this member's Raft role: while it leads, it runs the leader's duties and holds the master IP. */
+
 import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
 import type { KeeperClient } from '../../keeper/keeper-client.ts';
 import { within } from '../../runtime/within.ts';
@@ -11,6 +12,7 @@ import { type MasterWatch, startMasterWatch } from '../cluster/leader/master-wat
 import type { HostAdmission } from '../cluster/membership/host-admission.ts';
 import type { MemberFile } from '../cluster/membership/member-file.ts';
 import { tellRemoved } from '../cluster/membership/tell-removed.ts';
+import { isPowered, outOfBand } from '../local/admin/out-of-band.ts';
 import type { EventHooks } from '../local/hooks/event-hooks.ts';
 import type { EventLog } from '../services/api/events.ts';
 import type { LeaderDutiesDeps } from './leader-duties.ts';
@@ -52,6 +54,7 @@ export interface LeadershipDeps
   readonly drivers: Pick<Drivers, 'master_ip' | 'power' | 'paths'>;
   readonly events: Pick<EventLog, 'note'>;
   readonly event_hooks: EventHooks;
+  unseal(sealed: string): string;
   readonly admission: Pick<HostAdmission, 'isOnOtherMachine' | 'noteUnconfirmed'>;
 }
 
@@ -72,6 +75,7 @@ export interface Leadership {
 export function startLeadership(deps: LeadershipDeps): Leadership {
   const { env, options, file, keeper, drivers, machine, replica, mesh, events, event_hooks } = deps;
   const { state } = machine;
+  const power_world = { state, drivers, unseal: deps.unseal };
   let duties: LeaderDuties | null = null;
   let closing = false;
   let leaderless_since_ms: number | null = env.now_ms();
@@ -176,9 +180,9 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
           mesh_since_ms: deps.mesh_since_ms,
           memberRemoved: (member) => tellRemoved({ env, mesh, state }, member),
           onUnconfirmed: (uuid) => deps.admission.noteUnconfirmed(uuid),
-          isPowered: (program, node) => drivers.power.isPowered(program, node),
+          isPowered: (program, node) => isPowered(power_world, program, node),
           async powerOff(program, node) {
-            await drivers.power.outOfBand(program, 'power-off', node, power_off_timeout_ms);
+            await outOfBand(power_world, program, 'power-off', node, power_off_timeout_ms);
           },
           crash: deps.crash,
           services: deps.services,

@@ -28,6 +28,7 @@ import { createOsDriver } from '../../drivers/os/os-driver.ts';
 import { createPortDriver } from '../../drivers/paths/port-driver.ts';
 import { target_signs } from '../../drivers/paths/target-signs.ts';
 import { tunnel_driver } from '../../drivers/paths/tunnel-driver.ts';
+import { createBmcDriver } from '../../drivers/power/bmc/bmc-driver.ts';
 import { createPowerDriver } from '../../drivers/power/power-driver.ts';
 import { createSiteLinkDriver } from '../../drivers/site-link/link-driver.ts';
 import { createStorageDrivers } from '../../drivers/storage/registry.ts';
@@ -138,11 +139,14 @@ export function createDrivers(
       timeout_ms: master_script_timeout_ms,
       onWarning: (text) => env.log('warn', 'master IP script warning', { text }),
     }),
-    power: createPowerDriver({
-      reboot_program: options.reboot_program,
-      poweroff_program: options.poweroff_program,
-      timeout_ms: power_program_timeout_ms,
-    }),
+    power: {
+      ...createPowerDriver({
+        reboot_program: options.reboot_program,
+        poweroff_program: options.poweroff_program,
+        timeout_ms: power_program_timeout_ms,
+      }),
+      bmc: createBmcDriver(join(options.data_dir, 'bmc')),
+    },
     health: createHealthDriver({
       program: options.health_program,
       program_timeout_ms: health_program_timeout_ms,

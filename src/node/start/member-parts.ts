@@ -86,6 +86,7 @@ export function startParts(core: MemberCore) {
   const event_hooks = createEventHooks(hook_deps);
   const leadership: Leadership = startLeadership({
     ...core,
+    unseal: node.secrets.unseal,
     askSite: node.world.sites.ask,
     checkStandbys: (questions, max_age_ms) => checkStandbys(site_world, questions, max_age_ms),
     event_hooks,

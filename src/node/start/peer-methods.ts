@@ -5,6 +5,7 @@ import type { ActionWorld } from '../base/steps/types.ts';
 import type { Mesh } from '../base/typed-mesh.ts';
 import { serveCommands } from '../local/admin/command-server.ts';
 import { verifyNode } from '../local/admin/node.ts';
+import { bmcProblem } from '../local/admin/out-of-band.ts';
 import { serveBackupDirectories } from '../local/backups/stores.ts';
 import { serveDiskReads } from '../local/disks/disk-copy.ts';
 import { hasMarker, marker_method } from '../local/disks/node-storage.ts';
@@ -58,6 +59,7 @@ export function serveNodeMethods({
     await waitApplied(index, catch_up_timeout_ms);
     return { nics: await enforcedNics(), problems: drivers.guest_networks?.problems.list() ?? [] };
   });
+  mesh.handle('bmc.check', (_from, { node }) => catchUp().then(() => bmcProblem(world, node)));
   mesh.handle(marker_method, async (_from, { name }) => hasMarker(world, String(name)));
   mesh.handle('os.list', () => drivers.os.list());
   mesh.handle('storage.providers', async () =>

@@ -41,7 +41,7 @@ export async function needRebootPrograms(
     const node = needNode(state, uuid);
     const path = ports.live(uuid)?.no_reboot_program;
     if (by === 'program' && path !== undefined) return `node ${node.name} has no executable ${path}`;
-    const program = oobProgram(fillNdParams(clusterOf(state), needGroup(state, node.group), node));
+    const program = oobProgram(fillNdParams(clusterOf(state), needGroup(state, node.group), node), node);
     return by === 'oob' && program === '' ? `node ${node.name} has no out-of-band script` : [];
   });
   if (lacking.length === 0) return;
@@ -144,7 +144,7 @@ function helpersOf(ctx: RunContext, targets: readonly Target[], by: RebootBy): r
     const node = ctx.state.get('nodes', uuid);
     const group = node && ctx.state.get('groups', node.group);
     const filled: Params = node && group ? fillNdParams(cluster, group, node) : {};
-    const program = oobProgram(filled);
+    const program = oobProgram(filled, node);
     if (program === '')
       return {
         problem: `node ${name} has no out-of-band script; set one: skein node modify ${name} --node-parameters oob_program=/path`,

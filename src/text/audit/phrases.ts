@@ -180,6 +180,8 @@ const methods = {
   'job.cancel': 'cancel {job:#job}',
   'job.hold': 'pause {job:#job}',
   'job.priority': 'change the priority of {job:#job}[ to {#priority}]',
+  'node.bmc-remove': 'remove the BMC of {node:node}',
+  'node.bmc-set': 'set the BMC of {node:node}',
   'node.command': 'run a command on {node:node}',
   'node.copy-file': 'copy {file:#path} to {node:node}',
   'node.vouch': 'confirm that {node:node} is off',

@@ -91,6 +91,8 @@ const refusals = `
   instance verify-disks web !! web
   instance eject web !! CD-ROM
   node powercycle -f ghost !! ghost
+  node bmc set ghost ipmi://127.0.0.1 --user admin --password-file $DIR/key !! ghost
+  node bmc remove n2 !! has no BMC
   node fence-test -f ghost !! ghost
   node confirm-off -f n2 --reason test !! n2
   node remove -f n1 !! web

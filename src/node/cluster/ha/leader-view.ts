@@ -103,7 +103,7 @@ export function createLeaderView(deps: LeaderViewDeps): LeaderView {
     return state.list('nodes').flatMap((node) => {
       if (!isSuspect(seen, node.uuid)) return [];
       const group = state.get('groups', node.group);
-      const program = group === undefined ? '' : oobProgram(fillNdParams(cluster, group, node));
+      const program = group === undefined ? '' : oobProgram(fillNdParams(cluster, group, node), node);
       return [{ uuid: node.uuid, name: node.name, boot: node.boot, program }];
     });
   }

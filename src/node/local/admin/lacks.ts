@@ -10,6 +10,7 @@ import { fillNdParams, oobProgram } from '../../../config/params.ts';
 import { sameData } from '../../../config/store/canonical.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import { takesParameter } from '../../../drivers/os/os-definition.ts';
+import { bmc_programs } from '../../../drivers/power/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import { clusterOf, needGroup, needNode } from '../../../ops/opcodes/common/lookup.ts';
 import type { NodeVerifyReport } from '../../../ops/verbs/host-verbs.ts';
@@ -122,7 +123,11 @@ async function lackedOs(world: ActionWorld): Promise<readonly string[]> {
 export async function lackedOobPrograms({ state, measures }: ActionWorld): Promise<readonly string[]> {
   const paths = state
     .list('nodes')
-    .map((node) => oobProgram(fillNdParams(clusterOf(state), needGroup(state, node.group), node)));
+    .flatMap((node) =>
+      node.bmc
+        ? bmc_programs[node.bmc.protocol]
+        : oobProgram(fillNdParams(clusterOf(state), needGroup(state, node.group), node)),
+    );
   const found: string[] = [];
   for (const path of new Set(paths)) if (path !== '' && !(await measures.isProgram(path))) found.push(path);
   return found;

@@ -3,6 +3,7 @@
  * that it has ended and leaves the host alone.
  */
 import type { Actions } from '../../base/steps/types.ts';
+import { outOfBand } from './out-of-band.ts';
 
 export const rebootNode: Actions['node.reboot'] = async (world, { boot, hard }) => {
   if (world.boot > boot) return { rebooted: true };
@@ -23,6 +24,6 @@ export const runOutOfBand: Actions['node.oob'] = async (
   const target = world.state.get('nodes', node);
   if (target === undefined) throw new Error(`node ${node} is no longer in the configuration`);
   if (boot !== null && target.boot > boot) return { ran: false, payload: null };
-  const payload = await world.drivers.power.outOfBand(program, command, target.name, timeout_ms);
+  const payload = await outOfBand(world, program, command, target.name, timeout_ms);
   return { ran: true, payload };
 };

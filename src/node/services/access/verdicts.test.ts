@@ -103,7 +103,7 @@ const methods: Verdicts = {
     alert.target-add alert.target-list alert.target-remove alert.target-set alert.test api-token.list node.log
     token.list token.revoke user.list audit.list acme.disable acme.enable+http acme.renew site.remove site.set
     ha.arm ha.disarm ha.lift-brake job.archive job.autoarchive job.priority node.vouch node.vouch-look queue.drain
-    raft.transfer config-backup.list config-backup.set`,
+    node.bmc-remove node.bmc-set raft.transfer config-backup.list config-backup.set`,
   'admin* reader* info*': 'health',
   'admin* shop* bank* editor* cloner* renamer*': 'instance.choices',
   'admin jobs': 'job.cancel',

@@ -24,6 +24,7 @@ import { usage_methods } from '../monitor/usage-methods.ts';
 import { query_methods } from '../query/methods.ts';
 import { realm_methods } from '../sign-on/realm-methods.ts';
 import { api_token_methods } from './methods/api-token-methods.ts';
+import { bmc_methods } from './methods/bmc-methods.ts';
 import { console_methods } from './methods/console-methods.ts';
 import { test_methods } from './methods/debug-methods.ts';
 import { firewall_methods } from './methods/firewall-methods.ts';
@@ -62,6 +63,7 @@ const member_methods = {
   ...api_token_methods,
   ...user_methods,
   ...realm_methods,
+  ...bmc_methods,
   ...console_methods,
   ...firewall_methods,
   ...ha_methods,

@@ -50,6 +50,11 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'job.cancel': {},
   'job.hold': {},
   'job.priority': { details: ['priority'] },
+  'node.bmc-remove': { objects: ['node'] },
+  'node.bmc-set': {
+    objects: ['node'],
+    details: ['protocol', 'host', 'port', 'system', 'user', 'fingerprint'],
+  },
   'node.command': { objects: ['node'] },
   'node.copy-file': { objects: ['node'], details: ['path'] },
   'node.vouch': { objects: ['node'] },

@@ -1,7 +1,9 @@
 /** The problems of nodes that explain a problem of a guest, as the `causes` of a finding. Pure. */
 import { usesNodeSpace } from '../../../config/disk-templates.ts';
 import type { Instance, Node } from '../../../config/model.ts';
+import type { HostProblem } from '../../../ops/host-problems.ts';
 import { blocksGuest } from '../../../ops/planning/guest-problems.ts';
+import { storageKey } from '../../../ops/planning/requirements.ts';
 import { type Facts, reportOf } from './facts.ts';
 import { absenceId, pastFailureId } from './node-problems.ts';
 import { fullPoolId, poolsOf } from './pools.ts';
@@ -46,4 +48,22 @@ export function fullPoolCauses(facts: Facts, { owner, disk_template }: Instance)
   return poolsOf(facts)
     .filter((pool) => pool.node === node)
     .map(fullPoolId);
+}
+
+/** The node of a replica is down, its storage has failed, or the primary node cannot reach it. */
+export function replicaCauses(facts: Facts, behind: Node, instance: Instance): readonly string[] {
+  const idsOn = (node: Node | undefined, matches: (problem: HostProblem) => boolean): readonly string[] =>
+    node
+      ? (reportOf(facts, node)?.probes?.problems ?? [])
+          .filter(matches)
+          .map((one) => probeProblemId(node, one))
+      : [];
+  const owner = facts.state.get('nodes', instance.owner.node);
+  return [
+    absenceId(behind),
+    `storage-failing/${behind.name}`,
+    ...idsOn(behind, ({ unmet }) => unmet?.key === storageKey(instance.disk_template)),
+    ...idsOn(owner, ({ id, peer }) => peer === behind.uuid && /^(mirror|drbd-range)-port\//.test(id)),
+    'path-failing/secondary-network',
+  ];
 }

@@ -15,11 +15,10 @@ import {
   sentence,
   shouldRun,
 } from './facts.ts';
-import { causesOn } from './guest-causes.ts';
+import { replicaCauses } from './guest-causes.ts';
 import { aboutInstance } from './instance-problems.ts';
 import { maintenance_s } from './node-problems.ts';
 import { fullPoolId, type Pool, poolsOf } from './pools.ts';
-import { probeProblemId } from './probe-problems.ts';
 
 const warning_percent = 85;
 const critical_percent = 95;
@@ -91,13 +90,6 @@ function replicaState(
   return [`The resync to ${name} has ${leftText([copy])}.`, resync_s];
 }
 
-/** The broken paths from a primary node to a secondary node. */
-function mirrorPaths(facts: Facts, owner: string, behind: Node): readonly string[] {
-  const node = facts.state.get('nodes', owner);
-  const problems = (node && reportOf(facts, node)?.probes?.problems) ?? [];
-  return problems.filter(({ peer }) => peer === behind.uuid).map((one) => probeProblemId(node!, one));
-}
-
 /** A stopped instance needs no failover, so its replica raises no alert. */
 function outOfSync(facts: Facts, disk: Disk): Finding | null {
   const instance = facts.state.get('instances', disk.instance);
@@ -114,7 +106,7 @@ function outOfSync(facts: Facts, disk: Disk): Finding | null {
       text: `The primary replica of ${instance.name} has failed, so the instance uses only its secondary replica.`,
       detail: `The guest depends on both ${behind.name} and ${secondary.name} until it has moved.`,
       next: `Migrate the instance to ${secondary.name}, and repair the storage of ${behind.name}.`,
-      causes: causesOn(facts, behind, instance),
+      causes: replicaCauses(facts, behind, instance),
       since: disk.mtime,
       alert_after_s: 0,
     };
@@ -127,7 +119,7 @@ function outOfSync(facts: Facts, disk: Disk): Finding | null {
     text: `The secondary replica of ${instance.name} is out of sync, so the instance cannot fail over.`,
     detail,
     next: next ?? 'Wait for the resync, or replace the replica if its node will not return.',
-    causes: [...causesOn(facts, behind, instance), ...mirrorPaths(facts, instance.owner.node, behind)],
+    causes: replicaCauses(facts, behind, instance),
     since: disk.mtime,
     // A first attempt often fails while a node is still starting.
     alert_after_s: isLost(behind) ? wait_s : Math.max(wait_s, 120),

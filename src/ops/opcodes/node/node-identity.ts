@@ -72,7 +72,7 @@ export function checkRename(state: StateView, node: Node, new_name: string): rea
   if (findNode(state, new_name) !== undefined)
     throw new OpError('OpPrereqError', `node ${new_name} already exists`, 'already_exists');
   const script = oobProgram(fillNdParams(cluster, needGroup(state, node.group), node));
-  return script === ''
+  return script === '' || node.bmc
     ? []
     : [
         `the out-of-band script ${script} now gets the name ${new_name}; check it: skein node power status ${new_name}`,

@@ -222,7 +222,7 @@ function checkPower(ctx: RunContext, node: Node, given: NodeParams): void {
   const refuse = (what: string): never => {
     throw new OpError('OpPrereqError', `node ${node.name} ${what}`, 'wrong_state');
   };
-  if (given.powered !== null && oobProgram(filled) === '')
+  if (given.powered !== null && oobProgram(filled, node) === '')
     refuse('has no out-of-band script (oob_program), so its power state is not tracked');
   if (given.offline === false && (given.powered ?? node.powered) === false)
     refuse(`is recorded as powered off; run skein node power on ${node.name}, or add --node-powered yes`);

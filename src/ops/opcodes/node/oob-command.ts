@@ -119,7 +119,7 @@ function findTargets(ctx: RunContext, { nodes, command, ignore_status }: OobPara
     const group = groupOfNode(ctx.state, node.uuid);
     const filled = group === null ? {} : fillNdParams(clusterOf(ctx.state), group, node);
     const { uuid, boot, powered = true } = node;
-    return { uuid, name: node.name, boot, powered, program: oobProgram(filled) };
+    return { uuid, name: node.name, boot, powered, program: oobProgram(filled, node) };
   });
 }
 

@@ -3,6 +3,7 @@
 import { timeOnlyReason } from '../../../../config/ha/fencing.ts';
 import { first_level } from '../../../../config/levels.ts';
 import type { Node, Params } from '../../../../config/model.ts';
+import { bmcUrl } from '../../../../config/nodes/bmc.ts';
 import { unreported_version } from '../../../../config/nodes/node-versions.ts';
 import { fillNdParams, oobProgram } from '../../../../config/params.ts';
 import { inheritedState } from '../../../../ops/opcodes/common/static-state.ts';
@@ -43,7 +44,7 @@ const stateOf = ({ context, node }: NodeRow) =>
 
 /** As Ganeti: nothing is known of the power of a node without an out-of-band program. */
 function powered(row: NodeRow): boolean | null {
-  return row.node.powered ?? (oobProgram(ndparams(row)) === '' ? null : true);
+  return row.node.powered ?? (oobProgram(ndparams(row), row.node) === '' ? null : true);
 }
 
 /** A field that the node itself reports. */
@@ -109,6 +110,7 @@ const configured: readonly Field<NodeRow>[] = [
   field('offline', 'Offline', 'bool', 'Whether node is marked offline', ({ node }) => node.offline),
   field('drained', 'Drained', 'bool', 'Whether node is drained', ({ node }) => node.drained),
   field('powered', 'Powered', 'bool', 'Whether node is thought to be powered on', powered),
+  field('bmc', 'BMC', 'text', 'Address of the node’s BMC', ({ node }) => (node.bmc ? bmcUrl(node.bmc) : '')),
   field('ndparams', 'NodeParameters', 'other', 'Merged node parameters', ndparams),
   field(
     'custom_ndparams',

@@ -1,0 +1,23 @@
+/** Sets or removes the BMC of a node. */
+import * as z from 'zod';
+import * as is from '../field-schemas.ts';
+import { command } from '../store/declare-command.ts';
+import { touched } from '../store/draft.ts';
+import { refuse } from '../store/refused.ts';
+import { bmcUrl, isSameBmc } from './bmc.ts';
+import * as schemas from './node-schemas.ts';
+
+export const bmc_commands = {
+  /** Two nodes never share a BMC: its "off" for one of them would let the guests of the other run twice. */
+  'node-bmc': command({
+    level: 6,
+    fields: { uuid: is.id, bmc: z.nullable(schemas.bmc) },
+    apply(draft, { uuid, bmc, time }): void {
+      const { bmc: _former, ...node } = draft.node(uuid);
+      for (const other of draft.values('nodes'))
+        if (bmc && other.bmc && other.uuid !== uuid && isSameBmc(bmc, other.bmc))
+          refuse('exists', `${bmcUrl(bmc)} is already the BMC of node ${other.name}`);
+      draft.put('nodes', uuid, touched({ ...node, ...(bmc && { bmc }) }, time));
+    },
+  }),
+};

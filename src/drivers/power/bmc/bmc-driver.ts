@@ -1,0 +1,71 @@
+/**
+ * Ganeti's out-of-band commands for a BMC that speaks IPMI or Redfish. "Off" is reported only if the BMC has said so after
+ * a login; anything else is an error. The password reaches programs through their standard input or environment.
+ */
+import { lookup } from 'node:dns/promises';
+import { requireProgram } from '../../process/program-path.ts';
+import { steadyMs } from '../../process/steady-clock.ts';
+import { DriverError } from '../../types.ts';
+import { type BmcDriver, type BmcLogin, bmc_programs, type OobCommand, type OobPayload } from '../types.ts';
+import type { FenceAction } from './fence-agent.ts';
+import { ipmiHealth, ipmiPower, usual_ciphers } from './ipmi.ts';
+import { findSystem, redfishHealth, redfishPower } from './redfish.ts';
+
+const login_timeout_ms = 10_000;
+
+/** A BMC may quote a request in its error. */
+function withoutPassword(error: unknown, { password }: Pick<BmcLogin, 'password'>): DriverError {
+  const { code, hint } = error instanceof DriverError ? error : { code: 'failed' as const, hint: '' };
+  const { message } = error as Error;
+  return new DriverError(code, password === '' ? message : message.replaceAll(password, '[password]'), hint);
+}
+
+/** @param work_dir a private directory in which programs may run */
+export function createBmcDriver(work_dir: string): BmcDriver {
+  const power = (bmc: BmcLogin, action: FenceAction, timeout_ms: number): Promise<boolean> =>
+    bmc.protocol === 'ipmi'
+      ? ipmiPower(bmc, action, timeout_ms, work_dir)
+      : redfishPower(bmc, action, timeout_ms);
+
+  async function run(bmc: BmcLogin, command: OobCommand, timeout_ms: number): Promise<OobPayload> {
+    for (const program of bmc_programs[bmc.protocol]) await requireProgram(program);
+    if (command === 'health')
+      return await (bmc.protocol === 'ipmi' ? ipmiHealth : redfishHealth)(bmc, timeout_ms);
+    if (command === 'power-status') return { powered: await power(bmc, 'status', timeout_ms) };
+    const deadline_ms = steadyMs() + timeout_ms;
+    // The agents' own "reboot" reports success even if the host stays off.
+    if (command !== 'power-on') await power(bmc, 'off', timeout_ms);
+    if (command !== 'power-off')
+      await power(bmc, 'on', Math.max(login_timeout_ms, Math.round(deadline_ms - steadyMs())));
+    return null;
+  }
+
+  async function candidatesOf(given: Omit<BmcLogin, 'ip'>): Promise<readonly BmcLogin[]> {
+    const { address: ip } = await lookup(given.host).catch(() => {
+      throw new DriverError('not-found', `the name ${given.host} cannot be resolved`);
+    });
+    const bmc = { ...given, ip };
+    if (bmc.protocol === 'redfish') return [{ ...bmc, system: await findSystem(bmc, login_timeout_ms) }];
+    return bmc.cipher === undefined ? usual_ciphers.map((cipher) => ({ ...bmc, cipher })) : [bmc];
+  }
+
+  async function discover(given: Omit<BmcLogin, 'ip'>): ReturnType<BmcDriver['discover']> {
+    for (const program of bmc_programs[given.protocol]) await requireProgram(program);
+    let refusal: unknown;
+    for (const bmc of await candidatesOf(given)) {
+      try {
+        return { bmc, powered: await power(bmc, 'status', login_timeout_ms) };
+      } catch (error) {
+        // Further logins with a wrong password would only count towards a lockout.
+        if (!(error instanceof DriverError) || error.code !== 'unsupported') throw error;
+        refusal = error;
+      }
+    }
+    throw refusal;
+  }
+
+  return {
+    run: (bmc, ...rest) => run(bmc, ...rest).catch((error) => Promise.reject(withoutPassword(error, bmc))),
+    discover: (given) => discover(given).catch((error) => Promise.reject(withoutPassword(error, given))),
+  };
+}

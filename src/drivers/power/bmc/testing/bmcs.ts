@@ -1,0 +1,126 @@
+/** BMCs on the loopback interface: OpenIPMI's simulator, and a stand-in for Redfish. Each has a power switch and no host. */
+import { execFileSync, spawn } from 'node:child_process';
+import { X509Certificate } from 'node:crypto';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { bmc_programs } from '../../types.ts';
+
+interface CleanUp {
+  after(action: () => unknown): void;
+}
+
+export const user = 'skein';
+/** It has what a shell or a fence agent might take apart. */
+export const password = `"s3 $c'r=t" `;
+
+export const lacks_programs =
+  ![...bmc_programs.ipmi, ...bmc_programs.redfish, '/usr/bin/ipmi_sim'].every(existsSync) &&
+  'needs fence-agents, ipmitool and openipmi';
+
+export function scratch(t: CleanUp): string {
+  const dir = mkdtempSync(join(tmpdir(), 'skein-bmc-'));
+  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  return dir;
+}
+
+async function freeUdpPort(): Promise<number> {
+  const socket = createSocket('udp4').bind(0, '127.0.0.1');
+  await once(socket, 'listening');
+  const { port } = socket.address();
+  await once(socket.close(), 'close');
+  return port;
+}
+
+/** The simulator's configuration cannot quote every character. */
+export const ipmi_password = 's3;c=ret';
+
+export async function startIpmi(t: CleanUp) {
+  const dir = scratch(t);
+  const port = await freeUdpPort();
+  const power = join(dir, 'power');
+  const setPower = (is_on: boolean): void => writeFileSync(power, is_on ? '1' : '0');
+  setPower(true);
+  const chassis = `#!/bin/sh\ncase "$1 $2" in\n'get power') echo "power:$(cat ${power})" ;;\n'set power') printf %s "$3" >${power} ;;\nesac\n`;
+  writeFileSync(join(dir, 'chassis'), chassis, { mode: 0o700 });
+  const auths = ['callback', 'user', 'operator', 'admin'].map((level) => `allowed_auths_${level} md5`);
+  const lan = [
+    'startlan 1',
+    `addr 127.0.0.1 ${port}`,
+    'priv_limit admin',
+    ...auths,
+    `guid ${'a1'.repeat(16)}`,
+    'endlan',
+  ];
+  const users = [`user 2 true "${user}" "${ipmi_password}" operator 10 md5`];
+  const config = ['name "bmc"', 'set_working_mc 0x20', ...lan, `chassis_control "${dir}/chassis"`, ...users];
+  writeFileSync(join(dir, 'lan.conf'), `${config.join('\n')}\n`);
+  const commands = [
+    'mc_setbmc 0x20',
+    'mc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02 persist_sdr',
+    'mc_enable 0x20',
+  ];
+  writeFileSync(join(dir, 'commands'), `${commands.join('\n')}\n`);
+  const args = ['-c', join(dir, 'lan.conf'), '-f', join(dir, 'commands'), '-s', dir, '-n'];
+  const child = spawn('/usr/bin/ipmi_sim', args, { stdio: 'ignore' });
+  const ended = once(child, 'exit');
+  async function stop(): Promise<void> {
+    child.kill('SIGKILL');
+    await ended;
+  }
+  t.after(stop);
+  const listed = `:${port.toString(16).toUpperCase().padStart(4, '0')} `;
+  while (!readFileSync('/proc/net/udp', 'latin1').includes(listed)) {
+    if (child.exitCode !== null) throw new Error(`ipmi_sim ended with status ${child.exitCode}`);
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+  return { port, setPower, stop, isOn: () => readFileSync(power, 'utf8') === '1' };
+}
+
+/** Like that of a real BMC, its certificate is self-signed and does not name its address. */
+export async function startRedfish(t: CleanUp, systems: readonly string[] = ['1']) {
+  const dir = scratch(t);
+  const [key, cert] = [join(dir, 'key'), join(dir, 'cert')];
+  const kind = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=bmc'];
+  execFileSync('openssl', ['req', '-x509', ...kind, '-keyout', key, '-out', cert], { stdio: 'ignore' });
+  const paths = systems.map((name) => `/redfish/v1/Systems/${name}`);
+  const bmc = { power: 'On', password, hangs: false, status: 200, requests: 0, resets: [] as string[] };
+  const server = createServer(
+    { key: readFileSync(key), cert: readFileSync(cert) },
+    async (request, response) => {
+      bmc.requests += 1;
+      if (bmc.hangs) return;
+      const answer = (status: number, body: object) =>
+        void response.writeHead(status).end(JSON.stringify(body));
+      const { url = '', headers } = request;
+      if (headers.authorization !== `Basic ${Buffer.from(`${user}:${bmc.password}`).toString('base64')}`)
+        return answer(401, { error: {} });
+      if (url === '/redfish/v1/Systems')
+        return answer(200, { Members: paths.map((path) => ({ '@odata.id': path })) });
+      if (request.method === 'POST') {
+        const { ResetType } = (await json(request)) as { ResetType: string };
+        bmc.resets.push(ResetType);
+        bmc.power = ResetType === 'ForceOff' ? 'Off' : 'On';
+        return answer(200, {});
+      }
+      answer(paths.includes(url) ? bmc.status : 404, {
+        PowerState: bmc.power,
+        Status: { Health: 'OK', HealthRollup: 'Warning' },
+        MemorySummary: { Status: { Health: 'OK' } },
+        Actions: { '#ComputerSystem.Reset': { target: `${url}/Actions/ComputerSystem.Reset` } },
+      });
+    },
+  ).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const stop = (): void => void server.close().closeAllConnections();
+  t.after(stop);
+  const fingerprint = new X509Certificate(readFileSync(cert)).fingerprint256
+    .replaceAll(':', '')
+    .toLowerCase();
+  return Object.assign(bmc, { port: (server.address() as AddressInfo).port, fingerprint, cert, stop });
+}
