@@ -87,6 +87,14 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   'ha.arm': send(),
   'ha.lift-brake': send({}, { expect: ['ok', 'refused'] }),
   'cluster.time': send(),
+  'node.bmc-set': refused('not-found', {
+    node: 'absent',
+    protocol: 'ipmi',
+    host: '127.0.0.1',
+    user: 'a',
+    password: 'b',
+  }),
+  'node.bmc-remove': refused('not-found', ({ leader }) => ({ node: leader })),
   'node.vouch-look': send(({ leader }) => ({ node: leader })),
   'node.vouch': refused('refused', ({ leader }) => ({ node: leader, by: 'load', text: '' })),
 

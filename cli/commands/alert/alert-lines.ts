@@ -1,7 +1,6 @@
 /** What `skein alert list` and `skein alert target list` print. */
 
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
-import type { Problem } from '../../../src/node/services/health/health-types.ts';
 import { runbookLink, runbookOf, type Trouble } from '../../../src/text/runbooks.ts';
 import { formatTable } from '../../output/table.ts';
 
@@ -29,7 +28,7 @@ function runbookLines(trouble: Trouble, manual_url: string | null): readonly str
   return runbook === null ? [] : [`  Runbook: ${runbookLink(runbook, manual_url)}`];
 }
 
-const effectLine = ({ kind, text, command }: Problem): string =>
+const effectLine = ({ kind, text, command }: Listing['problems'][number]): string =>
   `    - ${kind}: ${text}${command === null ? '' : ` Try: ${command}`}`;
 
 export function problemLines(

@@ -2,8 +2,8 @@
 import { X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
-import { default_bmc_ports } from '../../../src/config/nodes/bmc.ts';
 import { input_limits } from '../../../src/text/input-limits.ts';
+import { passwordLine } from '../../../src/text/password-line.ts';
 import { readTextFileSync } from '../../../src/text/read-file.ts';
 import { parseWhole } from '../../options/key-values.ts';
 import { tellRemoval } from '../../output/removal.ts';
@@ -25,7 +25,7 @@ interface SetOptions {
 const set_timeout_ms = 150_000;
 
 /** The errors do not quote the text, because it may contain a password. */
-export function parseBmcAddress(text: string) {
+function parseBmcAddress(text: string) {
   const url = URL.parse(text);
   const protocol = (['ipmi', 'redfish'] as const).find((one) => url?.protocol === `${one}:`);
   if (!url?.hostname || protocol === undefined || url.search !== '' || url.hash !== '')
@@ -35,7 +35,7 @@ export function parseBmcAddress(text: string) {
   return {
     protocol,
     host: url.hostname.replace(/^\[|\]$/g, '').toLowerCase(),
-    port: url.port === '' ? default_bmc_ports[protocol] : Number(url.port),
+    ...(url.port !== '' && { port: Number(url.port) }),
     ...(url.pathname.length > 1 && { system: url.pathname }),
   };
 }
@@ -67,7 +67,7 @@ async function set(session: Session, node: string, address: string, options: Set
   const password =
     passwordFile === undefined
       ? await askSecret(session.terminal, `Password of ${user} on the BMC: `)
-      : fromFile(session, '--password-file', passwordFile, (text) => text.split(/\r?\n/)[0] ?? '');
+      : fromFile(session, '--password-file', passwordFile, (text) => passwordLine(text) ?? '');
   const params = { node, ...where, ...settings, user, password };
   const answer = await session.call('node.bmc-set', params, { timeout_ms: set_timeout_ms });
   for (const warning of answer.warnings) session.terminal.err(`skein: warning: ${warning}\n`);

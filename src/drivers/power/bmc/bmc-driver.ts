@@ -13,11 +13,8 @@ import { findSystem, redfishHealth, redfishPower } from './redfish.ts';
 
 const login_timeout_ms = 10_000;
 
-/** A BMC may quote a request in its error. */
-function withoutPassword(error: unknown, { password }: Pick<BmcLogin, 'password'>): DriverError {
-  const { code, hint } = error instanceof DriverError ? error : { code: 'failed' as const, hint: '' };
-  const { message } = error as Error;
-  return new DriverError(code, password === '' ? message : message.replaceAll(password, '[password]'), hint);
+function asDriverError(error: Error): never {
+  throw error instanceof DriverError ? error : new DriverError('failed', error.message);
 }
 
 /** @param work_dir a private directory in which programs may run */
@@ -65,7 +62,7 @@ export function createBmcDriver(work_dir: string): BmcDriver {
   }
 
   return {
-    run: (bmc, ...rest) => run(bmc, ...rest).catch((error) => Promise.reject(withoutPassword(error, bmc))),
-    discover: (given) => discover(given).catch((error) => Promise.reject(withoutPassword(error, given))),
+    run: (...args) => run(...args).catch(asDriverError),
+    discover: (given) => discover(given).catch(asDriverError),
   };
 }

@@ -17,7 +17,7 @@ interface CleanUp {
 
 export const user = 'skein';
 /** It has what a shell or a fence agent might take apart. */
-export const password = `"s3 $c'r=t" `;
+export const password = `"s3 $c'r=t"`;
 
 export const lacks_programs =
   ![...bmc_programs.ipmi, ...bmc_programs.redfish, '/usr/bin/ipmi_sim'].every(existsSync) &&

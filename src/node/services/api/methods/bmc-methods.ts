@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { levelHasCommand } from '../../../../config/commands.ts';
 import type { Node } from '../../../../config/model.ts';
-import { bmcUrl, isSameBmc } from '../../../../config/nodes/bmc.ts';
+import { bmcUrl, default_bmc_ports, isSameBmc } from '../../../../config/nodes/bmc.ts';
 import { bmc as stored } from '../../../../config/nodes/node-schemas.ts';
 import { DriverError } from '../../../../drivers/types.ts';
 import { clusterOf, isLost } from '../../../../ops/opcodes/common/lookup.ts';
@@ -19,6 +19,7 @@ const check_timeout_ms = bmc_status_timeout_ms + 5_000;
 
 const params = stored.omit({ ip: true }).extend({
   node: z.string().min(1).max(255),
+  port: stored.shape.port.optional(),
   password: z.string().regex(/^\P{Cc}{1,128}$/u, 'expected 1 to 128 characters, and no control characters'),
 });
 
@@ -64,7 +65,8 @@ export const bmc_methods = {
     params,
     access: administers,
     async run(member: Member, asked) {
-      const { node: name, ...given } = asked;
+      const { node: name, port = default_bmc_ports[asked.protocol], ...rest } = asked;
+      const given = { ...rest, port };
       const { state, drivers, env } = member;
       await readState(member, false);
       const node = needNode(member, name);
