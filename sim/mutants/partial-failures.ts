@@ -25,7 +25,14 @@ export const partial_failure_mutants: readonly Mutant[] = [
     danger: 'A secondary replica counts as in sync although the guest has written without it.',
     simulator: 'scenarios',
     scenario: 'start-fails-mirrored',
-    edits: [{ file: 'src/node/local/guests/instance.ts', find: 'boot.may_write = true;', replace: '' }],
+    edits: [
+      { file: 'src/node/local/guests/instance.ts', find: 'boot.may_write = true;', replace: '' },
+      {
+        file: 'src/node/local/mirror/failed-start.ts',
+        find: 'if (await hasGuest(world, uuid)) return;',
+        replace: '',
+      },
+    ],
   },
   partial(
     'cut-off-guest-moves-anywhere',

@@ -162,10 +162,10 @@ export async function runPartialFailures(
   const acts = new Acts(cluster);
   await createGuests(cluster, acts, knobs);
   const episodes: readonly Episode[] = [
-    ...partial_faults.map((fault): Episode => {
+    ...partial_faults.toReversed().map((fault): Episode => {
       const may_be_two = cluster.hosts.length > 3 && fault !== 'guests-die' && fault !== 'wrong-vlan';
       const ending = cutsOff(fault) ? null : 'crash';
-      return { fault, ending, hosts: may_be_two && knobs.chance(0.5) ? 'two' : 'one' };
+      return { fault, ending, hosts: may_be_two && (cutsOff(fault) || knobs.chance(0.5)) ? 'two' : 'one' };
     }),
     { fault: 'no-bridge', ending: 'reboot', hosts: 'one' },
     { fault: 'launch-fails', ending: 'reboot', hosts: 'one' },
