@@ -7,6 +7,7 @@ import { labCut, labHeal } from '../../cli/lab/faults.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
 import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
 import { bootSector } from '../../src/drivers/hypervisor/kvm/host/boot-sector.ts';
+import { connectQmp } from '../../src/drivers/hypervisor/kvm/qmp.ts';
 import {
   port_writes,
   startWatchdog,
@@ -53,7 +54,8 @@ test('guests that crash or are halted run again, and why and the alerts tell the
   const lab = await withLab(t, { nodes: 1, hypervisor: 'kvm', lease: 'default' });
   const ok = (line: string) => cliOk(lab, 'n1', line.split(' '));
   const alerts = async () => (await cli(lab, 'n1', ['alert', 'list', '--json'])).stdout;
-  const monitor = (name: string) => guestFiles(join(lab.node('n1').run_dir, 'kvm'), name).reset_qmp;
+  const files = (name: string) => guestFiles(join(lab.node('n1').run_dir, 'kvm'), name);
+  const monitor = (name: string) => files(name).reset_qmp;
   const pidOf = (name: string) => guestProcesses(lab, name)[0]?.pid;
   const is = (name: string, condition: string) =>
     waitUntil(
@@ -71,8 +73,10 @@ test('guests that crash or are halted run again, and why and the alerts tell the
     return (await runsOnce(lab, 'n1', name)).pid;
   }
 
-  // These two wait for their minute while the others are tried.
-  const halted = [await boot('typed'), await boot('stopped')];
+  // These wait for their minute while the others are tried.
+  const halted = [await boot('typed'), await boot('stopped'), await boot('busy')];
+  const occupant = await connectQmp(files('busy').qmp, { timeout_ms: 30_000 });
+  t.after(() => occupant.close());
   await typeInMonitor(monitor('typed'), 'stop');
   process.kill(halted[1]!, 'SIGSTOP');
   await is('typed', 'paused');
@@ -102,5 +106,8 @@ test('guests that crash or are halted run again, and why and the alerts tell the
 
   await is('typed', 'running');
   await is('stopped', 'running');
-  assert.deepEqual([pidOf('typed'), pidOf('stopped')], halted);
+  await is('busy', 'unresponsive');
+  occupant.close();
+  await is('busy', 'running');
+  assert.deepEqual(['typed', 'stopped', 'busy'].map(pidOf), halted);
 });

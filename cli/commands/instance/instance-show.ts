@@ -12,7 +12,8 @@ import type { Session } from '../../runtime/session.ts';
 import { plainText } from './console.ts';
 import { instanceInfoLines } from './instance-info.ts';
 
-const console_lines = 25;
+/** Enough for the message of a Linux panic and the stack trace that follows it. */
+const console_lines = 60;
 const console_line_chars = 200;
 const console_timeout_ms = 5_000;
 

@@ -287,7 +287,7 @@ export const kvm_parameters: ParameterTable = {
   pvpanic: {
     ...parameterSince(
       6,
-      { concerns: 'guest', members: 'any' },
+      'guest',
       bool,
       'Let the guest report a kernel panic, so that it is restarted; new instances get true',
     ),
@@ -295,7 +295,7 @@ export const kvm_parameters: ParameterTable = {
   },
   watchdog: parameterSince(
     6,
-    { concerns: 'guest', members: 'any' },
+    'guest',
     bool,
     'Add a watchdog device (i6300esb); the guest is restarted if it starts the watchdog and then stops resetting it',
   ),

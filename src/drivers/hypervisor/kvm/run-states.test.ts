@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { findProgram } from '../../process/program-path.ts';
 import { createLocalProcessKeeper } from '../../process/testing/local-process-keeper.ts';
+import { readThreads } from '../../process/threads.ts';
 import { guestSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
 import { guestFiles } from './guest-directory.ts';
@@ -93,12 +94,17 @@ test('a panic through a device in kvm_extra is no power-off either', options, as
   assert.equal(await seen(), 'shutdown panic');
 });
 
-// This keeper freezes with SIGSTOP.
+/** The keeper of these tests takes a stopped process for a frozen one. */
+async function freeze(pid: number): Promise<void> {
+  process.kill(pid, 'SIGSTOP');
+  await waitFor('the freeze', 30_000, () => readThreads(pid).every(({ state }) => state === 'T'));
+}
+
 test('a watchdog that has fired is a crash, even if the guest is frozen afterwards', options, async (t) => {
   const { socket, seen, reaches, pid } = await runningGuest(t);
   await startWatchdog(socket);
   await reaches('watchdog');
-  process.kill(pid, 'SIGSTOP');
+  await freeze(pid);
   assert.equal(await seen(), 'paused skein');
   process.kill(pid, 'SIGCONT');
   assert.equal(await seen(), 'shutdown watchdog');
@@ -107,7 +113,7 @@ test('a watchdog that has fired is a crash, even if the guest is frozen afterwar
 test('a watchdog that runs out because of a freeze is no crash', options, async (t) => {
   const { driver, socket, seen, reaches, pid } = await runningGuest(t);
   await startWatchdog(socket);
-  process.kill(pid, 'SIGSTOP');
+  await freeze(pid);
   assert.equal(await seen(), 'paused skein');
   assert.equal(await driver.endHalt(name, allowed), false);
   process.kill(pid, 'SIGCONT');

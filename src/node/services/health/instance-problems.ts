@@ -4,7 +4,7 @@ import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
 import type { Instance, Job } from '../../../config/model.ts';
 import { isRepair } from '../../../ops/engine/urgent-repairs.ts';
-import { reportedEnding } from '../../../ops/guest-endings.ts';
+import { recordedEnding, reportedEnding } from '../../../ops/guest-endings.ts';
 import { haltRemedy, haltText } from '../../../ops/guest-halts.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { hangText } from '../../../ops/opcodes/disk/stalled-storage.ts';
@@ -183,7 +183,8 @@ function repaired(facts: Facts, job: Job): Finding | null {
     id: `instance-failover/${instance.name}`,
     kind: 'instance-failover',
     text: `Instance ${instance.name} was ${what}.`,
-    detail: `It is now on ${node}. ${sentence('Reason', job.reason[0]?.[1] ?? '')}`.trim(),
+    detail:
+      `It is now on ${node}. ${sentence('Reason', job.reason[0]?.[1] ?? '')} ${sentence('How it ended', recordedEnding(job)?.text ?? '')}`.trim(),
     next: 'Check that its services have come back.',
     causes: failoverCauses(facts, instance),
   };
