@@ -86,7 +86,7 @@ test('a BMC is set with one command, and lets a new leader fail over early', {
     encoding: 'utf8',
   });
   assert.deepEqual([search.status, search.stdout], [1, '']);
-  assert.match(await run('audit'), /BMC of/);
+  assert.match(await run('audit'), /node\.bmc-set +n\d +- +success/);
   await run(`node bmc remove ${second}`);
   assert.equal((await rowOf(lab, third, 'node', second)).bmc, '');
 });
