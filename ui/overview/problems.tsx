@@ -12,11 +12,11 @@ const tones = { ok: 'ok', warning: 'warn', critical: 'bad' } as const;
 const first_shown = 6;
 
 export function Verdict({
-  health: { status, problems, problems_omitted, cluster },
+  health: { status, failures, failures_omitted, cluster },
 }: {
   readonly health: Health;
 }) {
-  const count = problems.length + problems_omitted;
+  const count = failures.length + failures_omitted;
   return (
     <div class={`verdict ${tones[status]}`} role="status">
       <Icon name={status === 'ok' ? 'check' : 'warning'} />
@@ -72,18 +72,18 @@ function ProblemItem({ problem }: { readonly problem: GroupedProblem }) {
   );
 }
 
-export function Problems({ health: { problems, problems_omitted } }: { readonly health: Health }) {
+export function Problems({ health: { failures, failures_omitted } }: { readonly health: Health }) {
   const all = useSignal(false);
-  if (problems.length === 0) return null;
-  const toggle = problems.length > first_shown && (
+  if (failures.length === 0) return null;
+  const toggle = failures.length > first_shown && (
     <Button small onClick={() => (all.value = !all.value)}>
-      {all.value ? 'Show fewer' : `Show ${problems_omitted > 0 ? 'the first' : 'all'} ${problems.length}`}
+      {all.value ? 'Show fewer' : `Show ${failures_omitted > 0 ? 'the first' : 'all'} ${failures.length}`}
     </Button>
   );
   return (
     <Card title="Needs attention" actions={toggle} flush>
       <ul class="problems">
-        {problems.slice(0, all.value ? undefined : first_shown).map((problem) => (
+        {failures.slice(0, all.value ? undefined : first_shown).map((problem) => (
           <ProblemItem key={problem.id} problem={problem} />
         ))}
       </ul>

@@ -16,9 +16,9 @@ function verdictOf({
   if (stale_s !== null) return ['Unknown'];
   if (problems.some(({ kind }) => kind === 'failover-held')) return ['No', 'Automatic failover is on hold'];
   // A replica that is out of sync is news, while guests on local disks are a lasting choice.
-  const out_of_sync = problems
-    .flatMap((problem) => [problem, ...(problem.effects ?? [])])
-    .flatMap(({ kind, subject }) => (kind === 'replica-out-of-sync' ? subject.name : []));
+  const out_of_sync = problems.flatMap(({ kind, subject }) =>
+    kind === 'replica-out-of-sync' ? subject.name : [],
+  );
   const { count = 0, first = [] } =
     out_of_sync.length > 0
       ? { count: out_of_sync.length, first: out_of_sync }

@@ -31,10 +31,9 @@ function runbookLines(trouble: Trouble, manual_url: string | null): readonly str
 const effectLine = ({ kind, text, command }: Listing['problems'][number]): string =>
   `    - ${kind}: ${text}${command === null ? '' : ` Try: ${command}`}`;
 
-export function problemLines(
-  { problems, problems_omitted, raised }: Listing,
-  manual_url: string | null = null,
-): readonly string[] {
+export function problemLines(listing: Listing, manual_url: string | null = null): readonly string[] {
+  const problems: NonNullable<Listing['failures']> = listing.failures ?? listing.problems;
+  const { raised, failures_omitted: problems_omitted = listing.problems_omitted } = listing;
   if (problems.length === 0) return ['The cluster has no problems.', ''];
   const lines = problems.flatMap(
     ({ id, kind, severity, since, text, next, command, effects = [], effects_omitted }) => [

@@ -6,8 +6,8 @@ import type { Instance, Node } from '../../config/model.ts';
 import { communication_link } from '../../drivers/network/types.ts';
 import type { GuestNetworkFaults } from '../host-problems.ts';
 import type { LiveNode } from '../types.ts';
+import { blocksGuest } from './guest-problems.ts';
 import { obstacleFinder, unmetRequirements } from './obstacles.ts';
-import { networkKey, requirementsOf } from './requirements.ts';
 
 type Reports = (node_uuid: string) => LiveNode | undefined;
 
@@ -59,10 +59,8 @@ export function cutOffOn(
 function otherFault(state: StateView, instance: Instance, report: LiveNode): string | undefined {
   const broken = report.broken_nics?.find((nic) => nic.instance === instance.name);
   if (broken !== undefined) return `NIC ${broken.nic} cannot be restored: ${broken.reason}`;
-  const needed = new Set(requirementsOf(state, instance).map(({ key }) => key));
   const problem = report.probes?.problems.find(
-    ({ repels_guests, unmet, cuts_off = [] }) =>
-      repels_guests && [unmet?.key ?? '', ...cuts_off.map(networkKey)].some((key) => needed.has(key)),
+    (one) => one.repels_guests && blocksGuest(state, one, instance),
   );
   return problem && `the host ${problem.text}`;
 }

@@ -120,8 +120,7 @@ describe('advice', { skip, concurrency: 2 }, () => {
     const expected = ['node-lost', 'redundancy-lost', 'replica-out-of-sync'];
     const problems = await waitUntil(
       async () => {
-        const { problems: failures } = await lab.node('n1').call('alert.list', {});
-        const found = failures.flatMap((problem) => [problem, ...(problem.effects ?? [])]);
+        const { problems: found } = await lab.node('n1').call('alert.list', {});
         return expected.every((kind) => found.some((problem) => problem.kind === kind)) && found;
       },
       `the problems ${expected.join(', ')}`,

@@ -55,10 +55,12 @@ async function testTarget(post: Post, target: AlertTarget): Promise<TestResult> 
   return { name: target.name, error };
 }
 
-type AlertListing = Pick<Health, 'problems' | 'problems_omitted' | 'stale_s'> & {
-  raised: readonly string[];
-  targets: readonly TargetStatus[];
-};
+type AlertListing = Pick<Health, 'problems' | 'problems_omitted' | 'stale_s'> &
+  // Release 0.2.0 lacks these.
+  Partial<Pick<Health, 'failures' | 'failures_omitted'>> & {
+    raised: readonly string[];
+    targets: readonly TargetStatus[];
+  };
 type AlertDeps = HealthDeps & { readonly post: Post };
 
 export const alert_methods = {
@@ -118,14 +120,18 @@ export const alert_methods = {
     params: no_params,
     access: inspectsCluster,
     async run({ member, collector }: AlertDeps): Promise<AlertListing> {
-      const { problems, problems_omitted, stale_s } = await readHealth(member, collector);
+      const { problems, problems_omitted, failures, failures_omitted, stale_s } = await readHealth(
+        member,
+        collector,
+      );
       const raised = problems
-        .flatMap((problem) => [problem, ...(problem.effects ?? [])])
         .map(({ id }) => id)
         .filter((id) => member.state.get('alerts', id)?.resolved_at === null);
       return {
         problems,
         problems_omitted,
+        failures,
+        failures_omitted,
         stale_s,
         raised,
         targets: await targetStatus(member, stale_s === null),

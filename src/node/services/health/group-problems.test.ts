@@ -10,9 +10,19 @@ const guests = ['a', 'b'].map((name) => anInstance(name, 'n3'));
 const dead: Scene = { nodes: { n3: { health: 'lost' } }, instances: guests };
 
 const treeOf = (scene: Scene, readable = everything) =>
-  summarize(factsOf(scene), readable, null).problems.map(({ id, severity, effects = [] }) =>
+  summarize(factsOf(scene), readable, null).failures.map(({ id, severity, effects = [] }) =>
     [severity, id, ...effects.map((effect) => effect.id)].join(' '),
   );
+
+test('the flat list of earlier releases still has every problem', () => {
+  const { problems } = summarize(factsOf(dead), everything, null);
+  assert.deepEqual(problems.map(({ id }) => id).sort(), [
+    'instance-down/a',
+    'instance-down/b',
+    'node-down/n3',
+    'redundancy-lost',
+  ]);
+});
 
 test('a dead host is one problem, except for a reader who may not know the host', () => {
   assert.deepEqual(treeOf(dead), ['critical node-down/n3 instance-down/a instance-down/b redundancy-lost']);

@@ -32,13 +32,13 @@ export function groupProblems(
   findings: readonly Finding[],
   with_detail: boolean,
   most: number,
-): Pick<Health, 'problems' | 'problems_omitted'> {
+): Pick<Health, 'failures' | 'failures_omitted'> {
   const roots = new Map(findings.filter(({ causes }) => !causes?.length).map((one) => [one.id, one]));
   const isKnown = (id: string): boolean => roots.has(id) || (with_detail && id.startsWith(past_prefix));
   // A group takes the place of its first member, which is also its worst.
   const groups = Map.groupBy(findings, (one) => one.causes?.find(isKnown) ?? one.id);
   let room = most;
-  const problems = [...groups].slice(0, most).map(([id, members]): GroupedProblem => {
+  const failures = [...groups].slice(0, most).map(([id, members]): GroupedProblem => {
     const [worst] = members as [Finding];
     if (members.length === 1) return toProblem(worst, with_detail);
     const cause = members.find((one) => one.id === id) ?? pastFailure(id, members);
@@ -52,5 +52,5 @@ export function groupProblems(
       ...(shown.length < effects.length && { effects_omitted: effects.length - shown.length }),
     };
   });
-  return { problems, problems_omitted: groups.size - problems.length };
+  return { failures, failures_omitted: groups.size - failures.length };
 }

@@ -101,8 +101,11 @@ export interface Health {
     readonly voters: readonly { readonly name: string; readonly reachable: boolean }[];
   };
   /** The worst first, then the oldest. */
-  readonly problems: readonly GroupedProblem[];
+  readonly problems: readonly Problem[];
   readonly problems_omitted: number;
+  /** The same problems, each below the failure that explains it. */
+  readonly failures: readonly GroupedProblem[];
+  readonly failures_omitted: number;
   readonly nodes: Readonly<Record<'total' | 'online' | 'drained' | 'offline' | 'unreachable', number>>;
   /** `stopped` instances are meant to be, and `down` ones should run. */
   readonly instances: Readonly<Record<'total' | 'running' | 'stopped' | 'down' | 'unknown', number>>;

@@ -2,6 +2,7 @@
 import type { Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { verifyCertificate } from '../../../ops/opcodes/verify/verify-certificates.ts';
+import { blocksGuest } from '../../../ops/planning/guest-problems.ts';
 import { counted } from '../../../text/quantities.ts';
 import {
   type Facts,
@@ -12,6 +13,7 @@ import {
   sentence,
   shouldRun,
 } from './facts.ts';
+import { probeProblemId } from './probe-problems.ts';
 
 /** A planned reboot may take this long before anybody is told. */
 export const maintenance_s = 30 * 60;
@@ -108,6 +110,10 @@ function brokenNics(facts: Facts, node: Node): Finding | null {
     ([reason, all]) =>
       `${reason} (${all.map(({ instance, nic }) => `NIC ${nic} of ${instance}`).join(', ')})`,
   );
+  const instances = names.flatMap((name) => facts.state.find('instances', `name ${name}`));
+  const probed = (reportOf(facts, node)?.probes?.problems ?? []).filter((problem) =>
+    instances.every((instance) => blocksGuest(facts.state, problem, instance)),
+  );
   if (nics.length > most_nics_named) causes.push(`and ${nics.length - most_nics_named} more`);
   return {
     ...about(node),
@@ -118,6 +124,7 @@ function brokenNics(facts: Facts, node: Node): Finding | null {
     detail: sentence('Reason', causes.join('; ')),
     next: 'Remove the cause on the host, and the agent connects them again. Otherwise migrate them.',
     command: `skein instance why ${names[0]}`,
+    causes: probed.map((problem) => probeProblemId(node, problem)),
     since: null,
     // A restart of the host's networking removes its bridges for a moment.
     alert_after_s: 10,

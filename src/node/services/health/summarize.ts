@@ -5,7 +5,7 @@ import type { Node } from '../../../config/model.ts';
 import { startChecksAge } from '../../../ops/planning/obstacles.ts';
 import { essentialVoters } from './cluster-problems.ts';
 import { type Facts, instanceState, isReachable, neededVoters, reportOf } from './facts.ts';
-import { findProblems } from './find-problems.ts';
+import { findProblems, toProblem } from './find-problems.ts';
 import { groupProblems } from './group-problems.ts';
 import type { Health, Readable, Subject } from './health-types.ts';
 import { memberSiteProblems } from './member-site-problems.ts';
@@ -116,6 +116,8 @@ export function summarize(facts: Facts, readable: Readable, stale_s: number | nu
         .filter(({ name }) => mayReadNode(name))
         .map(({ name, uuid }) => ({ name, reachable: facts.connected.has(uuid) })),
     },
+    problems: findings.slice(0, most_problems).map((finding) => toProblem(finding, reads_all)),
+    problems_omitted: Math.max(0, findings.length - most_problems),
     ...groupProblems(findings, reads_all, most_problems),
     nodes,
     instances,
