@@ -2,7 +2,7 @@
 
 import type { Alert } from '../../../config/alerts/alert-schemas.ts';
 import { jobInTheWay } from '../../cluster/ha/repair/delayed-repairs.ts';
-import { type Facts, instanceState, reportOf } from '../health/facts.ts';
+import { type Facts, instanceState, isReachable, reportOf } from '../health/facts.ts';
 import { probe_summaries } from '../health/probe-problems.ts';
 
 export function isUndecided(facts: Facts, { kind, subject }: Pick<Alert, 'kind' | 'subject'>): boolean {
@@ -14,6 +14,9 @@ export function isUndecided(facts: Facts, { kind, subject }: Pick<Alert, 'kind' 
     if (instance === undefined) return false;
     return jobInTheWay(facts.jobs, instance.uuid) !== null || instanceState(facts, instance) === 'unknown';
   }
+  // A new leader has no reports yet, and a failed network between the nodes is known only from them.
+  if (kind === 'path-failing' && subject.type === 'cluster')
+    return state.list('nodes').some((one) => isReachable(facts, one) && !facts.live.has(one.uuid));
   const node =
     subject.type === 'node' ? state.list('nodes').find(({ name }) => name === subject.name) : undefined;
   if (node === undefined || node.offline) return false;
