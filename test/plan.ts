@@ -306,7 +306,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/package/npm.test.ts': { seconds: 180, covers: ['packaging'], heavy: true },
   'test/package/repository.test.ts': { seconds: 60, covers: ['packaging'], needs: ['apt'] },
   'test/hosts/package.test.ts': { seconds: 350, covers: ['packaging'], needs: ['apt', 'containers'], heavy: true },
-  'test/hosts/acceptance/acceptance.test.ts': { seconds: 1400, covers: ['mirror', 'packaging'], needs: ['apt', 'containers', 'postgresql'], alone: true, release_only: too_long },
+  'test/hosts/acceptance/acceptance.test.ts': { seconds: 1530, covers: ['mirror', 'packaging'], needs: ['apt', 'containers', 'postgresql'], alone: true, release_only: too_long },
   'test/hosts/life-cycle.test.ts': { seconds: 540, covers: ['packaging', 'upgrades'], needs: ['apt', 'containers'], alone: true, release_only: too_long },
 
   // Real agents.

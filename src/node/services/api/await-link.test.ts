@@ -10,6 +10,7 @@ test('a link that comes is waited for, one that does not only for a while, that 
     file: { member: 1 },
     mesh: {
       isUp: (member: number) => member === 2,
+      relayTo: () => null,
       connect: (member: number) => void dialled.push(member),
       onPeer: (listener: (member: number, up: boolean) => void) => {
         listeners.add(listener);

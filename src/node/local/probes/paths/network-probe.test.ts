@@ -22,7 +22,10 @@ function host(listen = '/ip4/0.0.0.0/tcp/1820'): (seen: Partial<PeerNetworks>) =
       ...{ env: createTestEnv(), node_uuid: 'u-n1', options: { listen: [listen] }, drivers: { paths: {} } },
       state: sceneState({ nodes: [1, 2, 3].map(nodeOf) }),
       mesh: { isStanding: () => true, networksTo: () => networks, testNetworks: () => undefined },
-      records: { read: async (name: string) => files.get(name), write: async (name: string, value: unknown) => void files.set(name, value) },
+      records: {
+        read: async (name: string) => files.get(name),
+        write: async (name: string, value: unknown) => void files.set(name, value),
+      },
     } as unknown as Parameters<typeof createNetworkProbe>[0]);
     return (await probe!.run(false)).map(({ id, is_hint }) => (is_hint ? 'hint' : id)).join();
   };
