@@ -9,8 +9,8 @@ export const network_mutants: readonly Mutant[] = [
     scenario: 'one-of-two-networks-fails',
     edits: [
       {
-        file: 'src/mesh/member-links.ts',
-        find: 'if (session !== null && this.#secondary !== null) this.#choice.awaitReply();',
+        file: 'src/mesh/network-choice.ts',
+        find: 'test.answers += 1;',
         replace: '',
       },
     ],
