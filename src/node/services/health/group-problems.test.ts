@@ -90,3 +90,17 @@ test('cluster verify links the guests of a dead host to that host', () => {
     ],
   );
 });
+
+test('a switch that takes one bridge from several nodes is one problem', () => {
+  const lost = {
+    id: 'uplink/br1',
+    kind: 'path-failing',
+    severity: 'critical',
+    text: 'is cut off',
+    remedy: '',
+  };
+  const report = aReport({ probes: { checked: {}, problems: [lost] } });
+  assert.deepEqual(treeOf({ reports: { n1: report, n2: report } }), [
+    'critical path-failing/n1/uplink/br1 path-failing/n2/uplink/br1',
+  ]);
+});

@@ -13,6 +13,8 @@ export interface NodeProblem {
 
 const most_named = 8;
 
+export const networkProblemId = (name: MeshNetwork): string => `path-failing/${name}-network`;
+
 const effects: Readonly<Record<MeshNetwork, string>> = {
   primary: 'The agents use the secondary network instead, and guests keep their leases.',
   secondary: 'Replicas, migrations and the tunnels of private networks need it.',
@@ -54,7 +56,7 @@ export function networkProblems(
     others = others.filter((one) => !isEffect(one));
     return [
       {
-        id: `path-failing/${name}-network`,
+        id: networkProblemId(name),
         kind: 'path-failing',
         severity: is_critical ? 'critical' : 'warning',
         subject: clusterSubject(facts),

@@ -1,8 +1,9 @@
 /** What the probes of the nodes have found. Pure. */
 import type { Node } from '../../../config/model.ts';
 import type { HostProblem, HostProblemKind } from '../../../ops/host-problems.ts';
+import { uplinkKey } from '../../../ops/planning/requirements.ts';
 import { type Facts, type Finding, reportOf } from './facts.ts';
-import { networkProblems } from './network-problems.ts';
+import { type NodeProblem, networkProblemId, networkProblems } from './network-problems.ts';
 
 /** These name no other object, because some readers may know only the node. */
 export const probe_summaries: Readonly<Record<HostProblemKind, string>> = {
@@ -51,5 +52,32 @@ export function probeProblems(facts: Facts): readonly Finding[] {
         .map((problem, at) => ({ node, problem, at })),
     );
   const { findings, others } = networkProblems(facts, all, isUp);
-  return [...findings, ...others.map(({ node, problem, at }) => toFinding(node, problem, at))];
+  const causeOf = sharedSwitches(all, others);
+  return [
+    ...findings,
+    ...others.map((one) => ({ ...toFinding(one.node, one.problem, one.at), causes: causeOf(one) })),
+  ];
+}
+
+/**
+ * One switch takes the same bridge from several nodes, and often the primary network too. The returned function gives the
+ * problem below which that of a bridge is listed.
+ */
+function sharedSwitches(
+  all: readonly NodeProblem[],
+  listed: readonly NodeProblem[],
+): (one: NodeProblem) => readonly string[] {
+  const without_primary = new Set(
+    all.filter(({ problem }) => problem.network?.name === 'primary').map(({ node }) => node),
+  );
+  const by_bridge = Map.groupBy(
+    listed.filter(({ problem }) => problem.id.startsWith(uplinkKey(''))),
+    ({ problem }) => problem.id,
+  );
+  return (one) => {
+    const same = by_bridge.get(one.problem.id) ?? [];
+    if (same.length > 0 && without_primary.has(one.node)) return [networkProblemId('primary')];
+    const first = same.find(({ node }) => !without_primary.has(node));
+    return first === undefined || first === one ? [] : [probeProblemId(first.node, first.problem)];
+  };
 }
