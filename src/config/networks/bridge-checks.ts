@@ -3,7 +3,7 @@ import { cluster_key } from '../keys.ts';
 import type { TableReader } from '../store/table-reader.ts';
 
 /** The name of the bridge follows it. */
-export const no_bridge_check_tag = 'skein:no-bridge-check:';
+const no_bridge_check_tag = 'skein:no-bridge-check:';
 
 /** Whether the node may send frames on that bridge. The tag counts on the node, its group and the cluster. */
 export function checksBridge(state: Pick<TableReader, 'get'>, node_uuid: string, bridge: string): boolean {

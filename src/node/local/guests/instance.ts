@@ -182,17 +182,20 @@ async function launch(
   // The configuration may have moved on while the disks were looked up.
   check();
   const recordClient = clientRecorder(world, placedDisks(world, instance), check);
-  const opened: DisksOpened = async () => {
+  const noteOpened: DisksOpened = async () => {
     boot.may_write = true;
     await recordClient?.();
   };
+  boot.may_write ||= mirrors === null;
+  const opened = mirrors?.size ? noteOpened : recordClient;
   const wanted = helper ? { ...spec, helper, nics: with_nics ? spec.nics : [] } : spec;
   const least_mib = leastMemory(world.state, { ...now, beparams }, world.node_uuid);
   await world.memory.launch(driver, wanted, least_mib, signal, (guest) => {
     // The wait for memory may have outlived the lease, or the epoch.
     check();
     // If it has ended since, another would run without its second copies, which the log believes in.
-    const start = () => driver.start(guest, { paused: args.paused, here: mirrors === null, opened });
+    const start = () =>
+      driver.start(guest, { paused: args.paused, here: mirrors === null, ...(opened && { opened }) });
     return world.starting?.(instance.uuid, start) ?? start();
   });
   if (mirrors?.size) await world.generations.advance(instance.uuid, true);

@@ -1,6 +1,5 @@
 /** Judges this host's bridges by one exchange of frames with other hosts. Pure. */
 
-import { no_bridge_check_tag } from '../../../../config/networks/bridge-checks.ts';
 import type { BridgeState } from '../../../../drivers/network/types.ts';
 import type { HostProblem, LostBridge } from '../../../../ops/host-problems.ts';
 import { uplinkKey } from '../../../../ops/planning/requirements.ts';
@@ -77,7 +76,7 @@ export function bridgeProblem(name: string, verdict: Verdict, has_worked: boolea
     ...common,
     severity: 'warning',
     text: `may cut its guests off: ${reason}`,
-    remedy: `${check} If the bridges are separate on purpose, or the switch drops the hosts' own frames, run "skein tag add cluster ${no_bridge_check_tag}${name}".`,
+    remedy: `${check} If the bridges are separate on purpose, or the switch drops the hosts' own frames, run "skein tag add cluster skein:no-bridge-check:${name}".`,
     ...(verdict.state === 'apart' && { avoid: true }),
   };
 }
