@@ -112,6 +112,14 @@ describe('partial failures', { skip: process.getuid?.() !== 0 && 'needs root', t
     await remove('web', 'fixed');
   });
 
+  test('a guest migrates off a host whose uplink has lost its MTU', async () => {
+    await add('large', '-t diskless -B memory=16m --net 0:link=br1 -n n3');
+    await on('n3', 'ip link set up1 mtu 1000');
+    await runsOn('large', ['n1', 'n2']);
+    await on('n3', 'ip link set up1 mtu 1500');
+    await remove('large');
+  });
+
   test('a guest starts elsewhere if its host boots without its bridge', async () => {
     await on('n2', 'ip link del br1');
     await labPowerOff(lab(), 'n2');

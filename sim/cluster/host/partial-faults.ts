@@ -26,7 +26,7 @@ export class PartialFaults {
   readonly #nowMs: () => number;
   /** When each host's last frame reached the guests' switch. */
   readonly #sent_ms = new Map<string, number>();
-  readonly #remembered = new Map<string, readonly string[]>();
+  readonly #remembered = new Map<string, Readonly<Record<string, number>>>();
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
@@ -75,8 +75,8 @@ export class PartialFaults {
             )
             .map(([from]) => macOf(from)),
         ),
-      recall: () => proc.answer(1, () => this.#remembered.get(host) ?? []),
-      remember: (names) => proc.answer(5, () => void this.#remembered.set(host, names)),
+      recall: () => proc.answer(1, () => this.#remembered.get(host) ?? {}),
+      remember: (bridges) => proc.answer(5, () => void this.#remembered.set(host, bridges)),
     };
   }
 }

@@ -20,7 +20,7 @@ interface ForwardingEntry {
   readonly updated?: number;
 }
 
-/** @param file keeps the names of the bridges that have reached other hosts, across reboots */
+/** @param file keeps the bridges that have reached other hosts, across reboots */
 export function createBridgeFrames(file: string): BridgeFrames {
   return {
     concerns: (hypervisor) => hypervisorHas(hypervisor, 'network'),
@@ -38,9 +38,9 @@ export function createBridgeFrames(file: string): BridgeFrames {
     },
     async recall() {
       // Without the record, a bridge only counts as new.
-      const names = await readJson(file).catch(() => null);
-      return Array.isArray(names) ? names.filter((name) => typeof name === 'string') : [];
+      const stored = await readJson(file).catch(() => null);
+      return Object.fromEntries(Object.entries(stored ?? {}).filter(([, mtu]) => typeof mtu === 'number'));
     },
-    remember: (names) => writeDurableJson(file, names),
+    remember: (bridges) => writeDurableJson(file, bridges),
   };
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { findProgram } from '../process/program-path.ts';
-import { droppingChain } from './forward-policy.ts';
+import { droppingBridgeChain, droppingChain } from './forward-policy.ts';
 
 const skip = (process.getuid() !== 0 || !(await findProgram('nft'))) && 'needs root and nft';
 
@@ -75,4 +75,19 @@ test('zones are followed as firewalld arranges them', { skip }, () => {
   assert.equal(droppingChain(zones('oifname "eth0" accept'), 'sknat7', ['eth0']), null);
   assert.notEqual(droppingChain(zones('oifname "eth1" accept'), 'sknat7', ['eth0']), null);
   assert.notEqual(droppingChain(zones('iifname "eth0" oifname "eth0" accept'), 'sknat7', ['eth0']), null);
+});
+
+test('a table of the family bridge blocks bridged guests, unless a rule may accept them on some port', {
+  skip,
+}, () => {
+  const judgeBridge = (rules) => {
+    const table = `table bridge own { chain passing { type filter hook forward priority 0; ${rules}; }; }`;
+    const script = 'nft "$0" && nft --terse list ruleset';
+    return droppingBridgeChain(
+      execFileSync('unshare', ['--net', 'sh', '-c', script, table], { encoding: 'utf8' }),
+    );
+  };
+  assert.equal(judgeBridge('policy drop'), 'passing of the table bridge own');
+  assert.equal(judgeBridge('policy drop; iifname "eth1" accept'), null);
+  assert.equal(judgeBridge('policy accept; ether type vlan drop'), null);
 });

@@ -19,11 +19,13 @@ type Chains = ReadonlyMap<string, readonly string[]>;
 
 /** The device of the guests, and those through which their packets may leave the host. */
 interface Path {
-  readonly device: string;
+  /** Null if a rule about any interface may concern the guests. */
+  readonly device: string | null;
   readonly exits: readonly string[];
 }
 
 function mayConcern(rule: string, { device, exits }: Path): boolean {
+  if (device === null) return !opens_nothing.test(rule);
   const named = [...rule.matchAll(/\b([io])if(?:name)? "([^"]+)"/g)];
   const matches = (pattern: string, name: string): boolean =>
     pattern.endsWith('*') ? name.startsWith(pattern.slice(0, -1)) : pattern === name;
@@ -64,13 +66,22 @@ function outcome(
  * @param exits a rule that names only these as the outgoing interface concerns the device too
  */
 export function droppingChain(ruleset: string, device: string, exits: readonly string[] = []): string | null {
-  for (const [, table, body] of ruleset.matchAll(/^table ((?:ip|inet) \S+) \{(.*?)^\}/gms)) {
+  return findChain(ruleset, ['ip', 'inet'], { device, exits });
+}
+
+/** The same for the tables of the family `bridge`, whose rules name ports, and which see every bridge. */
+export const droppingBridgeChain = (ruleset: string): string | null =>
+  findChain(ruleset, ['bridge'], { device: null, exits: [] });
+
+function findChain(ruleset: string, families: readonly string[], path: Path): string | null {
+  for (const [, table, family, body] of ruleset.matchAll(/^table ((\S+) \S+) \{(.*?)^\}/gms)) {
+    if (!families.includes(family!)) continue;
     const found = [...body!.matchAll(/^\tchain (\S+) \{(.*?)^\t\}/gms)];
     const chains = new Map(found.map(([, name, rules]) => [name!, rules!.split('\n')]));
     for (const [name, lines] of chains) {
       const hook = lines.find((line) => /^\s*type .* hook forward /.test(line));
       if (hook === undefined) continue;
-      const result = outcome(chains, name, { device, exits }, []);
+      const result = outcome(chains, name, path, []);
       if (result === 'drops' || (result === 'returns' && hook.includes('policy drop')))
         return `${name} of the table ${table}`;
     }
@@ -86,19 +97,23 @@ async function defaultExits(): Promise<readonly string[]> {
 }
 
 export interface HostFirewall {
-  /** Whether br_netfilter shows bridged packets to the forward chains. */
-  seesBridges(): Promise<boolean>;
-  /** Reads the rules, and resolves with {@link droppingChain} for them. */
-  read(): Promise<(device: string) => string | null>;
+  /** Reads the rules, and resolves with a function that names a chain which drops all that passes a device or a bridge. */
+  read(): Promise<(device: string, is_bridge: boolean) => string | null>;
 }
 
+/** Whether br_netfilter shows bridged packets to the forward chains of IP. */
+const seesBridges = async (): Promise<boolean> =>
+  (await readFile('/proc/sys/net/bridge/bridge-nf-call-iptables', 'latin1').catch(() => '')).trim() === '1';
+
 export const host_firewall: HostFirewall = {
-  seesBridges: async () =>
-    (await readFile('/proc/sys/net/bridge/bridge-nf-call-iptables', 'latin1').catch(() => '')).trim() === '1',
   async read() {
     // The start checks report a missing nft where guests need it.
     const ruleset = (await findProgram('nft')) ? await run('nft', '--terse', 'list', 'ruleset') : '';
     const exits = ruleset === '' ? [] : await defaultExits();
-    return (device) => droppingChain(ruleset, device, device.startsWith(host_transit_prefix) ? exits : []);
+    const sees_bridges = await seesBridges();
+    return (device, is_bridge) =>
+      is_bridge
+        ? (droppingBridgeChain(ruleset) ?? (sees_bridges ? droppingChain(ruleset, device) : null))
+        : droppingChain(ruleset, device, device.startsWith(host_transit_prefix) ? exits : []);
   },
 };

@@ -161,9 +161,9 @@ export interface BridgeFrames {
   send(bridge: string): Promise<void>;
   /** The source addresses of the frames that have arrived on these ports of the bridge within that time. */
   heard(bridge: string, uplinks: readonly string[], within_ms: number): Promise<readonly string[]>;
-  /** The names that were last remembered, also before a reboot. */
-  recall(): Promise<readonly string[]>;
-  remember(bridges: readonly string[]): Promise<void>;
+  /** The MTUs by bridge that were last remembered, also before a reboot. */
+  recall(): Promise<Readonly<Record<string, number>>>;
+  remember(bridges: Readonly<Record<string, number>>): Promise<void>;
 }
 
 /** By name. */

@@ -168,10 +168,10 @@ export interface PeerMethods {
   'probe.target-marker': { params: { target: string; name: string }; result: boolean | null };
   /** What the node last saw of its bridges. With `fresh`, it looks again. */
   'probe.bridges': { params: { fresh?: boolean }; result: Bridges };
-  /** Broadcasts a frame on these bridges, and tests the mesh to these members. Returns the MAC address of each bridge that has sent one. */
+  /** Broadcasts a frame on these bridges, and tests the mesh to these members. Returns the bridges that have sent one. */
   'probe.send-frames': {
     params: { bridges: readonly string[]; members: readonly number[] };
-    result: Readonly<Record<string, string>>;
+    result: Readonly<Record<string, { mac: string; mtu: number }>>;
   };
   /** Which of the addresses each bridge has received frames from, and which members are reached over the primary network. */
   'probe.frames-heard': {

@@ -148,7 +148,10 @@ function staying(
     lines.push(...remaking(state, instance, cluster, time));
   if (policy !== null && !permitsFailover(policy))
     lines.push(
-      'automatic failover is not allowed by the autorepair policy (set by a tag or for the cluster)',
+      // No tag can set the policy `off`.
+      policy === 'off' && cluster?.ha.autorepair !== 'off'
+        ? 'automatic failover is not allowed while repair is suspended, and neither is a migration; see skein repair status'
+        : 'automatic failover is not allowed by the autorepair policy (set by a tag or for the cluster)',
     );
   if (node !== undefined && node.health !== 'member' && instance.admin_state === 'up')
     lines.push(...nowhereToGo(state, node));

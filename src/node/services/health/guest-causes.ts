@@ -39,7 +39,11 @@ export function formerCauses(facts: Facts, instance: Instance): readonly string[
 
 export function failoverCauses(facts: Facts, instance: Instance): readonly string[] {
   const node = formerNode(facts, instance);
-  return node === undefined ? [] : [...causesOn(facts, node, instance), pastFailureId(node.name)];
+  if (node === undefined) return [];
+  // A guest that left a dead host has nothing to do with the problems that the host has found since.
+  const kind = instance.owner_log.at(-1)?.evidence.kind;
+  const was_dead = kind === 'horizon' || kind === 'power' || kind === 'word';
+  return [...(was_dead ? [absenceId(node)] : causesOn(facts, node, instance)), pastFailureId(node.name)];
 }
 
 /** The pools that may hold the guest's disks. */

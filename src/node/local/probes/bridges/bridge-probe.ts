@@ -12,7 +12,7 @@ import { groupRing, ringAfter } from '../paths/peers.ts';
 import type { Probe, ProbeFactory } from '../probe.ts';
 import { wantedOn } from '../starts/wanted.ts';
 import { type Exchange, type ExchangeWorld, FrameExchange } from './exchange.ts';
-import { bridgeProblem, judgeBridge, type Verdict } from './verdicts.ts';
+import { bridgeProblem, judgeBridge, shrunkenBridge, type Verdict } from './verdicts.ts';
 
 /** The pause between two exchanges while all is well. It grows with the group, because every frame reaches all hosts. */
 const least_pause_ms = 15_000;
@@ -31,8 +31,8 @@ export class BridgeProbe implements Probe {
   readonly #world: ExchangeWorld;
   readonly #frames: BridgeFrames;
   readonly #exchange: FrameExchange;
-  /** The bridges that have reached another host; null until the record is read. */
-  #worked: Set<string> | null = null;
+  /** The bridges that have reached another host, with their MTU; null until the record is read. */
+  #worked: ReadonlyMap<string, number> | null = null;
   #tested: readonly string[] = [];
   #due_ms = 0;
   #was_on_secondary = false;
@@ -96,7 +96,7 @@ export class BridgeProbe implements Probe {
 
   /** Resolves to false if it has found a new fault, which the next exchange has to confirm. */
   async #test(names: readonly string[], peers: readonly Node[], is_on_secondary: boolean): Promise<boolean> {
-    this.#worked ??= new Set(await this.#frames.recall());
+    this.#worked ??= new Map(Object.entries(await this.#frames.recall()));
     const worked = this.#worked;
     const judge = ({ bridges, own, peers }: Exchange, name: string): Verdict =>
       judgeBridge(name, bridges[name], own.get(name), peers.get(name) ?? []);
@@ -112,19 +112,24 @@ export class BridgeProbe implements Probe {
       exchange = is_enough ? first : await this.#exchange.run(names, peers);
     }
     const verdicts = exchange === null ? [] : names.map((name) => [name, judge(exchange, name)] as const);
-    const working = verdicts.flatMap(([name, { state }]) => (state === 'works' ? name : []));
+    const reaching = verdicts.flatMap(([name, { state }]) => (state === 'works' ? name : []));
+    const shrunken = reaching.flatMap(
+      (name) =>
+        shrunkenBridge(name, exchange!.own.get(name), exchange!.peers.get(name)!, worked.get(name)) ?? [],
+    );
+    const working = reaching.filter((name) => !shrunken.some(({ bridge }) => bridge === name));
     const apart = verdicts.flatMap(([, verdict]) => (verdict.state === 'apart' ? verdict : []));
     this.#problems = verdicts.flatMap(
       ([name, verdict]) => bridgeProblem(name, verdict, worked.has(name)) ?? [],
     );
     const is_settled = this.#confirm({
-      lost: apart
+      lost: [...apart, ...shrunken]
         .filter(({ bridge }) => worked.has(bridge))
         .map(({ bridge, reason, is_certain }) => ({ bridge, reason, is_certain })),
       unreached: apart.flatMap(({ bridge }) => (worked.has(bridge) ? [] : bridge)),
-      ...(is_on_secondary && exchange?.lacks_primary && { working_without_primary: working }),
+      ...(is_on_secondary && exchange?.lacks_primary && { working_without_primary: reaching }),
     });
-    await this.#record(working);
+    await this.#record(working.map((name) => [name, exchange!.own.get(name)!.mtu]));
     return is_settled;
   }
 
@@ -145,13 +150,15 @@ export class BridgeProbe implements Probe {
   }
 
   /** Turning the check off for a bridge also forgets that it has worked. */
-  async #record(working: readonly string[]): Promise<void> {
+  async #record(working: readonly (readonly [string, number])[]): Promise<void> {
     const { state, node_uuid, env } = this.#world;
     const before = [...this.#worked!];
-    const now = [...new Set([...before, ...working])].filter((name) => checksBridge(state, node_uuid, name));
+    const now = [...new Map([...before, ...working])].filter(([name]) =>
+      checksBridge(state, node_uuid, name),
+    );
     if (now.join() === before.join()) return;
-    this.#worked = new Set(now);
-    await this.#frames.remember(now).catch(({ message }: Error) => {
+    this.#worked = new Map(now);
+    await this.#frames.remember(Object.fromEntries(now)).catch(({ message }: Error) => {
       env.log('warn', 'cannot record which bridges have reached other nodes', { error: message });
     });
   }

@@ -50,7 +50,7 @@ export class FrameExchange {
       ...peers.map(({ uuid }) => ask(uuid, 'probe.send-frames', request, ask_timeout_ms).catch(() => null)),
     ]);
     const bridges = this.#bridges;
-    const addresses = [own_sent, ...sent].flatMap((macs) => Object.values(macs ?? {}));
+    const addresses = [own_sent, ...sent].flatMap((macs) => Object.values(macs ?? {}).map(({ mac }) => mac));
     // The kernel counts whole seconds, and the question takes time to arrive.
     const question = { ...request, addresses, within_ms: env.now_ms() - began_ms + 1_000 };
     const [own_heard, ...heard] = await Promise.all([
@@ -60,7 +60,7 @@ export class FrameExchange {
       ),
     ]);
     const participant = (node: string, name: string, macs: Sent | null, said: Heard | null): Participant[] =>
-      macs?.[name] && said?.heard[name] ? [{ node, mac: macs[name], heard: said.heard[name] }] : [];
+      macs?.[name] && said?.heard[name] ? [{ node, ...macs[name], heard: said.heard[name] }] : [];
     const peersOn = (name: string): readonly Participant[] =>
       peers.flatMap((peer, at) => participant(peer.name, name, sent[at]!, heard[at]!));
     return {
@@ -91,7 +91,7 @@ export class FrameExchange {
     );
     const sent = usable.map((name) =>
       this.#frames.send(name).then(
-        () => [[name, bridges[name]!.mac ?? ''] as const],
+        () => [[name, { mac: bridges[name]!.mac ?? '', mtu: bridges[name]!.mtu }] as const],
         () => [],
       ),
     );

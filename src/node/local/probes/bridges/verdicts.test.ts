@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { bridgeProblem, judgeBridge } from './verdicts.ts';
+import { bridgeProblem, judgeBridge, shrunkenBridge } from './verdicts.ts';
 
 const up = {
   is_up: true,
@@ -44,4 +44,12 @@ test('a bridge that has never worked gives only a warning, and a broken link is 
   assert.equal(bridgeProblem('br1', apart, false).severity, 'warning');
   assert.equal(bridgeProblem('br1', apart, true).severity, 'critical');
   assert.equal(bridgeProblem('br1', judge(undefined, connected, { ...up, is_up: false }), true), null);
+});
+
+test('a small MTU is a loss only if the bridge had a larger one, and a peer still has', () => {
+  const shrunken = (own, peer, earlier) => shrunkenBridge('br1', { mtu: own }, [{ mtu: peer }], earlier);
+  assert.partialDeepStrictEqual(shrunken(1500, 9000, 9000), { bridge: 'br1', is_certain: false });
+  assert.equal(shrunken(1500, 9000, 1500), null);
+  assert.equal(shrunken(1500, 9000, undefined), null);
+  assert.equal(shrunken(1500, 1500, 9000), null);
 });

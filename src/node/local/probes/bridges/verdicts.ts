@@ -8,6 +8,7 @@ import { uplinkKey } from '../../../../ops/planning/requirements.ts';
 export interface Participant {
   readonly node: string;
   readonly mac: string;
+  readonly mtu: number;
   /** The addresses of the participants whose frames have arrived. */
   readonly heard: readonly string[];
 }
@@ -58,6 +59,21 @@ export function judgeBridge(
     is_certain: !is_one_way && bridge?.filters_vlans === false,
     is_link: false,
   };
+}
+
+/**
+ * A bridge that works, but whose MTU has fallen below both its own earlier one and that of a peer, loses the large frames
+ * of its guests.
+ */
+export function shrunkenBridge(
+  name: string,
+  own: Participant | undefined,
+  peers: readonly Participant[],
+  earlier_mtu = 0,
+): LostBridge | null {
+  if (own === undefined || own.mtu >= earlier_mtu || !peers.some(({ mtu }) => mtu > own.mtu)) return null;
+  const reason = `the MTU of bridge "${name}" has fallen from ${earlier_mtu} to ${own.mtu}`;
+  return { bridge: name, reason, is_certain: false };
 }
 
 /** The start checks report a fault of the link, so that has no problem here. */

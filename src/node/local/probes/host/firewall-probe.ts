@@ -16,16 +16,21 @@ export const createFirewallProbe: ProbeFactory = ({ state, node_uuid, measures }
       .map(({ uuid, name, vni }) => ({
         key: networkKey(uuid),
         device: hostTransitDevice(vni!),
+        is_bridge: false,
         what: `the NAT of network ${name}`,
       }));
-    if (await firewall.seesBridges())
-      for (const [key, { requirement }] of wanted)
-        if (requirement.type === 'uplink')
-          paths.push({ key, device: requirement.bridge, what: `the guests on bridge ${requirement.bridge}` });
+    for (const [key, { requirement }] of wanted)
+      if (requirement.type === 'uplink')
+        paths.push({
+          key,
+          device: requirement.bridge,
+          is_bridge: true,
+          what: `the guests on bridge ${requirement.bridge}`,
+        });
     if (paths.length === 0) return [];
     const chainFor = await firewall.read();
-    return paths.flatMap(({ key, device, what }): readonly HostProblem[] => {
-      const chain = chainFor(device);
+    return paths.flatMap(({ key, device, is_bridge, what }): readonly HostProblem[] => {
+      const chain = chainFor(device, is_bridge);
       if (chain === null) return [];
       const reason = `the firewall's chain ${chain} drops forwarded packets`;
       return [

@@ -161,7 +161,12 @@ function obstacleLines(member: Member, instance: Instance): readonly string[] {
   const unmet = unmetRequirements(state, (uuid) => live.get(uuid));
   return Object.entries(obstacleFinder(state, unmet)(instance) ?? {})
     .slice(0, most_obstacles)
-    .map(([uuid, obstacle]) => `node ${state.get('nodes', uuid)?.name} ${obstacleText(obstacle)}`);
+    .map(([uuid, obstacle]) => {
+      const node = state.get('nodes', uuid)?.name;
+      return uuid === instance.owner.node && !obstacle.prevents_start
+        ? `its own node ${node} cuts it off from its network: ${obstacle.reason}`
+        : `node ${node} ${obstacleText(obstacle)}`;
+    });
 }
 
 /** Finds an instance by its name or UUID, with its primary node. */
