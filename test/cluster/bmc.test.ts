@@ -70,9 +70,9 @@ test('a BMC is set with one command, and lets a new leader fail over early', {
   // Only evidence that comes before the timeout is recorded.
   assert.match(await run('ha history'), /ipmi:\/\/127\.0\.0\.1:\d+ reports that n\d is powered off/);
 
-  const { problems } = await lab.node(third).call('alert.list', {});
+  const { failures } = await lab.node(third).call('alert.list', {});
   assert.deepEqual(
-    problems.map(({ kind }) => kind).filter((kind) => /^(node|instance|redundancy)-/.test(kind)),
+    failures.map(({ kind }) => kind).filter((kind) => /^(node|instance|redundancy)-/.test(kind)),
     ['node-lost'],
   );
   t.diagnostic(await run('alert list'));
