@@ -109,7 +109,7 @@ export class FilteredNics {
   }
 
   /**
-   * Calls `mend` with the NIC's faults, while no start, stop or update can touch it. Does nothing if one of those has
+   * Calls `repair` with the NIC's faults, while no start, stop or update can touch it. Does nothing if one of those has
    * come in between, because `host` may then be outdated.
    * @param is_thorough also looks inside a filter that seems to work
    */
@@ -117,12 +117,12 @@ export class FilteredNics {
     known: KnownNic,
     host: Listing,
     is_thorough: boolean,
-    mend: (faults: readonly Fault[]) => Promise<void>,
+    repair: (faults: readonly Fault[]) => Promise<void>,
   ): Promise<void> {
     const tap = tapName(known.nic.uuid);
     await host.devices();
     await this.#turns.take(tap, async () => {
-      if (this.#known.get(tap) === known) await mend(await this.#faults(known, host, is_thorough));
+      if (this.#known.get(tap) === known) await repair(await this.#faults(known, host, is_thorough));
     });
   }
 

@@ -57,7 +57,7 @@ export class NicWatch {
         await this.#nics
           .inspect(known, host, due.has(known), async (faults) => {
             const is_running = faults.length > 0 && (await host.once('running', running)).has(known.nic.uuid);
-            await this.#mend(known, is_running ? faults : []);
+            await this.#repair(known, is_running ? faults : []);
           })
           .catch((error: unknown) => errors.push(error));
     };
@@ -65,7 +65,7 @@ export class NicWatch {
     if (errors.length > 0) throw errors[0];
   }
 
-  async #mend(known: KnownNic, faults: readonly Fault[]): Promise<void> {
+  async #repair(known: KnownNic, faults: readonly Fault[]): Promise<void> {
     const tap = tapName(known.nic.uuid);
     if (faults.length === 0) {
       delete this.#histories.get(tap)?.failure;
