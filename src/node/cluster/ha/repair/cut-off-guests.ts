@@ -37,7 +37,7 @@ const memory_s = 3_600;
 
 export interface CutOffGuest {
   readonly cut_off: CutOff;
-  /** The time since this leader first saw the node report a loss. */
+  /** The time since this leader first saw the guest cut off in this way. */
   readonly waited_ms: number;
   readonly may_migrate: boolean;
   /** Whether the repair policy and the disks allow a failover. */
@@ -63,7 +63,7 @@ export function nextStep(
   const may_restart = may_fail_over && cut_off.justifies_restart;
   const moves = jobs.filter(({ status }) => status === 'success');
   const failures = moves[0] === undefined ? jobs : jobs.slice(0, jobs.indexOf(moves[0]));
-  // Only the first attempt has a deadline that is common to the node. A later one would be too late from the start.
+  // Only the first attempt has a deadline that counts from the loss. A later one would be too late from the start.
   const is_late = (spent_ms: number): boolean =>
     is_urgent && may_restart && spent_ms >= leases_for_urgent_migration * lease_ms;
   const [last] = failures;
@@ -107,7 +107,17 @@ export function createCutOffHandler(
   repairs: Pick<RepairJobs, 'submit'>,
 ): (world: HaWorld) => Promise<void> {
   const { env, state } = ports;
-  let since_ms: ReadonlyMap<string, number> = new Map();
+  /** Since when each guest has been cut off, as of the last pass and of this one. */
+  let earlier_ms: ReadonlyMap<string, number> = new Map();
+  let since_ms = new Map<string, number>();
+
+  /** An older or milder fault of the same node must not shorten the wait, or a brief loss would restart the guest. */
+  function waitedMs({ uuid, owner }: Instance, cut_off: CutOff, now_ms: number): number {
+    const key = [uuid, owner.epoch, cut_off.is_urgent, cut_off.justifies_restart].join();
+    const began_ms = earlier_ms.get(key) ?? now_ms;
+    since_ms.set(key, began_ms);
+    return now_ms - began_ms;
+  }
 
   const cancel = ({ id }: Job, why: string): Promise<void> =>
     attemptCommand(ports, `canceling job ${id}`, {
@@ -159,7 +169,7 @@ export function createCutOffHandler(
       );
       const guest: CutOffGuest = {
         cut_off,
-        waited_ms: now_ms - since_ms.get(node.uuid)!,
+        waited_ms: waitedMs(instance, cut_off, now_ms),
         may_migrate: permitsMigration(policy) && canMigrate(cluster, instance),
         may_fail_over: isMovable(world, instance, node),
         jobs: jobs_of.get(instance.name) ?? [],
@@ -185,7 +195,8 @@ export function createCutOffHandler(
     const affected = world.nodes.filter(
       (node) => hasLostNetwork(world.live.get(node.uuid)) && isHealthy(world, node),
     );
-    since_ms = new Map(affected.map(({ uuid }) => [uuid, since_ms.get(uuid) ?? world.now_ms]));
+    earlier_ms = since_ms;
+    since_ms = new Map();
     if (affected.length === 0 || !levelHas(world.cluster.feature_level, 'the repair of partial failures'))
       return;
     if (world.memory?.storm.on !== false || isWatcherPaused(world.cluster.tags, world.wall_s)) return;
