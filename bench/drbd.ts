@@ -23,7 +23,10 @@ async function startGuest(cluster: DrbdCluster, template: string, dd_image: stri
   const client = await connectApi(cluster.via.socket);
   const is_replicated = template !== 'plain';
   await addGuest(client, template, {
-    ...{ disk_template: template, pnode: 'h2', ...(is_replicated && { snode: 'h3' }), ignore_ipolicy: true },
+    disk_template: template,
+    pnode: 'h2',
+    ...(is_replicated && { snode: 'h3' }),
+    ignore_ipolicy: true,
     hvparams: { cdrom_image_path: dd_image, cdrom_disk_type: 'paravirtual' },
   }).finally(() => client.close());
   if (is_replicated) await cluster.reports(/in sync/, template);

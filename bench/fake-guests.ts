@@ -42,18 +42,24 @@ export async function runJob(node: LabNode, op: { OP_ID: string } & Record<strin
 function addition(at: number, node: Node): Command {
   const mac = `aa:00:00:${at.toString(16).padStart(6, '0').match(/../g)!.join(':')}`;
   return {
-    ...{ type: 'instance-add', time: Date.now() / 1000, boot: node.boot, disks: [] },
+    type: 'instance-add',
+    time: Date.now() / 1000,
+    boot: node.boot,
+    disks: [],
     instance: {
-      ...{
-        uuid: randomUUID(),
-        name: `vm${at}`,
-        tags: [],
-        primary_node: node.uuid,
-        os: '',
-        hypervisor: 'fake',
-      },
-      ...{ hvparams: {}, beparams: { minmem: 128, maxmem: 128 }, osparams: {} },
-      ...{ admin_state: 'up', admin_state_source: 'admin', disk_template: 'diskless', disks: [] },
+      uuid: randomUUID(),
+      name: `vm${at}`,
+      tags: [],
+      primary_node: node.uuid,
+      os: '',
+      hypervisor: 'fake',
+      hvparams: {},
+      beparams: { minmem: 128, maxmem: 128 },
+      osparams: {},
+      admin_state: 'up',
+      admin_state_source: 'admin',
+      disk_template: 'diskless',
+      disks: [],
       nics: [{ uuid: randomUUID(), name: null, mac, ip: null, network: null, nicparams: {} }],
     },
   };

@@ -41,8 +41,17 @@ async function joining(host: Host, group: string): Promise<readonly Command[]> {
   return [
     { type: 'token-add', time, ...token, master_capable: false, vm_capable: true },
     {
-      ...{ type: 'node-join', time, token: host.name, secret_hash, peer_id, uuid: randomUUID() },
-      ...{ name: host.name, addresses: addressesOf(host), primary_ip: host.ip, boot: 1, life: 'one' },
+      type: 'node-join',
+      time,
+      token: host.name,
+      secret_hash,
+      peer_id,
+      uuid: randomUUID(),
+      name: host.name,
+      addresses: addressesOf(host),
+      primary_ip: host.ip,
+      boot: 1,
+      life: 'one',
     },
   ];
 }
@@ -61,8 +70,14 @@ async function addNodes(leader: LabNode, [first, ...others]: readonly Host[]): P
     peer.addresses,
     peer.peer_id,
     {
-      ...{ token_id: token.id, secret: token.secret, name: first.name, addresses: addressesOf(first) },
-      ...{ primary_ip: first.ip, boot: 1, life: 'one', levels: known_levels },
+      token_id: token.id,
+      secret: token.secret,
+      name: first.name,
+      addresses: addressesOf(first),
+      primary_ip: first.ip,
+      boot: 1,
+      life: 'one',
+      levels: known_levels,
     },
     timeout_ms,
   )) as JoinAnswer;

@@ -83,12 +83,10 @@ async function jobs(context: BenchContext, real: RealGaneti, node: LabNode): Pro
   const kinds = [
     { name: 'no-op job', rounds: context.trials, count: 1, times: 10, ours: () => oneJob(clients[0]) },
     {
-      ...{
-        name: `${together} no-op jobs together`,
-        rounds: context.quick ? 1 : 3,
-        count: together,
-        times: 50,
-      },
+      name: `${together} no-op jobs together`,
+      rounds: context.quick ? 1 : 3,
+      count: together,
+      times: 50,
       ours: () => jobsTogether(clients),
     },
   ];

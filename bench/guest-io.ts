@@ -83,17 +83,16 @@ function startByHand(t: CleanUp, place: Place, paths: readonly string[], accel: 
   // Skein never lets the host cache a shared disk or a block device.
   const cache = isShared(place.template) || usesBlockDevices(place.template) ? 'directsync' : 'writethrough';
   const [program = '', ...args] = hostArgv(place, [
-    ...[
-      'qemu-system-x86_64',
-      '-machine',
-      `accel=${accel}`,
-      '-m',
-      String(memory_mib),
-      '-nodefaults',
-      '-display',
-      'none',
-    ],
-    ...['-serial', 'stdio'],
+    'qemu-system-x86_64',
+    '-machine',
+    `accel=${accel}`,
+    '-m',
+    String(memory_mib),
+    '-nodefaults',
+    '-display',
+    'none',
+    '-serial',
+    'stdio',
     ...paths.flatMap((path) => ['-drive', `file=${place.fileOf(path)},format=raw,if=virtio,cache=${cache}`]),
   ]);
   const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] });

@@ -103,9 +103,15 @@ async function addDisk(
   const [path, second] = replicas as [string, string?];
   const node = { driver: 'raw', 'node-name': 'disk0', file: { driver: 'file', filename: path } };
   const argv = [
-    ...['qemu-storage-daemon', '--blockdev', JSON.stringify(node)],
-    ...['--nbd-server', `addr.type=unix,addr.path=${base}.nbd`],
-    ...['--chardev', `socket,id=qmp,path=${base}.qmp,server=on,wait=off`, '--monitor', 'chardev=qmp'],
+    'qemu-storage-daemon',
+    '--blockdev',
+    JSON.stringify(node),
+    '--nbd-server',
+    `addr.type=unix,addr.path=${base}.nbd`,
+    '--chardev',
+    `socket,id=qmp,path=${base}.qmp,server=on,wait=off`,
+    '--monitor',
+    'chardev=qmp',
   ];
   children.push(await startChild(argv, { namespace: null, log: `${base}.log` }));
   const client = await until('the monitor', timeout_ms, 20, () =>

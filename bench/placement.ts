@@ -111,7 +111,11 @@ function measure(context: BenchContext, folder: string): void {
   perMove(context, 'placement/hbal 80x800, a move', one_middle, all_middle);
   perMove(context, 'placement/hbal 200x4000, a move', one_large, all_large);
   runCase(context, folder, {
-    ...{ name: 'hroller 200x4000', program: 'hroller', args: ['-t', large], peer: 'slow', cpu: null },
+    name: 'hroller 200x4000',
+    program: 'hroller',
+    args: ['-t', large],
+    peer: 'slow',
+    cpu: null,
     ratio: { kind: 'at-least', value: 10 },
   });
   measureHail(context, folder);

@@ -26,7 +26,10 @@ export async function withLab<T>(
   const dir = join(parent, 'l');
   try {
     const { lab } = await labUp({
-      ...{ dir, nodes, lease: 'default', hypervisor },
+      dir,
+      nodes,
+      lease: 'default',
+      hypervisor,
       ...(namespaces === undefined ? {} : { namespaces }),
       ...(daemon && { daemon }),
     });

@@ -8,8 +8,18 @@ import { putWhole } from './put-whole.mjs';
 
 const sources = 'src/gate/native';
 const flags = [
-  ...['-std=gnu11', '-D_GNU_SOURCE', '-O2', '-Wall', '-shared', '-fPIC', '-pthread', '-fvisibility=hidden'],
-  ...['-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong', '-s'],
+  '-std=gnu11',
+  '-D_GNU_SOURCE',
+  '-O2',
+  '-Wall',
+  '-shared',
+  '-fPIC',
+  '-pthread',
+  '-fvisibility=hidden',
+  '-U_FORTIFY_SOURCE',
+  '-D_FORTIFY_SOURCE=2',
+  '-fstack-protector-strong',
+  '-s',
   // A missing symbol must fail the loading of the module, and not kill the gate later.
   '-Wl,-z,relro,-z,now',
 ];

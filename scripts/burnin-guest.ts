@@ -8,8 +8,19 @@ import { join } from 'node:path';
 const guest_dir = join(import.meta.dirname, '../cli/burnin/guest');
 const source_dir = join(guest_dir, 'source');
 const compiler_flags = [
-  ...['-std=gnu11', '-m32', '-march=i686', '-mgeneral-regs-only', '-O1', '-Wall', '-Wextra', '-Werror'],
-  ...['-ffreestanding', '-fno-pie', '-fno-stack-protector', '-fno-strict-aliasing', '-fcf-protection=none'],
+  '-std=gnu11',
+  '-m32',
+  '-march=i686',
+  '-mgeneral-regs-only',
+  '-O1',
+  '-Wall',
+  '-Wextra',
+  '-Werror',
+  '-ffreestanding',
+  '-fno-pie',
+  '-fno-stack-protector',
+  '-fno-strict-aliasing',
+  '-fcf-protection=none',
 ];
 
 function filesIn(dir: string, pattern: RegExp): readonly string[] {

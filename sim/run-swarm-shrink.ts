@@ -14,16 +14,14 @@ export async function shrinkSeed(seed: number, settings: SwarmSettings, budget_s
   const folder = `seed-${formatSeed(seed).slice(2)}`;
   console.error(`shrinking it to ${folder}/, for up to ${budget_s} s (--shrink 0: not at all)`);
   const args = [
-    ...[
-      '--seed',
-      formatSeed(seed),
-      '--minutes',
-      String(minutes),
-      '--budget',
-      String(budget_s),
-      '--out',
-      folder,
-    ],
+    '--seed',
+    formatSeed(seed),
+    '--minutes',
+    String(minutes),
+    '--budget',
+    String(budget_s),
+    '--out',
+    folder,
     ...(nodes === null ? [] : ['--nodes', String(nodes)]),
     ...(protection_changes ? ['--protection-changes'] : []),
     ...(shape === null ? [] : ['--shape', '-']),

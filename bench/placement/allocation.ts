@@ -39,8 +39,13 @@ export function questionTimes(
   const { primary: _primary, secondary: _secondary, ...like } = cluster.instances[0]!;
   return measured(warm, trials, () => {
     const answer = answerAsk(view, {
-      ...{ type: 'allocate', instance: { ...like, name: 'new', uuid: 'new' }, node_count: 1, group: null },
-      ...{ exclude: [], admission: 'refuse', check_policy: false },
+      type: 'allocate',
+      instance: { ...like, name: 'new', uuid: 'new' },
+      node_count: 1,
+      group: null,
+      exclude: [],
+      admission: 'refuse',
+      check_policy: false,
     });
     return answer.nodes !== null;
   });

@@ -29,12 +29,23 @@ export const jobRule = (patterns: number, repeats: number) => ({
 
 /** It fails, because the instance does not have these tags. */
 export const untag = (count: number, name = stopped) => ({
-  ...{ OP_ID: 'OP_TAGS_DEL', kind: 'instance', name, tags: tags(count) },
+  OP_ID: 'OP_TAGS_DEL',
+  kind: 'instance',
+  name,
+  tags: tags(count),
 });
 
 export const newInstance = (name: string) => ({
-  ...{ instance_name: name, mode: 'create', disk_template: 'diskless', disks: [], nics: [] },
-  ...{ os_type: 'noop', no_install: true, start: false, name_check: false, ip_check: false },
+  instance_name: name,
+  mode: 'create',
+  disk_template: 'diskless',
+  disks: [],
+  nics: [],
+  os_type: 'noop',
+  no_install: true,
+  start: false,
+  name_check: false,
+  ip_check: false,
   beparams: { minmem: 1, maxmem: 1 },
 });
 
@@ -48,7 +59,8 @@ export const newUser = ({ own }: Turn) => ({ name: own, password, rights });
 export const ldap_group = 'cn=staff,dc=example,dc=com';
 
 export const ldapSettings = ({ port }: Turn) => ({
-  ...{ url: `ldaps://127.0.0.1:${port}`, base_dn: 'dc=example,dc=com' },
+  url: `ldaps://127.0.0.1:${port}`,
+  base_dn: 'dc=example,dc=com',
 });
 
 export const newRealm = (turn: Turn) => ({
@@ -58,6 +70,7 @@ export const newRealm = (turn: Turn) => ({
 });
 
 export const newAlertTarget = ({ own, port }: Turn) => ({
-  ...{ name: own, min_severity: 'critical' },
+  name: own,
+  min_severity: 'critical',
   settings: { kind: 'webhook', url: `http://127.0.0.1:${port}/` },
 });

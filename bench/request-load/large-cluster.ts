@@ -41,26 +41,41 @@ function addition(lab: Lab, at: number, node: Node, network: string): Command {
   const [uuid, name] = [randomUUID(), instanceName(at)];
   const mac = `aa:00:00:${at.toString(16).padStart(6, '0').match(/../g)!.join(':')}`;
   const disks = times(at < running_count ? 0 : 1, () => ({
-    ...{ uuid: randomUUID(), name: null, dev_type: 'sharedfile', size: 1, mode: 'rw' as const },
-    ...{ logical_id: ['loop', join(lab.dir, 'shared', name, 'disk0')], iv_name: 'disk/0', instance: uuid },
+    uuid: randomUUID(),
+    name: null,
+    dev_type: 'sharedfile',
+    size: 1,
+    mode: 'rw' as const,
+    logical_id: ['loop', join(lab.dir, 'shared', name, 'disk0')],
+    iv_name: 'disk/0',
+    instance: uuid,
   }));
   return {
-    ...{ type: 'instance-add', time: nowS(), boot: node.boot, disks },
+    type: 'instance-add',
+    time: nowS(),
+    boot: node.boot,
+    disks,
     instance: {
-      ...{
-        uuid,
-        name,
-        tags: ['web', `team:${at % 40}`],
-        primary_node: node.uuid,
-        os: '',
-        hypervisor: 'fake',
-      },
-      ...{ hvparams: {}, beparams: { minmem: 1, maxmem: 1 }, osparams: {} },
-      ...{ admin_state: 'down', admin_state_source: 'admin', disks: disks.map((disk) => disk.uuid) },
+      uuid,
+      name,
+      tags: ['web', `team:${at % 40}`],
+      primary_node: node.uuid,
+      os: '',
+      hypervisor: 'fake',
+      hvparams: {},
+      beparams: { minmem: 1, maxmem: 1 },
+      osparams: {},
+      admin_state: 'down',
+      admin_state_source: 'admin',
+      disks: disks.map((disk) => disk.uuid),
       disk_template: disks[0]?.dev_type ?? 'diskless',
       nics: times(disks.length, () => ({
-        ...{ uuid: randomUUID(), name: null, mac, ip: `10.20.${at >> 8}.${at & 255}` },
-        ...{ network, nicparams: {} },
+        uuid: randomUUID(),
+        name: null,
+        mac,
+        ip: `10.20.${at >> 8}.${at & 255}`,
+        network,
+        nicparams: {},
       })),
     },
   };
@@ -98,9 +113,15 @@ export async function newestJob(leader: LabNode): Promise<number> {
 export async function fillJobHistory(leader: LabNode, owner?: string): Promise<void> {
   const first = (await newestJob(leader)) + 1;
   const jobOf = (at: number) => ({
-    ...{ priority: 0, depends: [], reason: [], ...(owner && { project: owner }) },
+    priority: 0,
+    depends: [],
+    reason: [],
+    ...(owner && { project: owner }),
     ops: times(ops_per_job, () => ({
-      ...{ OP_ID: 'OP_TAGS_DEL', kind: 'instance', name: instanceName(at), tags: ['old'] },
+      OP_ID: 'OP_TAGS_DEL',
+      kind: 'instance',
+      name: instanceName(at),
+      tags: ['old'],
     })),
   });
   for (let done = 0; done < limits.finished_jobs; done += per_entry) {

@@ -37,14 +37,18 @@ export interface CaseResult extends Period {
 
 const methods: readonly Case[] = Object.entries(method_cases).flatMap(([name, cases]) =>
   cases.map((each) => ({
-    ...{ ...each, name, is_route: false },
+    ...each,
+    name,
+    is_route: false,
     send: (leader, caller, turn, signal) => callMethod(leader, caller, name, each.params(turn), signal),
   })),
 );
 
 const routes: readonly Case[] = Object.entries(route_cases).flatMap(([name, cases]) =>
   cases.map((each) => ({
-    ...{ ...each, name, is_route: true },
+    ...each,
+    name,
+    is_route: true,
     send(leader, caller, turn, signal) {
       const values = [...(each.path?.(turn) ?? [])];
       const line = name.replace(/\{#?\w+\}/g, () => String(values.shift()));
@@ -130,8 +134,12 @@ export class Load {
 
   async #send(each: Case, caller: Caller, signal?: AbortSignal): Promise<Outcome> {
     const turn: Turn = {
-      ...{ own: `load-${caller.name}`, unique: randomUUID(), leader: this.#leader.name, job: this.#job },
-      ...{ port: (this.#server.address() as AddressInfo).port, dir: this.#dir },
+      own: `load-${caller.name}`,
+      unique: randomUUID(),
+      leader: this.#leader.name,
+      job: this.#job,
+      port: (this.#server.address() as AddressInfo).port,
+      dir: this.#dir,
       fields: (kind) => this.#fields.get(kind)!,
       earlier: (name, key) =>
         new RegExp(`"${key}": ?"([^"]+)"`).exec(this.#answers.get(`${caller.name} ${name}`) ?? '')?.[1] ??

@@ -179,10 +179,14 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   'alert.target-remove': send(named),
   'acme.enable': send(({ port }) => ({
     settings: {
-      ...{ directory: `https://127.0.0.1:${port}/`, domains: times(20, instanceName), email: null, ca: null },
+      directory: `https://127.0.0.1:${port}/`,
+      domains: times(20, instanceName),
+      email: null,
+      ca: null,
       challenge: { type: 'dns-01', script: '/bin/false' },
     },
-    ...{ binding: null, agree_tos: true },
+    binding: null,
+    agree_tos: true,
   })),
   'acme.status': send(),
   'acme.renew': send(),

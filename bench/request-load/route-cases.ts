@@ -299,7 +299,9 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   }),
   'POST /skein/v1/session': plain({
     body: ({ unique }) => ({ name: unique, password: 'p'.repeat(1_024) }),
-    ...{ copies: 8, expect: ['401', '429'], mixed: true },
+    copies: 8,
+    expect: ['401', '429'],
+    mixed: true,
   }),
   'DELETE /skein/v1/session': plain(),
 };

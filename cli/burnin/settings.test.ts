@@ -3,8 +3,17 @@ import { test } from 'node:test';
 import { readSettings, skippedByOptions } from './settings.ts';
 
 const defaults = {
-  ...{ diskSize: '64m', diskGrowth: '8m', vcpuCount: '1', nics: true, privateNetwork: true },
-  ...{ migrate: true, failover: true, move: true, snapshot: true, backup: true, importexport: true },
+  diskSize: '64m',
+  diskGrowth: '8m',
+  vcpuCount: '1',
+  nics: true,
+  privateNetwork: true,
+  migrate: true,
+  failover: true,
+  move: true,
+  snapshot: true,
+  backup: true,
+  importexport: true,
 };
 const skipped = (options) => skippedByOptions(readSettings({ ...defaults, ...options }));
 

@@ -47,9 +47,21 @@ export const guest_hypervisor = 'kvm';
 
 /** The test guest needs these, whatever the cluster's defaults are. It inherits all others, such as those of migration. */
 const needed_hvparams = {
-  ...{ boot_order: 'disk', kernel_path: '', initrd_path: '', uefi: false, secure_boot: false, tpm: false },
-  ...{ disk_type: 'paravirtual', nic_type: 'paravirtual', serial_console: true, acpi: true },
-  ...{ mem_path: '', cpu_mask: 'all', cpu_cores: 0, cpu_sockets: 0, cpu_threads: 0 },
+  boot_order: 'disk',
+  kernel_path: '',
+  initrd_path: '',
+  uefi: false,
+  secure_boot: false,
+  tpm: false,
+  disk_type: 'paravirtual',
+  nic_type: 'paravirtual',
+  serial_console: true,
+  acpi: true,
+  mem_path: '',
+  cpu_mask: 'all',
+  cpu_cores: 0,
+  cpu_sockets: 0,
+  cpu_threads: 0,
 };
 
 /** Ganeti takes a size for each disk. The test guest has one disk, so only the first size counts. */

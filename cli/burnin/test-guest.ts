@@ -66,11 +66,23 @@ export class TestGuest {
     const { run, route, has_disk } = this;
     const { disk_mib, disk_params, memory_mib, vcpus, hvparams } = run.settings;
     await run.job({
-      ...{ OP_ID: 'OP_INSTANCE_CREATE', mode: 'create', instance_name: this.name, skein_burnin: run.uuid },
-      ...{ disk_template: route.template, disks: has_disk ? [{ ...disk_params, size: disk_mib }] : [], nics },
-      ...{ no_install: true, skein_disk_images: has_disk ? [burninName(run.uuid)] : [], start: true },
-      ...{ pnode: route.home, snode: isReplicated(route.template) ? route.next : null },
-      ...{ hypervisor: guest_hypervisor, hvparams, ignore_ipolicy: true, name_check: false, ip_check: false },
+      OP_ID: 'OP_INSTANCE_CREATE',
+      mode: 'create',
+      instance_name: this.name,
+      skein_burnin: run.uuid,
+      disk_template: route.template,
+      disks: has_disk ? [{ ...disk_params, size: disk_mib }] : [],
+      nics,
+      no_install: true,
+      skein_disk_images: has_disk ? [burninName(run.uuid)] : [],
+      start: true,
+      pnode: route.home,
+      snode: isReplicated(route.template) ? route.next : null,
+      hypervisor: guest_hypervisor,
+      hvparams,
+      ignore_ipolicy: true,
+      name_check: false,
+      ip_check: false,
       // The balancer leaves it alone, no capacity is reserved for it, and a repair starts all other guests first.
       beparams: {
         minmem: memory_mib,

@@ -10,7 +10,11 @@ before(async () => {
 after(() => agent.close());
 
 const node = (name: string, more: object = {}) => ({
-  ...{ name, group: 'default', master: name === 'n1', voter: true, ndparams: { oob_program: '/oob' } },
+  name,
+  group: 'default',
+  master: name === 'n1',
+  voter: true,
+  ndparams: { oob_program: '/oob' },
   ...more,
 });
 const instance = [{ name: 'web1', pnode: 'n3', admin_state: 'up' }];
@@ -41,7 +45,10 @@ test('hosts go down in order, and only then are switched off', async () => {
   assert.deepEqual([status, out], [0, 'Node Status\nn3   invoked\n']);
   const [down, off, ...rest] = submitted();
   assert.deepEqual(down, {
-    ...{ OP_ID: 'OP_NODE_GO_DOWN', node_name: 'n3', time_limit: 0, shutdown_timeout: 5 },
+    OP_ID: 'OP_NODE_GO_DOWN',
+    node_name: 'n3',
+    time_limit: 0,
+    shutdown_timeout: 5,
   });
   assert.deepEqual(
     [off!.OP_ID, off!.command, off!.node_names, rest],

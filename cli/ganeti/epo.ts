@@ -59,7 +59,9 @@ async function epo(session: Session, names: readonly string[], options: EpoOptio
   const { oobTimeout, powerDelay, shutdownTimeout } = options;
   const power: PowerOptions = {
     ...(options.reason === undefined ? {} : { reason: options.reason }),
-    ...{ headers: true, force: true, ignoreStatus: true },
+    headers: true,
+    force: true,
+    ignoreStatus: true,
     ...(oobTimeout === undefined ? {} : { oobTimeout }),
     ...(powerDelay === undefined ? {} : { powerDelay }),
   };

@@ -14,7 +14,8 @@ interface EvacuateOptions extends SubmitOptions {
 
 function evacuate(session: Session, group_name: string, options: EvacuateOptions): Promise<ExitStatus> {
   const op = {
-    ...{ OP_ID: 'OP_GROUP_EVACUATE', group_name },
+    OP_ID: 'OP_GROUP_EVACUATE',
+    group_name,
     ...(options.to === undefined ? {} : { target_groups: options.to }),
     ...(options.earlyRelease ? { early_release: true } : {}),
     ...(options.forceFailover ? { force_failover: true } : {}),

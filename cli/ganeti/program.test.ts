@@ -238,9 +238,16 @@ test('info has the words that scripts look for', async () => {
 
 test('info of networks, groups and definitions, too', async () => {
   const network = {
-    ...{ name: 'net1', uuid: 'u', network: '10.0.0.0/25', gateway: '10.0.0.1', mac_prefix: null },
-    ...{ group_list: [['default', 'bridged', 'br0', '']], inst_list: ['web1'] },
-    ...{ free_count: 32, reserved_count: 96, map: `${'X'.repeat(96)}${'.'.repeat(32)}` },
+    name: 'net1',
+    uuid: 'u',
+    network: '10.0.0.0/25',
+    gateway: '10.0.0.1',
+    mac_prefix: null,
+    group_list: [['default', 'bridged', 'br0', '']],
+    inst_list: ['web1'],
+    free_count: 32,
+    reserved_count: 96,
+    map: `${'X'.repeat(96)}${'.'.repeat(32)}`,
   };
   serveRows(agent, { network: [network] });
   const { out } = await run('gnt-network info net1');

@@ -121,7 +121,12 @@ describe('hbal -L -X', () => {
   it('takes a first set only, a reason, a priority and another socket; --exec-jobs is the same', async () => {
     const seen = await run(
       { cluster: lopsided },
-      ...['-L/s', '--exec-jobs', '--first-job-group', '--reason', 'x', '--priority=high'],
+      '-L/s',
+      '--exec-jobs',
+      '--first-job-group',
+      '--reason',
+      'x',
+      '--priority=high',
     );
     assert.deepEqual(moved(seen), both_sets.slice(0, 1));
     assert.deepEqual(

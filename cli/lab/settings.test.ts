@@ -14,8 +14,15 @@ const dir = '/lab';
 const hosts = (count: number): LabRecord['nodes'] =>
   Array.from({ length: count }, (_, at) => nodeLayout(dir, at + 1, true));
 const plain: LabRecord = {
-  ...{ version: 1, dir, hash: '0000', namespaces: true, hypervisor: 'kvm', lease: 'default' },
-  ...{ master_ip: '10.77.0.100', client: null, nodes: hosts(3) },
+  version: 1,
+  dir,
+  hash: '0000',
+  namespaces: true,
+  hypervisor: 'kvm',
+  lease: 'default',
+  master_ip: '10.77.0.100',
+  client: null,
+  nodes: hosts(3),
 };
 
 /** What the agent stores when it gets these parameters. */

@@ -123,7 +123,12 @@ async function runAll(
   let last_value = initial_value;
   let last_client = 0;
   const context: RunContext = {
-    ...{ nodes: lab.nodes, registers, random: seeded(run.seed), now_us: nowUs, pause, ended },
+    nodes: lab.nodes,
+    registers,
+    random: seeded(run.seed),
+    now_us: nowUs,
+    pause,
+    ended,
     record: (record) => {
       if (counting) tally.add(record);
       file.add(record);
@@ -141,7 +146,9 @@ async function runAll(
   const until = (work: Promise<void>): Promise<void> => work.finally(end);
   const nemesis = {
     random: seeded(run.seed ^ 0x5bd1e995),
-    ...{ pause, ended, calm: options.seconds > most_dense_s ? long_run_calm : 1 },
+    pause,
+    ended,
+    calm: options.seconds > most_dense_s ? long_run_calm : 1,
     onFault: ({ kind, node }: Fault) => {
       faults[kind] = (faults[kind] ?? 0) + 1;
       options.log?.(`${kind} ${node}`);
@@ -187,7 +194,9 @@ export async function tortureLab(lab: Lab, options: TortureOptions): Promise<Tor
   const report: TortureReport = {
     ...summary,
     ...end,
-    ...{ seed, clients: options.clients ?? default_clients, faults: run.faults },
+    seed,
+    clients: options.clients ?? default_clients,
+    faults: run.faults,
     acknowledged_per_second: Math.round(summary.acknowledged / end.seconds),
     lost: verdict.lost.length,
     judged: verdict.operations,

@@ -30,8 +30,11 @@ test('instance list: Ganeti’s columns, aligned, within 80 columns', async () =
     {
       method: 'query2',
       params: {
-        ...{ what: 'instance', fields: ['name', 'hypervisor', 'os', 'pnode', 'status', 'oper_ram'] },
-        ...{ filter: null, names: [], stale: false },
+        what: 'instance',
+        fields: ['name', 'hypervisor', 'os', 'pnode', 'status', 'oper_ram'],
+        filter: null,
+        names: [],
+        stale: false,
       },
     },
   ]);

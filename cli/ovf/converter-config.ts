@@ -83,7 +83,10 @@ export function configOfPackage(
   const { memory = machine.memory_mib, ...beparams } = parseBackendParams(options.backendParameters ?? '');
   const maxmem = beparams['maxmem'] ?? memory;
   return {
-    ...{ name, time, source: null, private_names: [] },
+    name,
+    time,
+    source: null,
+    private_names: [],
     ...hypervisorOf(section, machine, options.hypervisorParameters),
     os: options.osType ?? setting(childText(os, 'Name')),
     osparams: {

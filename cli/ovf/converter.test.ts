@@ -27,17 +27,17 @@ const nic = {
   vlan: null,
 };
 const config: ExportConfig = {
-  ...{
-    name: 'web1.example.org',
-    time: 1,
-    source: null,
-    os: 'image+a',
-    disk_template: 'plain',
-    hypervisor: 'kvm',
-  },
+  name: 'web1.example.org',
+  time: 1,
+  source: null,
+  os: 'image+a',
+  disk_template: 'plain',
+  hypervisor: 'kvm',
   hvparams: { disk_type: 'ide', kernel_args: 'a="<&>"', uefi: 'True' },
   beparams: { maxmem: '512', minmem: '512', memory: '512', vcpus: '2', auto_balance: 'False' },
-  ...{ osparams: { size: '5' }, private_names: [], tags: ['a', 'b'] },
+  osparams: { size: '5' },
+  private_names: [],
+  tags: ['a', 'b'],
   nics: [nic, { ...nic, mac: 'aa:00:00:00:00:02', ip: '192.0.2.7', network: 'lan' }],
   disks: [{ dump: 'disk0.raw', size_mib: 2, name: null }],
 };

@@ -158,7 +158,10 @@ test("other programs' descriptors give the values that their index lists", { ski
     assert.deepEqual(
       readDescriptor(readFileSync(join(public_dir, file), 'utf8')).map(
         ({ name, vcpus, memory_mib, firmware, disks, nics }) => [
-          ...[name, String(vcpus), String(memory_mib), firmware],
+          name,
+          String(vcpus),
+          String(memory_mib),
+          firmware,
           disks.map(({ size_bytes }) => size_bytes ?? 'unstated').join(','),
           nics.length === 0
             ? '0'

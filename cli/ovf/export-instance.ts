@@ -43,7 +43,11 @@ async function convert({ terminal }: Session, dir: string, path: string, descrip
     dir,
     { ...config, description },
     {
-      ...{ format: 'vmdk', gzip: false, external: true, output_dir: dirname(path), ova: basename(path) },
+      format: 'vmdk',
+      gzip: false,
+      external: true,
+      output_dir: dirname(path),
+      ova: basename(path),
       tell: (text) => terminal.err(`${text}\n`),
     },
   );

@@ -87,8 +87,12 @@ function diskItems({ hvparams }: ExportConfig, count: number): Lines {
         ? item({ ...kind, InstanceID: 10 + bus, Address: bus, ElementName: `Controller ${bus}` })
         : []),
       ...item({
-        ...{ ResourceType: 17, InstanceID: 100 + at, ElementName: `Disk ${at}` },
-        ...{ HostResource: `ovf:/disk/disk${at}`, Parent: 10 + bus, AddressOnParent: unit },
+        ResourceType: 17,
+        InstanceID: 100 + at,
+        ElementName: `Disk ${at}`,
+        HostResource: `ovf:/disk/disk${at}`,
+        Parent: 10 + bus,
+        AddressOnParent: unit,
       }),
     ];
   }).flat();
@@ -118,17 +122,13 @@ function hardware(config: ExportConfig, disks: number, networks: Lines, system_t
     diskItems(config, disks),
     ...nics.map(({ mac }, at) =>
       item({
-        ...{
-          ResourceType: 10,
-          InstanceID: 200 + at,
-          ElementName: `NIC ${at}`,
-          Address: mac,
-          Connection: networks[at],
-        },
-        ...{
-          AutomaticAllocation: 'true',
-          ResourceSubType: nic_models[String(hvparams['nic_type'])] ?? 'VmxNet3',
-        },
+        ResourceType: 10,
+        InstanceID: 200 + at,
+        ElementName: `NIC ${at}`,
+        Address: mac,
+        Connection: networks[at],
+        AutomaticAllocation: 'true',
+        ResourceSubType: nic_models[String(hvparams['nic_type'])] ?? 'VmxNet3',
       }),
     ),
     vmware('firmware', secure_boot || isOn(hvparams['uefi']) ? 'efi' : 'bios'),
@@ -197,16 +197,18 @@ export function writeDescriptor(config: Exported, files: readonly DiskFile[], ex
   );
   const disks = files.map(({ disk_bytes, format }, at) =>
     element('Disk', {
-      ...{ 'ovf:diskId': `disk${at}`, 'ovf:fileRef': `file${at}` },
-      ...{ 'ovf:capacity': disk_bytes, 'ovf:format': disk_formats[format] },
+      'ovf:diskId': `disk${at}`,
+      'ovf:fileRef': `file${at}`,
+      'ovf:capacity': disk_bytes,
+      'ovf:format': disk_formats[format],
     }),
   );
   const namespaces = {
-    ...{ xmlns: envelope, 'xmlns:ovf': envelope, 'xmlns:vmw': 'http://www.vmware.com/schema/ovf' },
-    ...{
-      'xmlns:rasd': `${cim}ResourceAllocationSettingData`,
-      'xmlns:vssd': `${cim}VirtualSystemSettingData`,
-    },
+    xmlns: envelope,
+    'xmlns:ovf': envelope,
+    'xmlns:vmw': 'http://www.vmware.com/schema/ovf',
+    'xmlns:rasd': `${cim}ResourceAllocationSettingData`,
+    'xmlns:vssd': `${cim}VirtualSystemSettingData`,
     'xmlns:gnt': external ? null : 'http://ganeti',
   };
   const lines = element(

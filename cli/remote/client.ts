@@ -80,7 +80,11 @@ async function attempt(
   };
   try {
     const response = await sendRequest(url, {
-      ...{ method, headers, pool, body: json, ...trustOf(settings) },
+      method,
+      headers,
+      pool,
+      body: json,
+      ...trustOf(settings),
       signal: AbortSignal.any([slow.signal, ...(signal ? [signal] : [])]),
       onSent: () => clearTimeout(timers[0]),
     });

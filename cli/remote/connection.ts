@@ -121,7 +121,10 @@ export class RemoteConnection {
     let is_connected = false;
     try {
       const response = await sendRequest(url, {
-        ...{ method, body: bytes, pool: this.#pool, ...trustOf(this.settings) },
+        method,
+        body: bytes,
+        pool: this.#pool,
+        ...trustOf(this.settings),
         headers: {
           'content-type': bytes === body ? 'application/octet-stream' : 'application/json',
           'content-length': String(bytes.length),

@@ -89,8 +89,16 @@ test('each submitting command makes the opcode that Ganeti’s would', async () 
       'backup import --src-node n2 --src-dir old -n n1 -t file web9',
       [
         {
-          ...{ OP_ID: 'OP_INSTANCE_CREATE', mode: 'import', instance_name: 'web9', disks: [], nics: [] },
-          ...{ start: false, src_node: 'n2', src_path: 'old', pnode: 'n1', disk_template: 'file' },
+          OP_ID: 'OP_INSTANCE_CREATE',
+          mode: 'import',
+          instance_name: 'web9',
+          disks: [],
+          nics: [],
+          start: false,
+          src_node: 'n2',
+          src_path: 'old',
+          pnode: 'n1',
+          disk_template: 'file',
         },
       ],
     ],

@@ -147,8 +147,14 @@ async function checkHtool(name: string, argv: Words): Promise<void> {
     throw new Error('no input');
   };
   const world: World = {
-    ...{ readFile: refuse, writeFile: refuse, get: refuse, openAgent: refuse, onSignal: refuse },
-    ...{ out: () => undefined, err: (text: string) => errors.push(text), now_ms: () => 0 },
+    readFile: refuse,
+    writeFile: refuse,
+    get: refuse,
+    openAgent: refuse,
+    onSignal: refuse,
+    out: () => undefined,
+    err: (text: string) => errors.push(text),
+    now_ms: () => 0,
   };
   if ((await htools[name]!(argv, world).catch(() => 0)) === exit_status.usage)
     throw new Error(errors.join(''));

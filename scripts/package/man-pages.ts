@@ -54,23 +54,29 @@ function daemonPage(help: string): string {
       return term && meaning ? [item(term, meaning)] : [];
     });
   return page('skeind', 8, 'keeper and agent of a Skein host', [
-    ...['.SH SYNOPSIS', text(usage.replace('Usage: ', '')), '.SH DESCRIPTION', text(description)],
-    ...['.SH OPTIONS', ...items, '.SH FILES'],
+    '.SH SYNOPSIS',
+    text(usage.replace('Usage: ', '')),
+    '.SH DESCRIPTION',
+    text(description),
+    '.SH OPTIONS',
+    ...items,
+    '.SH FILES',
     item('/etc/skein/skeind.conf', 'options and environment variables for the service'),
-    ...['.SH SEE ALSO', '.BR skein (1)'],
+    '.SH SEE ALSO',
+    '.BR skein (1)',
   ]);
 }
 
 function converterPage(): string {
   const program = converterProgram();
   return page('ovfconverter', 1, program.description(), [
-    ...[
-      '.SH SYNOPSIS',
-      text('ovfconverter import|export file [options]'),
-      '.SH OPTIONS',
-      ...parameterItems(program),
-    ],
-    ...['.SH SEE ALSO', '.BR skein-backup (1),', '/usr/share/doc/skein/guide/export.md'],
+    '.SH SYNOPSIS',
+    text('ovfconverter import|export file [options]'),
+    '.SH OPTIONS',
+    ...parameterItems(program),
+    '.SH SEE ALSO',
+    '.BR skein-backup (1),',
+    '/usr/share/doc/skein/guide/export.md',
   ]);
 }
 
@@ -79,10 +85,17 @@ export async function manPages(daemon_help: string): Promise<ReadonlyMap<string,
   const program = (await wholeProgram()).version(version, '--version', 'print the version');
   const groups = subcommands(program);
   const main = page('skein', 1, 'manage a cluster of virtual machines', [
-    ...['.SH SYNOPSIS', text('skein [options] command ...'), '.SH DESCRIPTION', text(program.description())],
-    ...['.SH OPTIONS', ...parameterItems(program), '.SH COMMANDS'],
+    '.SH SYNOPSIS',
+    text('skein [options] command ...'),
+    '.SH DESCRIPTION',
+    text(program.description()),
+    '.SH OPTIONS',
+    ...parameterItems(program),
+    '.SH COMMANDS',
     ...groups.map((group) => item(`skein-${group.name()}(1)`, group.description())),
-    ...['.SH SEE ALSO', '.BR skeind (8),', '/usr/share/doc/skein/guide/install.md'],
+    '.SH SEE ALSO',
+    '.BR skeind (8),',
+    '/usr/share/doc/skein/guide/install.md',
   ]);
   const pages = new Map([
     ['man1/skein.1', main],

@@ -6,10 +6,20 @@ import { generateHistory, type HistoryOptions, randomOf } from './generate.ts';
 
 let client = 0;
 const read = (call: number, end: number | null, result: unknown, key = 'k'): Operation => ({
-  ...{ client: ++client, kind: 'read', key, result, call, return: end },
+  client: ++client,
+  kind: 'read',
+  key,
+  result,
+  call,
+  return: end,
 });
 const write = (call: number, end: number | null, value: unknown, key = 'k'): Operation => ({
-  ...{ client: ++client, kind: 'write', key, value, call, return: end },
+  client: ++client,
+  kind: 'write',
+  key,
+  value,
+  call,
+  return: end,
 });
 const cas = (
   call: number,
@@ -125,8 +135,11 @@ describe('not linearizable, by hand', () => {
     'one unknown write cannot make two compare-and-sets fail': [
       /refused/,
       [
-        ...[write(0, null, 'u'), write(1, 2, 'a'), cas(3, 4, 'a', 'x', false)],
-        ...[write(5, 6, 'b'), cas(7, 8, 'b', 'x', false)],
+        write(0, null, 'u'),
+        write(1, 2, 'a'),
+        cas(3, 4, 'a', 'x', false),
+        write(5, 6, 'b'),
+        cas(7, 8, 'b', 'x', false),
       ],
     ],
   };
@@ -218,7 +231,8 @@ test('tiny histories: the same answer as the definition, whole and streamed', ()
       if (kind === 'write') return { ...common, value: 1 + below(2) };
       return {
         ...common,
-        ...{ expected: [null, 1, 2][below(3)], value: 1 + below(2) },
+        expected: [null, 1, 2][below(3)],
+        value: 1 + below(2),
         ...(lost ? {} : { result: random() < 0.5 }),
       };
     });

@@ -5,7 +5,10 @@ const admission = 'src/node/cluster/membership/host-admission.ts';
 const evidence = 'src/node/cluster/ha/evidence.ts';
 
 const mutant = (name: string, danger: string, scenario: string, ...edits: readonly Edit[]): Mutant => ({
-  ...{ name, danger, scenario, edits },
+  name,
+  danger,
+  scenario,
+  edits,
   simulator: 'scenarios',
 });
 

@@ -4,7 +4,10 @@ import type { Edit, Mutant } from './mutant.ts';
 const reinstall = 'src/config/nodes/apply-reinstall.ts';
 
 const mutant = (name: string, danger: string, scenario: string, ...edits: readonly Edit[]): Mutant => ({
-  ...{ name, danger, scenario, edits },
+  name,
+  danger,
+  scenario,
+  edits,
   simulator: 'scenarios',
 });
 

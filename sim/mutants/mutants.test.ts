@@ -56,8 +56,14 @@ test('a text that is missing or there twice is an error', () => {
 
 test('two mutants are killed, and the real code is not', () => {
   const { status, text } = run(
-    ...['--mutant', 'no-check-quorum', '--mutant', 'vote-answered-before-sync'],
-    ...['--base', '7', '--seeds', '20'],
+    '--mutant',
+    'no-check-quorum',
+    '--mutant',
+    'vote-answered-before-sync',
+    '--base',
+    '7',
+    '--seeds',
+    '20',
   );
   assert.equal(status, 0, text);
   assert.match(text, /no-check-quorum +scenes +scene: nobody answers the leader/);

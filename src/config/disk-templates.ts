@@ -161,10 +161,21 @@ const rows = {
     level: 3,
     // Ganeti's names and defaults, except that an empty metavg means the volume group of the data.
     params: {
-      ...{ protocol: 'C', 'resync-rate': 61_440, 'dynamic-resync': false, 'c-plan-ahead': 20 },
-      ...{ 'c-fill-target': 0, 'c-delay-target': 1, 'c-min-rate': 4096, 'c-max-rate': 61_440 },
-      ...{ 'disk-barriers': 'n', 'meta-barriers': false, 'disk-custom': '', 'net-custom': '' },
-      ...{ metavg: '', 'data-stripes': 1, 'meta-stripes': 1 },
+      protocol: 'C',
+      'resync-rate': 61_440,
+      'dynamic-resync': false,
+      'c-plan-ahead': 20,
+      'c-fill-target': 0,
+      'c-delay-target': 1,
+      'c-min-rate': 4096,
+      'c-max-rate': 61_440,
+      'disk-barriers': 'n',
+      'meta-barriers': false,
+      'disk-custom': '',
+      'net-custom': '',
+      metavg: '',
+      'data-stripes': 1,
+      'meta-stripes': 1,
     },
     own_params: { vg: '' },
     // The protocol decides whether an instance may fail over automatically, so it must not change under a guest.
@@ -251,7 +262,15 @@ export const template_without_disks = 'diskless' satisfies TemplateName;
 /** The names that an instance policy may contain: all of Ganeti's and all of ours. */
 export const policy_template_names: readonly string[] = [
   ...new Set([
-    ...['diskless', 'file', 'sharedfile', 'plain', 'blockdev', 'drbd', 'rbd', 'ext', 'gluster'],
+    'diskless',
+    'file',
+    'sharedfile',
+    'plain',
+    'blockdev',
+    'drbd',
+    'rbd',
+    'ext',
+    'gluster',
     ...template_names,
   ]),
 ];

@@ -3,8 +3,14 @@ import { test } from 'node:test';
 import { type ExportConfig, isScriptDump, readExportConfig, writeExportConfig } from './export-config.ts';
 
 const config: ExportConfig = {
-  ...{ name: 'web1', time: 1_700_000_000, source: 'node-uuid', os: 'debootstrap+default' },
-  ...{ disk_template: 'plain', hypervisor: 'kvm', private_names: [], tags: ['a', 'b:c'] },
+  name: 'web1',
+  time: 1_700_000_000,
+  source: 'node-uuid',
+  os: 'debootstrap+default',
+  disk_template: 'plain',
+  hypervisor: 'kvm',
+  private_names: [],
+  tags: ['a', 'b:c'],
   hvparams: { acpi: 'True', security_model: 'none', kernel_path: '', uefi: 'True' },
   beparams: { maxmem: '512', memory: '512', vcpus: '2' },
   osparams: { note: '50% of\n\n[it] = this' },

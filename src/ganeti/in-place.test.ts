@@ -14,7 +14,8 @@ const [n1, n2] = [1, 2].map(node_uuid) as [string, string];
 const [their_n1, their_n2] = [0, 1].map((at) => uuidOf('b0b0', at));
 const lv = (vg: string, name: string) => ({ dev_type: 'plain', logical_id: [vg, name] });
 const drbd = {
-  ...{ dev_type: 'drbd', logical_id: [their_n2, their_n1, 11_007, 5, 3, 'hunter2'] },
+  dev_type: 'drbd',
+  logical_id: [their_n2, their_n1, 11_007, 5, 3, 'hunter2'],
   children: [lv('ssd', 'a.disk0_data'), lv('xenvg', 'a.disk0_meta')],
 };
 

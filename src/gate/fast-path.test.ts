@@ -19,7 +19,10 @@ import { FakeExport } from './testing/fake-export.ts';
 
 const dir = fs.mkdtempSync(join(tmpdir(), 'fast-path-'));
 const compiled = compileNative(join(import.meta.dirname, '../..'), join(dir, 'module'), [
-  ...['-Werror', '-Wl,--wrap=fdatasync', `-DTEST_SOCKET="${dir}/syncs"`, 'src/gate/testing/held-syncs.c'],
+  '-Werror',
+  '-Wl,--wrap=fdatasync',
+  `-DTEST_SOCKET="${dir}/syncs"`,
+  'src/gate/testing/held-syncs.c',
 ]);
 const skip = compiled.error?.code === 'ENOENT' && 'needs a C compiler (apt install gcc libc6-dev)';
 const test = (name, run) => it(name, { skip }, run);

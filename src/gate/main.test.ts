@@ -33,10 +33,7 @@ async function setUp(t: TestContext): Promise<{ path(name: string): string; good
 
 test('bad arguments are named, and nothing is started', async (t) => {
   const { path, good } = await setUp(t);
-  const pair = (cert: string, key: string) => [
-    ...good.slice(0, 2),
-    ...['--cert', path(cert), '--key', path(key)],
-  ];
+  const pair = (cert: string, key: string) => [...good.slice(0, 2), '--cert', path(cert), '--key', path(key)];
   for (const [argv, message] of [
     [[], /expected --control, --cert and --key/],
     [[...good, '--dance'], /Unknown option '--dance'/],

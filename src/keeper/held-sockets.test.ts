@@ -16,7 +16,11 @@ test('who connects while the gate is dead is served by the next one; a socket th
   t.after(() => harness.close());
   const { client: keeper } = await harness.agent();
   const driver = createMirrorDriver({
-    ...{ data_dir: harness.dir, run_dir: harness.dir, log_dir: harness.dir, keeper, patience_ms: 300 },
+    data_dir: harness.dir,
+    run_dir: harness.dir,
+    log_dir: harness.dir,
+    keeper,
+    patience_ms: 300,
     listen: { host: '127.0.0.1', port: 0 },
     gate_argv: [process.execPath, join(import.meta.dirname, '../gate/main.ts')],
     uniqueName: () => 'one',

@@ -41,8 +41,12 @@ async function makeCluster(size = 3, topology: Topology = { kind: 'sparse', vote
   });
   function start(member: number, { name = idOf(member), generation = 1, boot_id = name }: Life = {}): void {
     const mesh = network.createMesh({
-      ...{ peer_id: idOf(member), name, self_member: member, generation },
-      ...{ addresses: [`/first/${name}`], secondary_address: `/second/${name}` },
+      peer_id: idOf(member),
+      name,
+      self_member: member,
+      generation,
+      addresses: [`/first/${name}`],
+      secondary_address: `/second/${name}`,
       cluster: {
         own: () => first_generation,
         other: () => undefined,

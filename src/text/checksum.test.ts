@@ -10,8 +10,13 @@ const hex = hash('sha256', '');
 
 test('a checksum is read as tools print it and as vendors publish it', () => {
   for (const [tool, algorithm] of Object.entries({
-    ...{ md5sum: 'md5', 'sha1sum -b': 'sha1', 'sha512sum --tag': 'sha512', 'b2sum --tag': 'blake2b512' },
-    ...{ 'openssl sha256': 'sha256', 'openssl sha384 -c': 'sha384', 'openssl sha3-256': 'sha3-256' },
+    md5sum: 'md5',
+    'sha1sum -b': 'sha1',
+    'sha512sum --tag': 'sha512',
+    'b2sum --tag': 'blake2b512',
+    'openssl sha256': 'sha256',
+    'openssl sha384 -c': 'sha384',
+    'openssl sha3-256': 'sha3-256',
   })) {
     assert.equal(checksumFor(printed(`${tool} /dev/null`), '/renamed'), of(algorithm), tool);
     assert.equal(checksumFor(of(algorithm), '/a'), of(algorithm));

@@ -11,8 +11,15 @@ export interface Checksum {
 
 /** A checksum without a label is of the first algorithm that has its number of digits. */
 const algorithms = Object.entries({
-  ...{ md5: 32, sha1: 40, sha224: 56, sha256: 64, sha384: 96, sha512: 128 },
-  ...{ 'sha3-256': 64, 'sha3-512': 128, blake2b512: 128 },
+  md5: 32,
+  sha1: 40,
+  sha224: 56,
+  sha256: 64,
+  sha384: 96,
+  sha512: 128,
+  'sha3-256': 64,
+  'sha3-512': 128,
+  blake2b512: 128,
 });
 const most_line_chars = 1_024;
 const label =

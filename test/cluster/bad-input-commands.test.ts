@@ -23,13 +23,34 @@ const refused = (exit: number, says: RegExp, ...args: readonly string[]): Case =
 const failed = (says: RegExp, ...args: readonly string[]): Case => ({ args, exit: 1, says, job: true });
 
 const add = (name: string, ...more: readonly string[]): readonly string[] => [
-  ...['instance', 'add', '-t', 'sharedfile', '--disk', '0:size=4m', '-o', 'noop', '--no-install', '-n', 'n2'],
+  'instance',
+  'add',
+  '-t',
+  'sharedfile',
+  '--disk',
+  '0:size=4m',
+  '-o',
+  'noop',
+  '--no-install',
+  '-n',
+  'n2',
   ...more,
   '--',
   name,
 ];
 const disk = (spec: string): readonly string[] => [
-  ...['instance', 'add', 'new', '-t', 'sharedfile', '--disk', spec, '-o', 'noop', '--no-install', '-n', 'n2'],
+  'instance',
+  'add',
+  'new',
+  '-t',
+  'sharedfile',
+  '--disk',
+  spec,
+  '-o',
+  'noop',
+  '--no-install',
+  '-n',
+  'n2',
 ];
 
 const groups: Readonly<Record<string, readonly Case[]>> = {
@@ -308,8 +329,16 @@ describe('bad input: commands', () => {
     lab = await withHookedLab(cleaning, { lease: 'default' });
     const instance = (name: string, node: string, template: string, start: boolean) => ({
       OP_ID: 'OP_INSTANCE_CREATE',
-      ...{ instance_name: name, mode: 'create', disk_template: template, disks: [{ size: 4 }], nics: [] },
-      ...{ os_type: 'noop', no_install: true, beparams: { maxmem: 128, minmem: 128 }, pnode: node, start },
+      instance_name: name,
+      mode: 'create',
+      disk_template: template,
+      disks: [{ size: 4 }],
+      nics: [],
+      os_type: 'noop',
+      no_install: true,
+      beparams: { maxmem: 128, minmem: 128 },
+      pnode: node,
+      start,
     });
     await mustSucceed(lab, 'n3', [
       instance('web', 'n2', 'sharedfile', true),

@@ -198,7 +198,17 @@ test('no QEMU on the hosts: a creation is refused before anything is changed, an
   const lab = await withHookedLab(t, { hypervisor: 'kvm', daemon });
   const looks = await observe(lab, 'n1');
   const answer = await cli(lab, 'n2', [
-    ...['instance', 'add', '-t', 'sharedfile', '-s', '4m', '-o', 'noop', '-n', 'n3', 'web'],
+    'instance',
+    'add',
+    '-t',
+    'sharedfile',
+    '-s',
+    '4m',
+    '-o',
+    'noop',
+    '-n',
+    'n3',
+    'web',
   ]);
   assert.equal(answer.code, 1, answer.stdout + answer.stderr);
   assert.match(answer.stderr, /node n3 cannot take instance web: .*qemu-system-x86/);
@@ -234,8 +244,14 @@ test('an OS script that fails, or hangs and is canceled: undone, nothing left', 
   const lab = await withHookedLab(t, {}, { SKEIN_OS_PATH: makeDefinitions(dir, sign) });
   const create = (name: string, os: string): OpInput => ({
     OP_ID: 'OP_INSTANCE_CREATE',
-    ...{ instance_name: name, mode: 'create', disk_template: 'sharedfile', disks: [{ size: 4 }], nics: [] },
-    ...{ os_type: os, beparams: { maxmem: 64, minmem: 64 }, pnode: 'n2' },
+    instance_name: name,
+    mode: 'create',
+    disk_template: 'sharedfile',
+    disks: [{ size: 4 }],
+    nics: [],
+    os_type: os,
+    beparams: { maxmem: 64, minmem: 64 },
+    pnode: 'n2',
   });
   const looks = await observe(lab, 'n1');
   const failed = await submitAndWait(lab, 'n3', create('burnt', 'failing'));

@@ -63,10 +63,21 @@ describe('between two clusters', { timeout: 900_000 }, () => {
       unknown
     >;
     const creating = await ask<number>(to, 'POST', '/2/instances', {
-      ...{ __version__: 1, mode: 'remote-import', instance_name: 'web1', source_instance_name: 'web1' },
-      ...{ disk_template: 'file', disks: [{ size: disk_mib, mode: 'rw', name: 'None' }], nics: [] },
-      ...{ os_type: 'skein-busybox+default', beparams: { memory: 128 }, hypervisor: 'kvm', start: true },
-      ...{ source_handshake: handshake, source_x509_ca: x509_ca, compress: 'none', iallocator: 'hail' },
+      __version__: 1,
+      mode: 'remote-import',
+      instance_name: 'web1',
+      source_instance_name: 'web1',
+      disk_template: 'file',
+      disks: [{ size: disk_mib, mode: 'rw', name: 'None' }],
+      nics: [],
+      os_type: 'skein-busybox+default',
+      beparams: { memory: 128 },
+      hypervisor: 'kvm',
+      start: true,
+      source_handshake: handshake,
+      source_x509_ca: x509_ca,
+      compress: 'none',
+      iallocator: 'hail',
     });
     const offer = await waitUntil(async () => {
       const { status, oplog } = await ask<JobRow>(to, 'GET', `/2/jobs/${creating}`);
@@ -81,8 +92,13 @@ describe('between two clusters', { timeout: 900_000 }, () => {
   async function send({ offer, x509_key_name }: Awaited<ReturnType<typeof begin>>): Promise<number> {
     assert.ok(offer !== 'failed');
     return ask<number>(from, 'PUT', '/2/instances/web1/export', {
-      ...{ mode: 'remote', destination: offer.disks, destination_x509_ca: offer.x509_ca, x509_key_name },
-      ...{ shutdown: true, remove_instance: true, compress: 'none' },
+      mode: 'remote',
+      destination: offer.disks,
+      destination_x509_ca: offer.x509_ca,
+      x509_key_name,
+      shutdown: true,
+      remove_instance: true,
+      compress: 'none',
     });
   }
 

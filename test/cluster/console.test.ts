@@ -14,7 +14,11 @@ test('the console resumes a paused guest, replays its output and names its scree
   const run = (line: string) => cliOk(lab, 'n1', line.split(' '));
   const added = await cli(lab, 'n1', [
     ...'instance add -t sharedfile -s 8m -o skein-busybox+default --no-install --no-start -n n2'.split(' '),
-    ...['-B', 'memory=32m', '-H', 'kvm:vnc_bind_address=0.0.0.0,initrd_path=/no/kernel/needs/it', 'vm'],
+    '-B',
+    'memory=32m',
+    '-H',
+    'kvm:vnc_bind_address=0.0.0.0,initrd_path=/no/kernel/needs/it',
+    'vm',
   ]);
   assert.equal(added.code, 0, added.stderr);
   assert.match(added.stdout + added.stderr, /VNC on 0.0.0.0 has no authentication/);

@@ -82,9 +82,18 @@ test('a real Ganeti gives an instance to Skein', { timeout: 900_000 }, async (t)
   const move = (from: string, to: string, node: string) =>
     real.run(
       [
-        ...['/usr/lib/ganeti/tools/move-instance', '--verbose', '--opportunistic-tries=0', '--compress=gzip'],
-        ...[`--src-ca-file=/root/${from}.pem`, `--dest-ca-file=/root/${to}.pem`, '--src-username=writer'],
-        ...['--src-password-file=/root/password', `--dest-primary-node=${node}`, from, to, 'web1'],
+        '/usr/lib/ganeti/tools/move-instance',
+        '--verbose',
+        '--opportunistic-tries=0',
+        '--compress=gzip',
+        `--src-ca-file=/root/${from}.pem`,
+        `--dest-ca-file=/root/${to}.pem`,
+        '--src-username=writer',
+        '--src-password-file=/root/password',
+        `--dest-primary-node=${node}`,
+        from,
+        to,
+        'web1',
       ],
       timeout_ms,
     );

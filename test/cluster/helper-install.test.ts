@@ -74,21 +74,19 @@ test('a helper installs an untrusted OS; one that is late or is canceled is undo
   const settings = { install_image: makeHelper(dir), instance_communication_network: 'talk' };
   await submitAndWait(lab, 'n1', { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...settings });
   const create = {
-    ...{
-      OP_ID: 'OP_INSTANCE_CREATE',
-      instance_name: 'web',
-      mode: 'create',
-      hypervisor: 'kvm',
-      os_type: 'foreign',
-    },
-    ...{ disk_template: 'sharedfile', disks: [{ size: 4 }], beparams: { memory: 128 } },
+    OP_ID: 'OP_INSTANCE_CREATE',
+    instance_name: 'web',
+    mode: 'create',
+    hypervisor: 'kvm',
+    os_type: 'foreign',
+    disk_template: 'sharedfile',
+    disks: [{ size: 4 }],
+    beparams: { memory: 128 },
     // In place of DHCP.
     nics: [{ name: 'ganeti:communication:web', network: 'talk', ip: address }],
-    ...{
-      osparams: { open: 'yes' },
-      osparams_private: { root_pw: 'hunter2' },
-      osparams_secret: { pin: 'sesame' },
-    },
+    osparams: { open: 'yes' },
+    osparams_private: { root_pw: 'hunter2' },
+    osparams_secret: { pin: 'sesame' },
   };
   const disks = () => globSync(join(lab.dir, 'shared/web/*'));
   async function assertNothingLeft(): Promise<void> {

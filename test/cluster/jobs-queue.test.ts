@@ -33,11 +33,19 @@ const noop: OpInput = { OP_ID: 'OP_TEST_DELAY', duration: 0 };
 /** Holds its nodes' locks for as long as it runs. */
 const hold = (node: string, seconds = 600): OpInput => ({
   OP_ID: 'OP_TEST_DELAY',
-  ...{ duration: seconds, on_nodes: [node], on_master: false, no_locks: false },
+  duration: seconds,
+  on_nodes: [node],
+  on_master: false,
+  no_locks: false,
 });
 const diskless = (name: string, node: string): OpInput => ({
   OP_ID: 'OP_INSTANCE_CREATE',
-  ...{ instance_name: name, mode: 'create', disk_template: 'diskless', disks: [], nics: [], pnode: node },
+  instance_name: name,
+  mode: 'create',
+  disk_template: 'diskless',
+  disks: [],
+  nics: [],
+  pnode: node,
   beparams: { maxmem: 64, minmem: 64 },
 });
 

@@ -22,9 +22,23 @@ test('an image reaches the first disk, and both copies of a mirrored one', {
   const having = (name: string, image: Buffer) =>
     disksOf(name).filter((disk) => readFileSync(disk).subarray(0, image.length).equals(image)).length;
   const add = (template: string, size = '16') => [
-    ...['instance', 'add', '-t', template, '-s', size, '--no-nics', '--no-start', '-O', `os-image=${path}`],
-    ...['-B', 'memory=64', '-H', 'kvm:kernel_path=,initrd_path='],
-    ...['-n', template === 'mirror' ? `${home}:${via}` : home, `a-${template}`],
+    'instance',
+    'add',
+    '-t',
+    template,
+    '-s',
+    size,
+    '--no-nics',
+    '--no-start',
+    '-O',
+    `os-image=${path}`,
+    '-B',
+    'memory=64',
+    '-H',
+    'kvm:kernel_path=,initrd_path=',
+    '-n',
+    template === 'mirror' ? `${home}:${via}` : home,
+    `a-${template}`,
   ];
 
   const image = newImage();

@@ -28,7 +28,11 @@ function makeDefinition(dir: string): string {
 }
 
 const secrets = [
-  ...['hunter2-private', 'hunter3-private', 'sesame-secret', 'for-all-of-this-os', 'from-ganeti'],
+  'hunter2-private',
+  'hunter3-private',
+  'sesame-secret',
+  'for-all-of-this-os',
+  'from-ganeti',
 ] as const;
 
 test('private and secret OS parameters: given to the scripts, and shown to nobody', {
@@ -45,13 +49,18 @@ test('private and secret OS parameters: given to the scripts, and shown to nobod
 
   const job = await submitAndWait(lab, 'n3', {
     OP_ID: 'OP_INSTANCE_CREATE',
-    ...{ instance_name: 'web', mode: 'create', disk_template: 'sharedfile', disks: [{ size: 4 }], nics: [] },
-    ...{ os_type: 'telling+plain', beparams: { maxmem: 64, minmem: 64 }, pnode: 'n2', start: false },
-    ...{
-      osparams: { open: 'yes' },
-      osparams_private: { root_pw: private_one },
-      osparams_secret: { pin: secret },
-    },
+    instance_name: 'web',
+    mode: 'create',
+    disk_template: 'sharedfile',
+    disks: [{ size: 4 }],
+    nics: [],
+    os_type: 'telling+plain',
+    beparams: { maxmem: 64, minmem: 64 },
+    pnode: 'n2',
+    start: false,
+    osparams: { open: 'yes' },
+    osparams_private: { root_pw: private_one },
+    osparams_secret: { pin: secret },
   });
   assert.equal(job.status, 'success', JSON.stringify(job.ops[0]?.result));
   assert.deepEqual(told(), ['OSP_OPEN=yes', `OSP_PIN=${secret}`, `OSP_ROOT_PW=${private_one}`]);

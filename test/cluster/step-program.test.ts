@@ -38,8 +38,15 @@ test('an agent stands still while it installs: its keeper ends the script and it
     ).code !== 0;
   const job = submitAndWait(lab, leader, {
     OP_ID: 'OP_INSTANCE_CREATE',
-    ...{ instance_name: 'web', mode: 'create', disk_template: 'sharedfile', disks: [{ size: 4 }], nics: [] },
-    ...{ os_type: 'endless', beparams: { maxmem: 64, minmem: 64 }, pnode: node, start: false },
+    instance_name: 'web',
+    mode: 'create',
+    disk_template: 'sharedfile',
+    disks: [{ size: 4 }],
+    nics: [],
+    os_type: 'endless',
+    beparams: { maxmem: 64, minmem: 64 },
+    pnode: node,
+    start: false,
   });
   await waitUntil(() => existsSync(join(dir, 'begun')), 'the script to begin');
   assert.equal(await lives(), true);

@@ -33,7 +33,11 @@ test('killed, stopped, cut off: what clients saw is linearizable, and nothing ac
   };
   long_enough.addEventListener('abort', look);
   const report = await tortureLab(lab, {
-    ...{ seconds: 120, history, clients: 6, seed: 1, signal: enough.signal },
+    seconds: 120,
+    history,
+    clients: 6,
+    seed: 1,
+    signal: enough.signal,
     log: (line) => {
       const [kind = '', node] = line.split(' ');
       // A fault is counted when the next one begins: then it has had its time.

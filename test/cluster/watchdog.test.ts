@@ -120,11 +120,28 @@ async function makeMachine(dir: string): Promise<void> {
 }
 
 const machineArguments = (dir: string): readonly string[] => [
-  ...['-M', 'pc', '-m', '512', '-accel', 'tcg', ...own_time, '-no-reboot'],
-  ...['-nodefaults', '-no-user-config', '-display', 'none', '-serial', `file:${join(dir, 'serial')}`],
-  ...['-kernel', join(dir, 'vmlinuz'), '-initrd', join(dir, 'initrd.gz')],
-  ...['-append', 'console=ttyS0 quiet panic=1'],
-  ...['-drive', `if=virtio,format=raw,cache=unsafe,file=${join(dir, 'disk.img')}`],
+  '-M',
+  'pc',
+  '-m',
+  '512',
+  '-accel',
+  'tcg',
+  ...own_time,
+  '-no-reboot',
+  '-nodefaults',
+  '-no-user-config',
+  '-display',
+  'none',
+  '-serial',
+  `file:${join(dir, 'serial')}`,
+  '-kernel',
+  join(dir, 'vmlinuz'),
+  '-initrd',
+  join(dir, 'initrd.gz'),
+  '-append',
+  'console=ttyS0 quiet panic=1',
+  '-drive',
+  `if=virtio,format=raw,cache=unsafe,file=${join(dir, 'disk.img')}`,
 ];
 
 test('a keeper that stands still has its host reset within the recorded time; an agent alone does not', {

@@ -56,13 +56,21 @@ test('the guest is back after a helper that ends, is late, or is canceled', {
       .join();
   await run({
     ...fakeGuestOp('web', home),
-    ...{ hypervisor: 'kvm', disk_template: 'mirror', snode: via, disks: [{ size: 16 }], nics: [{}] },
+    hypervisor: 'kvm',
+    disk_template: 'mirror',
+    snode: via,
+    disks: [{ size: 16 }],
+    nics: [{}],
     // The BIOS serves no virtio disk that it may not boot from.
     hvparams: { disk_type: 'ide', kernel_path: '', initrd_path: '' },
   });
   const backup = {
-    ...{ OP_ID: 'OP_BACKUP_EXPORT', instance_name: 'web', target_node: via },
-    ...{ shutdown_timeout: 0, compress: 'gzip', zero_free_space: true },
+    OP_ID: 'OP_BACKUP_EXPORT',
+    instance_name: 'web',
+    target_node: via,
+    shutdown_timeout: 0,
+    compress: 'gzip',
+    zero_free_space: true,
   };
   assert.match(await run(backup, 'error'), /has no zeroing image/);
   await run({ OP_ID: 'OP_CLUSTER_SET_PARAMS', zeroing_image });

@@ -169,7 +169,12 @@ test('the load that monitoring daemons measured', async (t) => {
   const cluster = generateCluster({ nodes: 6, instances: 24, seed: 12, mixed_nodes: true });
   writeFileSync(file, formatTextCluster(cluster));
   const report = (name: string, data: unknown) => ({
-    ...{ name, version: 'B', format_version: 1, timestamp: 1, category: null, kind: 0 },
+    name,
+    version: 'B',
+    format_version: 1,
+    timestamp: 1,
+    category: null,
+    kind: 0,
     data,
   });
   const whole = cluster.nodes.map(({ name }, at) => {

@@ -88,7 +88,10 @@ describe("Ganeti's clients as they are", { timeout: timeout_ms }, () => {
     for (const instance_name of ['h1', 'h2'])
       await submitAndWait(lab, 'n1', {
         OP_ID: 'OP_INSTANCE_CREATE',
-        ...{ ...common, disk_template: 'sharedfile', instance_name, beparams },
+        ...common,
+        disk_template: 'sharedfile',
+        instance_name,
+        beparams,
       });
     // Any node will do.
     const master = lab.nodes[1]!.address;

@@ -33,8 +33,17 @@ test('what clients depend on', { timeout: 300_000 }, async (t) => {
   }
   const create = (name: string, more: object) =>
     job('POST', '/2/instances', {
-      ...{ __version__: 1, mode: 'create', name, os_type: 'noop', hypervisor: 'fake', pnode: 'n1' },
-      ...{ disks: [{ size: 4 }], nics: [], beparams: { memory: 32 }, wait_for_sync: false, ...more },
+      __version__: 1,
+      mode: 'create',
+      name,
+      os_type: 'noop',
+      hypervisor: 'fake',
+      pnode: 'n1',
+      disks: [{ size: 4 }],
+      nics: [],
+      beparams: { memory: 32 },
+      wait_for_sync: false,
+      ...more,
     });
   await create('web', { disk_template: 'file' });
 
@@ -50,7 +59,9 @@ test('what clients depend on', { timeout: 300_000 }, async (t) => {
 
   await t.test('external_reservations has single IPv4 addresses only', async () => {
     await job('POST', '/2/networks', {
-      ...{ network_name: 'wide', network: '10.0.0.0/8', network6: '2001:db8::/64' },
+      network_name: 'wide',
+      network: '10.0.0.0/8',
+      network6: '2001:db8::/64',
       add_reserved_ips: ['10.0.0.5-10.0.0.6', '2001:db8::10-2001:db8::1f'],
     });
     assert.partialDeepStrictEqual(await get('/2/networks/wide'), {

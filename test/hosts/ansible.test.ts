@@ -45,7 +45,9 @@ test('Ansible gets the instances that a token may read, also after the leader ha
   const endpoints = [lab.node(leader), ...lab.nodes].map(({ address }) => address).join();
   writeFileSync(join(dir, 'skein.sh'), script.replace('host1,host2,host3', endpoints), { mode: 0o755 });
   const env = {
-    ...{ PATH: `${dirname(installed('skein'))}:${process.env.PATH}`, HOME: dir, LC_ALL: 'C.UTF-8' },
+    PATH: `${dirname(installed('skein'))}:${process.env.PATH}`,
+    HOME: dir,
+    LC_ALL: 'C.UTF-8',
     ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED: 'true',
   };
   const run = (program, ...args) =>

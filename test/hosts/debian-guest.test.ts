@@ -67,7 +67,9 @@ test('a Debian guest boots, migrates and fails over', { skip, timeout: 3_600_000
   await allMembers(lab, 'n1');
   await run(
     'instance add -t mirror -s 4g -o skein-debian+default -B memory=1g -n n2:n3 --net 0:ip=192.0.2.10',
-    ...['-O', `ssh_key=${key},gateway=192.0.2.1`, 'web1'],
+    '-O',
+    `ssh_key=${key},gateway=192.0.2.1`,
+    'web1',
   );
   done('installed');
 

@@ -72,7 +72,10 @@ async function agreesWithPackets(t) {
     const probes = paths.flatMap((path) =>
       Object.entries({ tcp: 6, udp: 17 }).flatMap(([protocol, number]) =>
         ports.map((port) => ({
-          ...{ from: path.from, address: path.to.addresses[path.family], protocol, port },
+          from: path.from,
+          address: path.to.addresses[path.family],
+          protocol,
+          port,
           // These datagrams are sent in fragments.
           bytes: port === 443 ? 3_000 : 0,
           allowed: isAllowed(path, number, port),

@@ -49,8 +49,15 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dig', 'nft', 'python
       t.after(() => guest.stopClient());
       const [link, is_private] = [mode === 'bridged' ? 'br0' : '', mode === 'overlay'];
       const plan: NetworkPlan = {
-        ...{ uuid: randomUUID(), name: mode, mode, link, mtu: 1450 },
-        ...{ network: '10.1.0.0/24', gateway, network6: 'fd00::/64', gateway6: 'fd00::1' },
+        uuid: randomUUID(),
+        name: mode,
+        mode,
+        link,
+        mtu: 1450,
+        network: '10.1.0.0/24',
+        gateway,
+        network6: 'fd00::/64',
+        gateway6: 'fd00::1',
         members: [{ instance_name: 'web', mac: guest.mac, addresses: [ip], node: 'n1', is_local: true }],
         dhcp: { dns_servers: [], dns_domain: 'internal' },
         ...(is_private && { overlay }),
@@ -72,12 +79,10 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dig', 'nft', 'python
         }),
         network: () => plan,
         filter: () => ({
-          ...{
-            groups: ['closed'],
-            policy: { in: rules, out: rules },
-            max_connections: 256,
-            overlay: is_private,
-          },
+          groups: ['closed'],
+          policy: { in: rules, out: rules },
+          max_connections: 256,
+          overlay: is_private,
           sources: { macs: [guest.mac], addresses: [ip], tagged: false, gateway6: plan.gateway6 },
           dhcp: { ipv4: true, ipv6: false, servers: [server] },
         }),

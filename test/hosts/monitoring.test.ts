@@ -34,7 +34,10 @@ describe('monitoring', { timeout: 900_000 }, () => {
   const curl = (...args: string[]) => onClient('curl', '-sS', '--fail-with-body', '--noproxy', '*', ...args);
   const api = (node: string, path: string) =>
     curl(
-      ...['--cacert', join(dir, 'skein-ca.pem'), '-H', `@${join(dir, 'header')}`],
+      '--cacert',
+      join(dir, 'skein-ca.pem'),
+      '-H',
+      `@${join(dir, 'header')}`,
       `https://${lab.node(node).address}:5080/skein/v1/${path}`,
     );
   const mond = async (node: string, path: string) =>

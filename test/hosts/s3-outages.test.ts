@@ -30,8 +30,12 @@ async function startMinio(t: TestContext, dir: string) {
   probe.close();
   mkdirSync(join(dir, 'data', 'backups'), { recursive: true });
   const env = {
-    ...{ PATH: process.env.PATH, HOME: dir, MINIO_BROWSER: 'off', MINIO_UPDATE: 'off' },
-    ...{ MINIO_ROOT_USER: keys.access_key, MINIO_ROOT_PASSWORD: keys.secret_key },
+    PATH: process.env.PATH,
+    HOME: dir,
+    MINIO_BROWSER: 'off',
+    MINIO_UPDATE: 'off',
+    MINIO_ROOT_USER: keys.access_key,
+    MINIO_ROOT_PASSWORD: keys.secret_key,
   };
   const argv = [minio_program!, 'server', '--quiet', '--address', `127.0.0.1:${port}`, join(dir, 'data')];
   const child = spawn('setpriv', ['--pdeathsig', 'KILL', ...argv], { env, stdio: 'ignore' });

@@ -269,19 +269,20 @@ describe('the cluster pages', { skip: no_browser }, () => {
     await open('maintenance/reboot?nodes=n2');
     await sees('The job proceeds only while the cluster is healthy, but node n3 is lost.');
     const paths = [
-      ...[
-        '',
-        'nodes',
-        'nodes/n1',
-        'nodes/n3',
-        'nodes/n1/what-if',
-        'storage',
-        'networks',
-        'images',
-        'jobs',
-        'jobs/1',
-      ],
-      ...['maintenance/drain?node=n2', 'maintenance/balance', 'maintenance/reboot?nodes=n2', 'failovers'],
+      '',
+      'nodes',
+      'nodes/n1',
+      'nodes/n3',
+      'nodes/n1/what-if',
+      'storage',
+      'networks',
+      'images',
+      'jobs',
+      'jobs/1',
+      'maintenance/drain?node=n2',
+      'maintenance/balance',
+      'maintenance/reboot?nodes=n2',
+      'failovers',
     ];
     const looks = [
       ['light', 'light', 1360],

@@ -38,7 +38,10 @@ describe('warnings in the web interface', { skip: no_browser }, () => {
 
   test('a target without start checks does not look good', async (t) => {
     const json = {
-      ...{ node: 'n1', stay_down: [], stopped: [], lose_replica: [] },
+      node: 'n1',
+      stay_down: [],
+      stopped: [],
+      lose_replica: [],
       quorum: { survives: true, voters: 3, voters_left: 2 },
       restarted: ['n2', 'n3'].map((to) => ({ name: `for-${to}`, to, warning: null })),
       checks: [

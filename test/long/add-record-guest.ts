@@ -21,14 +21,16 @@ export async function addRecordGuest(
 ): Promise<void> {
   const [pnode = '', snode] = nodes.split(':');
   const created = await submitAndWait(lab, via, {
-    ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: name, mode: 'create', no_install: true, start: false },
-    ...{
-      disk_template: template,
-      disks: [{ size: record_disk_mib }],
-      nics: [],
-      pnode,
-      ...(snode ? { snode } : {}),
-    },
+    OP_ID: 'OP_INSTANCE_CREATE',
+    instance_name: name,
+    mode: 'create',
+    no_install: true,
+    start: false,
+    disk_template: template,
+    disks: [{ size: record_disk_mib }],
+    nics: [],
+    pnode,
+    ...(snode ? { snode } : {}),
     beparams: { memory: memory_mib, vcpus: 1 },
     // Its writes are those of O_DSYNC.
     hvparams: { disk_cache: 'writethrough' },

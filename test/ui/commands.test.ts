@@ -21,15 +21,36 @@ const uuid = '7d1c9a52-3f0e-4b7a-9c55-0a1b2c3d4e5f';
 const awkward = `it's "$HOME" \`id\` a,b c\\d; *`;
 
 const web1: InstanceRow = {
-  ...{ name: 'web1', uuid, status: 'running', pnode: 'n1', 'pnode.group': 'default', os: null, tags: [] },
-  ...{ addresses: [], 'be/vcpus': 1, 'be/maxmem': 512, 'disk.sizes': [1024], disk_template: 'mirror' },
+  name: 'web1',
+  uuid,
+  status: 'running',
+  pnode: 'n1',
+  'pnode.group': 'default',
+  os: null,
+  tags: [],
+  addresses: [],
+  'be/vcpus': 1,
+  'be/maxmem': 512,
+  'disk.sizes': [1024],
+  disk_template: 'mirror',
 };
 
 const backup = { instance: 'web1', target: 'vault', id: '20260301T021500Z-4f9a1c', time: 1 };
 
 const form: NewInstance = {
-  ...{ name: 'web3', kind: 'image', source: 'debian13', vcpus: 2, memory_mib: 1536, disk_mib: 10_240 },
-  ...{ template: '', node: '', network: '', ssh_keys: [], tags: [], tablet: false, start: true },
+  name: 'web3',
+  kind: 'image',
+  source: 'debian13',
+  vcpus: 2,
+  memory_mib: 1536,
+  disk_mib: 10_240,
+  template: '',
+  node: '',
+  network: '',
+  ssh_keys: [],
+  tags: [],
+  tablet: false,
+  start: true,
 };
 
 // The commands read user data from a file in the current directory.

@@ -4,10 +4,17 @@ import type { PlanStep } from '../../src/node/services/api/plan-types.ts';
 import { batchesChanged, followPlan, isSamePlan } from '../../ui/maintenance/follow.ts';
 
 const step = (kind: PlanStep['kind'], instance: string | null, to: string | null = null): PlanStep => ({
-  ...{ kind, instance, node: 'n1', to, batch: 1, note: null },
+  kind,
+  instance,
+  node: 'n1',
+  to,
+  batch: 1,
+  note: null,
 });
 const move = (id: number, status: string, instance_name: string, target_node: string, how = 'MIGRATE') => ({
-  ...{ id, status, ops: [{ OP_ID: `OP_INSTANCE_${how}`, instance_name, target_node }] },
+  id,
+  status,
+  ops: [{ OP_ID: `OP_INSTANCE_${how}`, instance_name, target_node }],
 });
 const summary = (...given: Parameters<typeof followPlan>) =>
   followPlan(...given).map(({ step, status, job, change }) => [

@@ -35,8 +35,13 @@ try {
   const summary = await runWalk(
     { after: (clean) => void cleaning.push(clean) },
     {
-      ...{ on, only, seed: numberIn('seed') ?? 1, steps: numberIn('steps') ?? 100 },
-      ...{ seconds: numberIn('seconds'), faults: numberIn('faults'), print: console.log },
+      on,
+      only,
+      seed: numberIn('seed') ?? 1,
+      steps: numberIn('steps') ?? 100,
+      seconds: numberIn('seconds'),
+      faults: numberIn('faults'),
+      print: console.log,
     },
   );
   console.log(summary);

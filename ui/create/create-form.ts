@@ -77,7 +77,15 @@ export function readForm(props: SectionProps): NewInstance | null {
   const disk_mib = hasDisks(template) ? parseSize(form.disk.value) : 0;
   if (vcpus === null || memory_mib === null || disk_mib === null) return null;
   return {
-    ...{ name, project, kind, source, vcpus, memory_mib, disk_mib, template, node },
+    name,
+    project,
+    kind,
+    source,
+    vcpus,
+    memory_mib,
+    disk_mib,
+    template,
+    node,
     description: form.description.value.trim(),
     secondary: node && isReplicated(template) ? form.secondary.value : '',
     network: form.network.value === no_network ? null : form.network.value,

@@ -12,8 +12,13 @@ import { href } from '../shell/router.ts';
 import './failovers.css';
 
 const tones: Partial<Record<TimelineEntry['kind'], Tone>> = {
-  ...{ lost: 'bad', fenced: 'bad', rebooted: 'bad', failed: 'bad' },
-  ...{ evidence: 'info', restarted: 'ok', member: 'ok' },
+  lost: 'bad',
+  fenced: 'bad',
+  rebooted: 'bad',
+  failed: 'bad',
+  evidence: 'info',
+  restarted: 'ok',
+  member: 'ok',
 };
 
 function Timeline({ entries }: { readonly entries: readonly TimelineEntry[] }) {

@@ -127,12 +127,10 @@ export const cloneAction = (
   text: `The clone gets a full copy of the disks${snapshot_name && ` as they were in the snapshot ${snapshot_name}`}, and new MAC addresses.`,
   commands: [
     [
-      ...[
-        'instance',
-        'clone',
-        ...(snapshot_name ? ['--snapshot', snapshot_name] : []),
-        ...(start ? [] : ['--no-start']),
-      ],
+      'instance',
+      'clone',
+      ...(snapshot_name ? ['--snapshot', snapshot_name] : []),
+      ...(start ? [] : ['--no-start']),
       ...positional(instance_name, new_name),
     ],
   ],

@@ -12,7 +12,9 @@ export const createSnapshotAction = (
   text: 'A snapshot saves the disks, but not the memory. It is kept on the same storage, so it is not a backup.',
   commands: [
     [
-      ...['snapshot', 'create', ...(description ? ['--description', description] : [])],
+      'snapshot',
+      'create',
+      ...(description ? ['--description', description] : []),
       ...positional(instance_name, ...(snapshot_name ? [snapshot_name] : [])),
     ],
   ],

@@ -94,12 +94,11 @@ export function RebootPlanner({ nodes }: Props) {
   const offline = useSignal(false);
   const reboot_by = useSignal('script');
   const request = rebootRequest({
-    ...{
-      nodes: names.value.split(/[\s,]+/).filter(Boolean),
-      group: group.value,
-      parallel: parallel.value.trim(),
-    },
-    ...{ offline: offline.value, reboot_by: reboot_by.value },
+    nodes: names.value.split(/[\s,]+/).filter(Boolean),
+    group: group.value,
+    parallel: parallel.value.trim(),
+    offline: offline.value,
+    reboot_by: reboot_by.value,
   });
   return (
     <Planner

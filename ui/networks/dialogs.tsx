@@ -18,8 +18,12 @@ export function AddNetworkDialog({ groups, overlay }: Groups & { readonly overla
   const [network, gateway] = [useSignal(''), useSignal('')];
   const [network6, gateway6] = [useSignal(''), useSignal('')];
   const given = {
-    ...{ name: name.value.trim(), network: network.value.trim(), gateway: gateway.value.trim() },
-    ...{ network6: network6.value.trim(), gateway6: gateway6.value.trim(), reserved: reserved.value },
+    name: name.value.trim(),
+    network: network.value.trim(),
+    gateway: gateway.value.trim(),
+    network6: network6.value.trim(),
+    gateway6: gateway6.value.trim(),
+    reserved: reserved.value,
   };
   const more = useServices(overlay ? private_services : no_services, overlay);
   const no_gateway = overlay ? 'The first address' : 'Optional';

@@ -25,7 +25,10 @@ const usedRatio = (total: number | null, free: number | null) =>
   total && free !== null ? 1 - free / total : null;
 
 const meter = (title: string, ratio: (node: Row) => number | null): Column<Row> => ({
-  ...{ title, sort: (node: Row) => ratio(node) ?? -1, wide: true, width: '12%' },
+  title,
+  sort: (node: Row) => ratio(node) ?? -1,
+  wide: true,
+  width: '12%',
   cell: (node) => <Meter label={`${title} of ${node.name}`} value={ratio(node)} />,
 });
 

@@ -78,7 +78,12 @@ function serverOptions(form: TargetForm): readonly string[] {
       ...(headers ? ['--header-file', 'headers.txt'] : []),
     ];
   return [
-    ...['--smtp', `${host.includes(':') ? `[${host}]` : host}:${portOf(form)}`, '--tls', tls, '--from', from],
+    '--smtp',
+    `${host.includes(':') ? `[${host}]` : host}:${portOf(form)}`,
+    '--tls',
+    tls,
+    '--from',
+    from,
     ...recipientsOf(form).flatMap((address) => ['--to', address]),
     ...(hasLogin(form) ? ['--user', user, '--password-file', 'password.txt'] : []),
   ];

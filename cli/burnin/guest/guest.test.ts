@@ -21,11 +21,10 @@ const mac = (guest: number, nic: number): string => `aa:00:00:00:0${guest}:f${ni
 /** Guest 1 listens, and the others connect to it. */
 const nicArguments = (sockets: readonly string[], guest: number, bus: string): string[] =>
   sockets.flatMap((path, nic) => [
-    ...['-netdev', `stream,id=n${nic},server=${guest === 1 ? 'on' : 'off'},addr.type=unix,addr.path=${path}`],
-    ...[
-      '-device',
-      `virtio-net-pci,netdev=n${nic},romfile=,mac=${mac(guest, nic)},bus=${bus},addr=${(31 - nic).toString(16)}`,
-    ],
+    '-netdev',
+    `stream,id=n${nic},server=${guest === 1 ? 'on' : 'off'},addr.type=unix,addr.path=${path}`,
+    '-device',
+    `virtio-net-pci,netdev=n${nic},romfile=,mac=${mac(guest, nic)},bus=${bus},addr=${(31 - nic).toString(16)}`,
   ]);
 
 test('the program was generated from the present source', () => {

@@ -87,7 +87,8 @@ async function changesOf(
     if (value !== undefined) settings[option.name().replaceAll('-', '_')] = value;
   }
   return {
-    ...{ name, settings },
+    name,
+    settings,
     ...(preset && { preset: preset as PresetName }),
     ...(validFor && { valid_s: Number(validFor) }),
     ...(caFile !== undefined && { ca: readFile(caFile, (text) => text && cleanPem(text)) }),

@@ -80,7 +80,10 @@ function mailSettings(options: TargetOptions, read: ReadFile): Settings {
   const tls = options.tls ?? (port === '465' ? 'implicit' : 'starttls');
   const password = passwordFile === undefined ? '' : readPassword(passwordFile, read);
   return {
-    ...{ kind: 'mail', host, tls, from },
+    kind: 'mail',
+    host,
+    tls,
+    from,
     port: port === undefined ? default_ports[tls] : Number(port),
     to: recipients(to),
     ...(user !== undefined && { login: { user, password } }),

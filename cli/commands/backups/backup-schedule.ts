@@ -57,7 +57,13 @@ function keepParams({ keepLast, keepDaily, keepWeekly, keepMonthly }: Options): 
 function settingsOf(options: Options): Record<string, unknown> {
   const { target, at, timezone, all, tags, groups, parallel, project } = options;
   const given = {
-    ...{ project, target, at, timezone, all, tags: tags?.split(','), groups: groups?.split(',') },
+    project,
+    target,
+    at,
+    timezone,
+    all,
+    tags: tags?.split(','),
+    groups: groups?.split(','),
     parallel: parallel === undefined ? undefined : parseWhole(parallel, '--parallel', 1),
     ...keepParams(options),
   };

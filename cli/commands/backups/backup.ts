@@ -41,7 +41,9 @@ interface ExportOptions extends SubmitOptions {
 
 export function exportOp(name: string, options: ExportOptions): OpInput {
   return {
-    ...{ OP_ID: 'OP_BACKUP_EXPORT', instance_name: name, target_node: options.node },
+    OP_ID: 'OP_BACKUP_EXPORT',
+    instance_name: name,
+    target_node: options.node,
     ...(options.shutdownTimeout === undefined
       ? {}
       : { shutdown_timeout: parseDuration(options.shutdownTimeout, '--shutdown-timeout') }),
@@ -104,7 +106,11 @@ export function importOp(name: string, options: ImportOptions): OpInput {
     conflicts_check: options.conflictsCheck === false ? false : undefined,
   };
   return {
-    ...{ OP_ID: 'OP_INSTANCE_CREATE', mode: 'import', instance_name: name, disks: [], start: false },
+    OP_ID: 'OP_INSTANCE_CREATE',
+    mode: 'import',
+    instance_name: name,
+    disks: [],
+    start: false,
     nics: options.net === undefined ? [] : parseIndexed(options.net, '--net'),
     ...Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)),
   };

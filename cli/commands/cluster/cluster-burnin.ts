@@ -6,24 +6,26 @@ import type { Wrap } from '../../runtime/register.ts';
 
 /** Ganeti's `burnin` has these. They concern its OS installation, or turn off steps that Skein does not take. */
 const without_effect = [
-  ...['-o, --os <os>', '-O, --os-parameters <params>', '-I, --iallocator <name>', '-d, --debug'],
-  ...['--minmem-size <size>', '--net-timeout <seconds>', '--reboot-types <types>', '--early-release'],
-  ...[
-    '--no-ip-check',
-    '--no-name-check',
-    '--no-replace1',
-    '--no-replace2',
-    '--no-reinstall',
-    '--no-renamesame',
-  ],
-  ...[
-    '--no-activate-disks',
-    '--no-add-disks',
-    '--no-add-nics',
-    '--no-confd',
-    '--no-startstop',
-    '--no-reboot',
-  ],
+  '-o, --os <os>',
+  '-O, --os-parameters <params>',
+  '-I, --iallocator <name>',
+  '-d, --debug',
+  '--minmem-size <size>',
+  '--net-timeout <seconds>',
+  '--reboot-types <types>',
+  '--early-release',
+  '--no-ip-check',
+  '--no-name-check',
+  '--no-replace1',
+  '--no-replace2',
+  '--no-reinstall',
+  '--no-renamesame',
+  '--no-activate-disks',
+  '--no-add-disks',
+  '--no-add-nics',
+  '--no-confd',
+  '--no-startstop',
+  '--no-reboot',
 ];
 
 export function registerBurnin(cluster: Command, wrap: Wrap): void {

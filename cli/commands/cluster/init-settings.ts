@@ -36,8 +36,16 @@ export function initSettings(options: InitOptions): InitSettings {
   } = parametersOf(options, 'init');
   const settings = { ...options.params, ...others };
   return {
-    ...{ master_ip, master_netdev, master_netmask, enabled_hypervisors, enabled_disk_templates },
-    ...{ file_storage_dir, shared_file_storage_dir, candidate_pool_size, hvparams, ha },
+    master_ip,
+    master_netdev,
+    master_netmask,
+    enabled_hypervisors,
+    enabled_disk_templates,
+    file_storage_dir,
+    shared_file_storage_dir,
+    candidate_pool_size,
+    hvparams,
+    ha,
     nicparams: Object.fromEntries(
       Object.entries(nicparams as object).map(([key, value]) => [key, String(value)]),
     ),

@@ -92,7 +92,14 @@ test('-L: the cluster of the agent that skein would ask, by name; a socket of it
 
 test('-X: migrations to the nodes of the plan, with reason and priority, and their end waited for', async () => {
   const { out, err, status } = await run(
-    ...['htools', 'hbal', '-L', '-X', '--reason', 'even it', '--priority', 'low'],
+    'htools',
+    'hbal',
+    '-L',
+    '-X',
+    '--reason',
+    'even it',
+    '--priority',
+    'low',
   );
   assert.deepEqual([status, err], [0, '']);
   assert.match(out, /Solution length=2\nGot job IDs 7\nGot job IDs 7\n$/);

@@ -35,7 +35,8 @@ export function registerInstanceDisks(parent: Command, wrap: Wrap): void {
     .action(
       wrap((session, name: string, options: ActivateOptions) => {
         const op = {
-          ...{ OP_ID: 'OP_INSTANCE_ACTIVATE_DISKS', instance_name: name },
+          OP_ID: 'OP_INSTANCE_ACTIVATE_DISKS',
+          instance_name: name,
           ...(options.ignoreSize ? { ignore_size: true } : {}),
           ...(options.waitForSync ? { wait_for_sync: true } : {}),
         };
@@ -49,7 +50,8 @@ export function registerInstanceDisks(parent: Command, wrap: Wrap): void {
     .action(
       wrap((session, name: string, options: SubmitOptions & { readonly force?: boolean }) => {
         const op = {
-          ...{ OP_ID: 'OP_INSTANCE_DEACTIVATE_DISKS', instance_name: name },
+          OP_ID: 'OP_INSTANCE_DEACTIVATE_DISKS',
+          instance_name: name,
           ...(options.force ? { force: true } : {}),
         };
         return submitJobs(session, [[op]], options);
@@ -69,7 +71,8 @@ export function registerInstanceDisks(parent: Command, wrap: Wrap): void {
     .action(
       wrap((session, name: string, options: RecreateOptions) => {
         const op = {
-          ...{ OP_ID: 'OP_INSTANCE_RECREATE_DISKS', instance_name: name },
+          OP_ID: 'OP_INSTANCE_RECREATE_DISKS',
+          instance_name: name,
           ...(options.disk ? { disks: options.disk.map((index) => parseWhole(index, '--disk')) } : {}),
           ...(options.node === undefined ? {} : { nodes: options.node.split(':') }),
           ...(options.iallocator === undefined ? {} : { iallocator: options.iallocator }),

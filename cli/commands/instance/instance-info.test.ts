@@ -4,9 +4,18 @@ import { instanceInfoLines } from './instance-info.ts';
 
 test('instance info begins with state, node, memory, CPUs and addresses, and groups the rest', () => {
   const lines = instanceInfoLines({
-    ...{ name: 'web1', status: 'ERROR_up', pnode: 'n1', 'pnode.group': 'default', addresses: ['10.0.0.2'] },
-    ...{ beparams: { minmem: 512, maxmem: 2048, vcpus: 2 }, oper_ram: 1024, oper_vcpus: 2 },
-    ...{ disk_template: 'mirror', snodes: ['n2'], mirror: 'behind on n2', 'disk.sizes': [10_240] },
+    name: 'web1',
+    status: 'ERROR_up',
+    pnode: 'n1',
+    'pnode.group': 'default',
+    addresses: ['10.0.0.2'],
+    beparams: { minmem: 512, maxmem: 2048, vcpus: 2 },
+    oper_ram: 1024,
+    oper_vcpus: 2,
+    disk_template: 'mirror',
+    snodes: ['n2'],
+    mirror: 'behind on n2',
+    'disk.sizes': [10_240],
   });
   assert.deepEqual(lines.slice(0, 12), [
     'Instance web1',

@@ -73,7 +73,9 @@ export function registerInstanceRemake(parent: Command, wrap: Wrap): void {
           options: SubmitOptions & { readonly nameCheck?: boolean; readonly ipCheck?: boolean },
         ) => {
           const op = {
-            ...{ OP_ID: 'OP_INSTANCE_RENAME', instance_name: name, new_name },
+            OP_ID: 'OP_INSTANCE_RENAME',
+            instance_name: name,
+            new_name,
             ...(options.nameCheck ? { name_check: true } : {}),
             ...(options.ipCheck ? { ip_check: true } : {}),
           };
@@ -126,7 +128,8 @@ export function registerInstanceRemake(parent: Command, wrap: Wrap): void {
     .action(
       wrap((session, name: string, options: ChangeGroupOptions) => {
         const op = {
-          ...{ OP_ID: 'OP_INSTANCE_CHANGE_GROUP', instance_name: name },
+          OP_ID: 'OP_INSTANCE_CHANGE_GROUP',
+          instance_name: name,
           ...(options.to === undefined ? {} : { target_groups: options.to }),
           ...(options.earlyRelease ? { early_release: true } : {}),
           ...(options.iallocator === undefined ? {} : { iallocator: options.iallocator }),

@@ -14,7 +14,11 @@ async function status(session: Session): Promise<ExitStatus> {
   const problems = hosts.flatMap((host) => host.problems.map((text) => `Node ${host.node}: ${text}`));
   const rows = hosts.flatMap(({ node, nics }) =>
     (nics ?? []).map(({ instance, nic, groups, rules, source_check, problem }) => [
-      ...[node, instance, String(nic), groups.join() || '-', String(rules)],
+      node,
+      instance,
+      String(nic),
+      groups.join() || '-',
+      String(rules),
       source_check ? 'yes' : 'no',
       problem === null ? 'current' : 'outdated',
     ]),

@@ -92,8 +92,14 @@ test('what says nothing, or too little, is refused before anything is sent', asy
 
 test('lists and shows', async () => {
   const network = {
-    ...{ name: 'net1', uuid: 'u', network: '10.0.0.0/24', gateway: '10.0.0.1', mac_prefix: null },
-    ...{ group_list: [['default', 'bridged', 'br0', '']], tags: ['dmz'], map: 'X..' },
+    name: 'net1',
+    uuid: 'u',
+    network: '10.0.0.0/24',
+    gateway: '10.0.0.1',
+    mac_prefix: null,
+    group_list: [['default', 'bridged', 'br0', '']],
+    tags: ['dmz'],
+    map: 'X..',
   };
   serveRows(agent, { network: [network], group: groups });
   assert.equal(

@@ -10,8 +10,12 @@ after(() => agent.close());
 beforeEach(() => {
   agent.requests.length = 0;
   agent.handle('node.vouch-look', () => ({
-    ...{ name: 'n2', boot: 3, moves: ['web', 'db'], stays: ['local', 'ci'] },
-    ...{ given_up: ['ci'], offline: false },
+    name: 'n2',
+    boot: 3,
+    moves: ['web', 'db'],
+    stays: ['local', 'ci'],
+    given_up: ['ci'],
+    offline: false,
   }));
   agent.handle('node.vouch', () => ({ horizon_ms: 25_400 }));
 });

@@ -3,9 +3,19 @@ import { test } from 'node:test';
 import { nodeInfoLines } from './node-info.ts';
 
 const healthy = {
-  ...{ name: 'n2', health: 'member', condition: 'member', health_reason: 'joined', voter: true },
-  ...{ group: 'default', pip: '192.0.2.2', sip: '192.0.2.2', pinst_list: ['db', 'web'], sinst_list: [] },
-  ...{ mfree: 512, mtotal: 2048, watchdog: 'time only: no watchdog' },
+  name: 'n2',
+  health: 'member',
+  condition: 'member',
+  health_reason: 'joined',
+  voter: true,
+  group: 'default',
+  pip: '192.0.2.2',
+  sip: '192.0.2.2',
+  pinst_list: ['db', 'web'],
+  sinst_list: [],
+  mfree: 512,
+  mtotal: 2048,
+  watchdog: 'time only: no watchdog',
 };
 
 test('state, role and instances come first', () => {

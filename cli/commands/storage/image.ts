@@ -54,7 +54,10 @@ export async function addImage(
   };
   const submit = (source: string, node_name: string | undefined): Promise<ExitStatus> => {
     const op: OpInput = {
-      ...{ OP_ID: 'OP_IMAGE_ADD', image_name: name, source, ...settings },
+      OP_ID: 'OP_IMAGE_ADD',
+      image_name: name,
+      source,
+      ...settings,
       ...(node_name !== undefined && { node_name }),
       ...(copies !== undefined && { copies: Number(copies) }),
     };

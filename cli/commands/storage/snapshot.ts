@@ -51,8 +51,11 @@ async function hasDamaged(
   stale: boolean,
 ): Promise<boolean> {
   const { data } = await session.call('query2', {
-    ...{ what: 'snapshot', fields: ['instance', 'may_be_damaged'] },
-    ...{ filter: null, names: [], stale },
+    what: 'snapshot',
+    fields: ['instance', 'may_be_damaged'],
+    filter: null,
+    names: [],
+    stale,
   });
   return data.some(([name, damaged]) => damaged?.[1] === true && instances?.includes(name?.[1]) !== false);
 }

@@ -19,13 +19,27 @@ async function judge(records: readonly HistoryRecord[], more = ''): Promise<Verd
 
 const base = { client: 1, key: 'k', outcome: 'ok' } as const;
 const write = (call_us: number, return_us: number, value: number): HistoryRecord => ({
-  ...{ ...base, op: 'write', call_us, return_us, value },
+  ...base,
+  op: 'write',
+  call_us,
+  return_us,
+  value,
 });
 const cas = (call_us: number, expected: number, value: number, result: boolean): HistoryRecord => ({
-  ...{ ...base, op: 'cas', call_us, return_us: call_us + 1, expected, value, result },
+  ...base,
+  op: 'cas',
+  call_us,
+  return_us: call_us + 1,
+  expected,
+  value,
+  result,
 });
 const read = (call_us: number, result: number): HistoryRecord => ({
-  ...{ ...base, op: 'read', call_us, return_us: call_us + 1, result },
+  ...base,
+  op: 'read',
+  call_us,
+  return_us: call_us + 1,
+  result,
 });
 
 test('a good history: nothing lost, what failed is left out', async () => {

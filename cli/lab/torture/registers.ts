@@ -75,12 +75,14 @@ export async function makeRegisters(lab: Lab, count: number): Promise<readonly R
     node,
     names.map((name, at) => ({
       OP_ID: 'OP_INSTANCE_CREATE',
-      ...{ instance_name: name, mode: 'create', disk_template: template_without_disks, disks: [], nics: [] },
-      ...{
-        pnode: lab.nodes[at % lab.nodes.length]!.name,
-        beparams: { maxmem: 64, minmem: 64 },
-        start: false,
-      },
+      instance_name: name,
+      mode: 'create',
+      disk_template: template_without_disks,
+      disks: [],
+      nics: [],
+      pnode: lab.nodes[at % lab.nodes.length]!.name,
+      beparams: { maxmem: 64, minmem: 64 },
+      start: false,
     })),
   );
   const { rows } = await node.call('query', { resource: 'instance', names, fields: ['name', 'uuid'] });

@@ -161,8 +161,12 @@ export class MirrorNet {
     }
     const jobs = mirrored.map(
       (disk): Job => ({
-        ...{ disk, state: disk.mirror?.even ? 'in-sync' : 'copying', pending: null, flying: null },
-        ...{ copies_until_ms: 0, copies_most_ms: disk.mirror?.even ? little_ms : all_ms },
+        disk,
+        state: disk.mirror?.even ? 'in-sync' : 'copying',
+        pending: null,
+        flying: null,
+        copies_until_ms: 0,
+        copies_most_ms: disk.mirror?.even ? little_ms : all_ms,
         since: disk.mirror?.epoch ?? 0,
         file: null,
       }),

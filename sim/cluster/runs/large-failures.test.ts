@@ -14,20 +14,37 @@ const failover_ms = horizonMs(default_ha, default_ha) + 15_000;
 
 async function start(nodeOf = (_guest: number) => 'n7') {
   const cluster = new SimCluster({
-    ...{ seed: 1, nodes: 7, trace: new Trace(), drift: 0, lease: 'default', candidate_pool_size: 5 },
+    seed: 1,
+    nodes: 7,
+    trace: new Trace(),
+    drift: 0,
+    lease: 'default',
+    candidate_pool_size: 5,
     turn: (next) => void setImmediate(next),
     delays: { least_ms: 0.1, mean_ms: 0.3 },
     habits: {
-      ...{ sync_ms: 2, pipe_ms: 0.1, deaf_guests: 0, mute_monitors: 0 },
-      ...{ master_ip_fails: 0, master_ip_hangs: 0, os_fails: 0, start_fails: 0 },
+      sync_ms: 2,
+      pipe_ms: 0.1,
+      deaf_guests: 0,
+      mute_monitors: 0,
+      master_ip_fails: 0,
+      master_ip_hangs: 0,
+      os_fails: 0,
+      start_fails: 0,
     },
   });
   await cluster.found();
   await cluster.joinAll();
   const state = () => cluster.leader()!.member.state;
   const create = {
-    ...{ OP_ID: 'OP_INSTANCE_CREATE', mode: 'create', disk_template: 'sharedfile', no_install: true },
-    ...{ disks: [{ size: 8 }], nics: [], beparams: { minmem: 64, maxmem: 64 }, ignore_ipolicy: true },
+    OP_ID: 'OP_INSTANCE_CREATE',
+    mode: 'create',
+    disk_template: 'sharedfile',
+    no_install: true,
+    disks: [{ size: 8 }],
+    nics: [],
+    beparams: { minmem: 64, maxmem: 64 },
+    ignore_ipolicy: true,
   };
   const jobs = Array.from({ length: guests }, (_, at) => ({
     ops: [{ ...create, instance_name: `vm${at}`, pnode: nodeOf(at) }],

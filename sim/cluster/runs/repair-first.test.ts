@@ -13,12 +13,23 @@ const web = { instance_name: 'web' };
 
 async function start(disk_template: string) {
   const cluster = new SimCluster({
-    ...{ seed: 1, nodes: 3, trace: new Trace(), drift: 0, lease: 'default', candidate_pool_size: 5 },
+    seed: 1,
+    nodes: 3,
+    trace: new Trace(),
+    drift: 0,
+    lease: 'default',
+    candidate_pool_size: 5,
     turn: (next) => void setImmediate(next),
     delays: { least_ms: 0.1, mean_ms: 0.3 },
     habits: {
-      ...{ sync_ms: 2, pipe_ms: 0.1, deaf_guests: 0, mute_monitors: 0 },
-      ...{ master_ip_fails: 0, master_ip_hangs: 0, os_fails: 0, start_fails: 0 },
+      sync_ms: 2,
+      pipe_ms: 0.1,
+      deaf_guests: 0,
+      mute_monitors: 0,
+      master_ip_fails: 0,
+      master_ip_hangs: 0,
+      os_fails: 0,
+      start_fails: 0,
     },
   });
   await cluster.found();
@@ -59,8 +70,15 @@ async function start(disk_template: string) {
   }
 
   await run({
-    ...{ OP_ID: 'OP_INSTANCE_CREATE', mode: 'create', ...web, disk_template, disks: [{ size: 8 }], nics: [] },
-    ...{ pnode: 'n2', ...(disk_template === 'mirror' && { snode: 'n3' }), no_install: true },
+    OP_ID: 'OP_INSTANCE_CREATE',
+    mode: 'create',
+    ...web,
+    disk_template,
+    disks: [{ size: 8 }],
+    nics: [],
+    pnode: 'n2',
+    ...(disk_template === 'mirror' && { snode: 'n3' }),
+    no_install: true,
   });
   const target = { name: 'nas', kind: 'shared', location: '/nas', node: null, timeout_s: 60 } as const;
   const command = { type: 'backup-target-add', time: 1, target } as const;

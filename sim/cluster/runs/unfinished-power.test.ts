@@ -12,12 +12,23 @@ const shutdown = { OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name: 'web', timeout:
 /** The instance `web` runs on n2. Its disks are local, so no failover takes it away. */
 async function start() {
   const cluster = new SimCluster({
-    ...{ seed: 1, nodes: 3, trace: new Trace(), drift: 0, lease: 'default', candidate_pool_size: 5 },
+    seed: 1,
+    nodes: 3,
+    trace: new Trace(),
+    drift: 0,
+    lease: 'default',
+    candidate_pool_size: 5,
     turn: (next) => void setImmediate(next),
     delays: { least_ms: 0.1, mean_ms: 0.3 },
     habits: {
-      ...{ sync_ms: 2, pipe_ms: 0.1, deaf_guests: 0, mute_monitors: 0 },
-      ...{ master_ip_fails: 0, master_ip_hangs: 0, os_fails: 0, start_fails: 0 },
+      sync_ms: 2,
+      pipe_ms: 0.1,
+      deaf_guests: 0,
+      mute_monitors: 0,
+      master_ip_fails: 0,
+      master_ip_hangs: 0,
+      os_fails: 0,
+      start_fails: 0,
     },
   });
   await cluster.found();

@@ -100,7 +100,11 @@ export class SimSite {
       adaptActions: (real) => {
         const others = drivers.adaptActions!(real);
         const own = pointVerbs(others, {
-          ...{ proc, knobs, oracle, here: this.store, there: this.peer.store },
+          proc,
+          knobs,
+          oracle,
+          here: this.store,
+          there: this.peer.store,
           isCut: () => link.muted.size > 0,
           copyOf: (node, uuid) => this.copyOf(instanceOf(node, uuid)),
         });

@@ -1,7 +1,12 @@
 /** The data collectors of Ganeti's monitoring agent, and the cluster's settings for them. */
 
 export const ganeti_collectors = [
-  ...['cpu-avg-load', 'xen-cpu-avg-load', 'diskstats', 'drbd', 'inst-status-xen', 'lv'],
+  'cpu-avg-load',
+  'xen-cpu-avg-load',
+  'diskstats',
+  'drbd',
+  'inst-status-xen',
+  'lv',
 ] as const;
 export const collector_names = [...ganeti_collectors, 'inst-status-kvm'] as const;
 export type CollectorName = (typeof collector_names)[number];

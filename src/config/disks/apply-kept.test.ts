@@ -16,7 +16,9 @@ const mirrorOf = (state: State, disk = 'disk-a'): DiskMirror => state.get('disks
 const keptOn = (state: State): readonly string[] => keptReplicas(state, { disks }).map(({ node }) => node);
 const level = (feature_level: number): Command => ({ type: 'cluster-set', time, changes: { feature_level } });
 const replace = (node: string | null, keep?: 'all' | 'earlier'): Command => ({
-  ...{ type: 'mirror-secondary', ...of_web, node },
+  type: 'mirror-secondary',
+  ...of_web,
+  node,
   ...(keep && { keep }),
 });
 

@@ -110,7 +110,10 @@ describe('mirrored disks', () => {
 
   it('two copies that are the same: until somebody may write, over changes of the owner, never for one that is behind', () => {
     const even = (if_disk_epoch: number, if_epoch = 1): Command => ({
-      ...{ type: 'mirror-even', time, uuid, if_epoch },
+      type: 'mirror-even',
+      time,
+      uuid,
+      if_epoch,
       disks: [{ uuid: disk, if_epoch: if_disk_epoch }],
     });
     const state = made();
@@ -148,7 +151,12 @@ describe('mirrored disks', () => {
 
   it('grows: all of it is copied anew, unless both copies are the same; never shrinks', () => {
     const grow = (size: number, if_epoch = 1): Command => ({
-      ...{ type: 'disk-grow', time, uuid, if_epoch, disk, size },
+      type: 'disk-grow',
+      time,
+      uuid,
+      if_epoch,
+      disk,
+      size,
     });
     const state = made(inSync());
     refuses(state, grow(1024), 'invalid', /expected more than its current 1024 MiB/);
@@ -161,13 +169,19 @@ describe('mirrored disks', () => {
     assert.deepEqual({ epoch, in_sync, since }, { epoch: 2, in_sync: ['node-1'], since: 2 });
     accept(state, inSync(2));
     accept(state, {
-      ...{ type: 'mirror-even', time, uuid, if_epoch: 1 },
+      type: 'mirror-even',
+      time,
+      uuid,
+      if_epoch: 1,
       disks: [{ uuid: disk, if_epoch: 2 }],
     });
     accept(state, grow(4096));
     assert.deepEqual(mirrorOf(state), {
-      ...{ nodes: ['node-1', 'node-2'], in_sync: ['node-1', 'node-2'] },
-      ...{ epoch: 3, since: 2, even: true },
+      nodes: ['node-1', 'node-2'],
+      in_sync: ['node-1', 'node-2'],
+      epoch: 3,
+      since: 2,
+      even: true,
     });
   });
 
@@ -224,7 +238,12 @@ describe('mirrored disks', () => {
   it('is migrated to where a copy counts, and both count on under a new epoch', () => {
     const begin = { type: 'migration-begin', time, uuid, if_epoch: 1, boot: 1, job: 7 } as const;
     const arrives: Command = {
-      ...{ type: 'instance-owner', time, uuid, if_epoch: 1, node: 'node-2', boot: 1 },
+      type: 'instance-owner',
+      time,
+      uuid,
+      if_epoch: 1,
+      node: 'node-2',
+      boot: 1,
       evidence: { kind: 'migrated', text: 'sent' },
     };
     refuses(made(), { ...begin, node: 'node-2' }, 'invalid', /in sync only on \S+/);

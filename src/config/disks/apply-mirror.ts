@@ -147,7 +147,10 @@ export const mirror_commands = {
           );
         const epoch = disk.mirror.epoch + 1;
         const mirror: DiskMirror = {
-          ...{ nodes, epoch, in_sync: [owner.node], since: epoch },
+          nodes,
+          epoch,
+          in_sync: [owner.node],
+          since: epoch,
           ...formerReplicas(disk, instance.name, nodes, command.keep, command.time),
           ...(disk.mirror.activated && { activated: true }),
         };

@@ -16,13 +16,23 @@ test('a new instance gets the sandbox from feature level 3, unless it is told ot
 
 test('kvm_extra needs root if it uses something of the host', () => {
   const privileged = [
-    ...['-cdrom a.iso', '-drive file=a.img', '-serial file:log', '-netdev tap,id=a', '-D /var/log/q'],
-    ...['-device vfio-pci,host=01:00.0', '-blockdev {"driver":"file","filename":"/a"}', '-sandbox off'],
+    '-cdrom a.iso',
+    '-drive file=a.img',
+    '-serial file:log',
+    '-netdev tap,id=a',
+    '-D /var/log/q',
+    '-device vfio-pci,host=01:00.0',
+    '-blockdev {"driver":"file","filename":"/a"}',
+    '-sandbox off',
   ];
   for (const kvm_extra of privileged) assert.match(String(needsRoot({ kvm_extra })), /kvm_extra/, kvm_extra);
   const harmless = [
-    ...['', '-object rng-random,id=r,filename=/dev/urandom', '-bios /usr/share/ovmf/OVMF.fd'],
-    ...['-fw_cfg name=opt/a/b,string=c', '-netdev user,id=a', '-drive if=ide,index=2,media=cdrom'],
+    '',
+    '-object rng-random,id=r,filename=/dev/urandom',
+    '-bios /usr/share/ovmf/OVMF.fd',
+    '-fw_cfg name=opt/a/b,string=c',
+    '-netdev user,id=a',
+    '-drive if=ide,index=2,media=cdrom',
   ];
   for (const kvm_extra of harmless) assert.equal(needsRoot({ kvm_extra }), null, kvm_extra);
 });

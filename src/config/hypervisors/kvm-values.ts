@@ -27,8 +27,16 @@ export const default_downtime_ms = 30;
 
 /** QEMU's migration capabilities that `migration_caps` may name. */
 export const send_capabilities: readonly string[] = [
-  ...['auto-converge', 'xbzrle', postcopy_capability, 'return-path', 'validate-uuid', 'events'],
-  ...['late-block-activate', 'zero-blocks', 'rdma-pin-all', 'multifd'],
+  'auto-converge',
+  'xbzrle',
+  postcopy_capability,
+  'return-path',
+  'validate-uuid',
+  'events',
+  'late-block-activate',
+  'zero-blocks',
+  'rdma-pin-all',
+  'multifd',
 ];
 
 /** QEMU's devices by `soundhw`; the last of each makes the sound. */

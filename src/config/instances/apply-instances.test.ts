@@ -317,11 +317,17 @@ describe('disks-set and instance-rename', () => {
   const own = { name: null, dev_type: 'file', size: 128, mode: 'rw', instance: web1 } as const;
   const disk = (uuid: string, changes: Partial<NewDisk> = {}): NewDisk => ({
     ...own,
-    ...{ uuid, logical_id: ['loop', `/srv/web1/${uuid}`], iv_name: 'disk/9' },
+    uuid,
+    logical_id: ['loop', `/srv/web1/${uuid}`],
+    iv_name: 'disk/9',
     ...changes,
   });
   const set = (...disks: NewDisk[]): Command => ({
-    ...{ type: 'disks-set', time, uuid: web1, if_epoch: 1, disks },
+    type: 'disks-set',
+    time,
+    uuid: web1,
+    if_epoch: 1,
+    disks,
   });
 
   it('adds, changes and forgets disks, and numbers them anew', () => {
@@ -365,7 +371,11 @@ describe('disks-set and instance-rename', () => {
   it('a name is taken once', () => {
     const state = stateWith(...three_nodes, instanceAdd('web1', 'file'), instanceAdd('web2', 'file'));
     const rename = (name: string): Command => ({
-      ...{ type: 'instance-rename', time, uuid: web1, if_epoch: 1, name },
+      type: 'instance-rename',
+      time,
+      uuid: web1,
+      if_epoch: 1,
+      name,
     });
     refuses(state, rename('web2'), 'exists', /instance web2 already exists/);
     refuses(state, rename('no spaces'), 'invalid', /host name/);

@@ -160,7 +160,9 @@ function settingsOf(replaced: Node, { primary_ip }: NodeJoin): Partial<Node> {
     secondary_ip: movedTo(replaced, primary_ip, null).secondary_ip,
     ...(hv_state_static && { hv_state_static }),
     ...(disk_state_static && { disk_state_static }),
-    ...{ group, master_capable, vm_capable },
+    group,
+    master_capable,
+    vm_capable,
   };
 }
 

@@ -44,8 +44,12 @@ function mirrored(name: string, nodes: readonly string[], changes: Partial<Insta
 }
 
 const inSync = (name: string): Command => ({
-  ...{ type: 'mirror-in-sync', time, uuid: `instance-${name}`, if_epoch: 1 },
-  ...{ disk: `disk-${name}`, if_disk_epoch: 1 },
+  type: 'mirror-in-sync',
+  time,
+  uuid: `instance-${name}`,
+  if_epoch: 1,
+  disk: `disk-${name}`,
+  if_disk_epoch: 1,
 });
 
 const clusterWith = (...commands: readonly Command[]): State =>
@@ -99,10 +103,15 @@ test('a place is given away once', () => {
 test('its replicas count only where no other good one is at hand', () => {
   const state = clusterWith(
     mirrored('only', ['node-1', 'node-2']),
-    ...[mirrored('second', ['node-2', 'node-1']), inSync('second')],
-    ...[mirrored('stopped', ['node-1', 'node-2'], { admin_state: 'down' }), inSync('stopped')],
-    ...[mirrored('orphan', ['node-3', 'node-1']), inSync('orphan'), lost('node-3')],
-    ...[mirrored('failed', ['node-2', 'node-1']), inSync('failed')],
+    mirrored('second', ['node-2', 'node-1']),
+    inSync('second'),
+    mirrored('stopped', ['node-1', 'node-2'], { admin_state: 'down' }),
+    inSync('stopped'),
+    mirrored('orphan', ['node-3', 'node-1']),
+    inSync('orphan'),
+    lost('node-3'),
+    mirrored('failed', ['node-2', 'node-1']),
+    inSync('failed'),
     { type: 'mirror-failed', time, uuid: 'instance-failed', if_epoch: 1, disk: 'disk-failed' },
     ...ready,
     join,

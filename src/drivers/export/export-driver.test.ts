@@ -18,7 +18,11 @@ test('a backup is there once it is complete, and the former one until then, whoe
   const write = async (text: string): Promise<void> => {
     await driver.begin('web1');
     const disk: DiskSpec = {
-      ...{ uuid, instance_name: 'web1', index: 0, size: 1, mode: 'rw' },
+      uuid,
+      instance_name: 'web1',
+      index: 0,
+      size: 1,
+      mode: 'rw',
       logical_id: driver.imageOf('web1', uuid, false),
     };
     await driver.images.create(disk);

@@ -16,9 +16,17 @@ export type CpuSeconds = Readonly<Record<(typeof cpu_modes)[number], number>>;
 
 /** One line of /proc/diskstats, with the names that Ganeti's monitoring agent uses. Times are in milliseconds. */
 const diskstats_columns = [
-  ...['readsNum', 'mergedReads', 'secRead', 'timeRead'],
-  ...['writes', 'mergedWrites', 'secWritten', 'timeWrite'],
-  ...['ios', 'timeIO', 'wIOmillis'],
+  'readsNum',
+  'mergedReads',
+  'secRead',
+  'timeRead',
+  'writes',
+  'mergedWrites',
+  'secWritten',
+  'timeWrite',
+  'ios',
+  'timeIO',
+  'wIOmillis',
 ] as const;
 export type DiskStats = { readonly name: string } & Readonly<
   Record<'major' | 'minor' | (typeof diskstats_columns)[number], number>

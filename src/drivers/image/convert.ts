@@ -46,7 +46,10 @@ async function withParser(
     const argv = ['qemu-nbd', '--read-only', `--format=${qemuFormat(format)}`, ...own, parser_input];
     let failure: Error | undefined;
     ended = runCommand(await unprivileged(argv, path), {
-      ...{ timeout_ms: parser_lifetime_ms, env: parser_env, cwd, allow_failure: true },
+      timeout_ms: parser_lifetime_ms,
+      env: parser_env,
+      cwd,
+      allow_failure: true,
       signal: AbortSignal.any([signal, stop.signal]),
     })
       .then(({ stderr }) => Promise.reject(new Error(`qemu-nbd cannot open it: ${parserSaid(stderr)}`)))

@@ -19,7 +19,10 @@ const gate_main = fileURLToPath(new URL('../../gate/main.ts', import.meta.url));
 async function mirrorDriver({ dir, keeper }: Side) {
   await mkdir(join(dir, 'log'), { recursive: true });
   return createMirrorDriver({
-    ...{ data_dir: join(dir, 'data'), run_dir: join(dir, 'run'), log_dir: join(dir, 'log'), keeper },
+    data_dir: join(dir, 'data'),
+    run_dir: join(dir, 'run'),
+    log_dir: join(dir, 'log'),
+    keeper,
     listen: { host: '127.0.0.1', port: 0 },
     gate_argv: [process.execPath, gate_main],
     patience_ms: 2_000,

@@ -58,10 +58,7 @@ export function createGateProcess(options: GateOptions): GateProcess {
     await keeper.spawn({
       name: gate_name,
       tag: '',
-      argv: [
-        ...options.gate_argv,
-        ...['--control', control, '--cert', cert, '--key', key, '--listen', address],
-      ],
+      argv: [...options.gate_argv, '--control', control, '--cert', cert, '--key', key, '--listen', address],
       env: { PATH: default_path, LC_ALL: 'C', UV_THREADPOOL_SIZE: String(gate_threads) },
       cwd: '/',
       log_file: join(options.log_dir, 'gate.log'),

@@ -15,15 +15,15 @@ export async function sendMail(
   // The library limits only the time between two packets. With our own socket we can end the whole exchange.
   const socket = new Socket();
   const transport = createTransport({
-    ...{
-      host,
-      port,
-      socket,
-      secure: tls === 'implicit',
-      requireTLS: tls === 'starttls',
-      ignoreTLS: tls === 'none',
-    },
-    ...{ connectionTimeout: timeout_ms, greetingTimeout: timeout_ms, socketTimeout: timeout_ms },
+    host,
+    port,
+    socket,
+    secure: tls === 'implicit',
+    requireTLS: tls === 'starttls',
+    ignoreTLS: tls === 'none',
+    connectionTimeout: timeout_ms,
+    greetingTimeout: timeout_ms,
+    socketTimeout: timeout_ms,
     ...(login && { auth: { user: login.user, pass: login.password } }),
     tls: ca ? { ca } : { secureContext: await hostTrust() },
   });

@@ -68,7 +68,10 @@ await inNamespaces(import.meta.url, ['mount', 'losetup', 'mke2fs', 'dump', 'tar'
       disk_sizes_mib: [600],
       beparams: {},
       primary_node: 'node1',
-      ...{ secondary_nodes: [], disk_names: [], ctime: 1, mtime: 1 },
+      secondary_nodes: [],
+      disk_names: [],
+      ctime: 1,
+      mtime: 1,
       reinstall: false,
     };
     const rest = { log_file: join(dir, 'log'), timeout_ms: 50_000 };

@@ -29,9 +29,19 @@ function setUp(t: TestContext, body: string) {
   for (const path of paths) writeFileSync(path, Buffer.alloc(4_096));
   const run: OsRun = {
     guest: guestSpec({ disks: paths.map((path) => ({ path, mode: 'rw', uuid: 'u' })) }),
-    ...{ os: 'demo', osparams: {}, hypervisor: 'kvm', disk_sizes_mib: [1, 1], beparams: {}, disk_names: [] },
-    ...{ primary_node: 'n1', secondary_nodes: [], ctime: 1, mtime: 1, reinstall: false },
-    ...{ log_file: '', timeout_ms: 30_000 },
+    os: 'demo',
+    osparams: {},
+    hypervisor: 'kvm',
+    disk_sizes_mib: [1, 1],
+    beparams: {},
+    disk_names: [],
+    primary_node: 'n1',
+    secondary_nodes: [],
+    ctime: 1,
+    mtime: 1,
+    reinstall: false,
+    log_file: '',
+    timeout_ms: 30_000,
   };
   const driver = createOsDriver({ paths: [top], log_dir: top });
   const sizes: number[] = [];

@@ -48,7 +48,10 @@ async function attach(file: string, { prefix, read_only }: LoopOptions): Promise
   const timer = setTimeout(() => late.abort(), attach_timeout_ms);
   const argv = [...prefix, '/bin/sh', '-c', holder, 'sh', ...(read_only ? ['--read-only'] : []), file];
   const ended = runCommand(argv, {
-    ...{ timeout_ms: lifetime_ms, input, signal: late.signal, allow_failure: true },
+    timeout_ms: lifetime_ms,
+    input,
+    signal: late.signal,
+    allow_failure: true,
     onLine: (line, stream) => void (stream === 'stdout' && attached.resolve(line)),
   }).then(
     ({ code, stderr }) => (code === 0 ? null : outputTail(stderr, 2)),

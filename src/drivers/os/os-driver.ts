@@ -131,7 +131,9 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
     };
     // The child changes its directory by itself: spawn() would block the event loop on a share that hangs.
     const command = async (wrapper: readonly string[], name: string, ...args: readonly string[]) => [
-      ...['/usr/bin/env', '-C', definition.path],
+      '/usr/bin/env',
+      '-C',
+      definition.path,
       ...(await containedArgv([...wrapper, join(definition.path, name), ...args])),
     ];
     // An export has no secret parameters, which `verify` may insist on.

@@ -43,8 +43,15 @@ test('the partition fills the disk, up to 2 TiB', {
 
 function nicOn(net: number, given: Partial<NicNetwork> = {}): NicSpec {
   const network = {
-    ...{ name: 'net', uuid: 'net', network: `10.${net}.0.0/24`, gateway: `10.${net}.0.1` },
-    ...{ network6: null, gateway6: null, mac_prefix: null, tags: [], ...given },
+    name: 'net',
+    uuid: 'net',
+    network: `10.${net}.0.0/24`,
+    gateway: `10.${net}.0.1`,
+    network6: null,
+    gateway6: null,
+    mac_prefix: null,
+    tags: [],
+    ...given,
   };
   return nicSpec({ ip: `10.${net}.0.5`, network });
 }

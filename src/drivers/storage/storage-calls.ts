@@ -191,7 +191,11 @@ export function callStorage<N extends keyof Calls>(
       timer = setTimeout(() => timeOut(call), grace_ms);
     }, timeout_ms);
     const call: Call = {
-      ...{ id: ++last_id, name, args, lane, made_ms: performance.now() },
+      id: ++last_id,
+      name,
+      args,
+      lane,
+      made_ms: performance.now(),
       settle(error, value) {
         clearTimeout(timer);
         if (error === null) resolve(value as Awaited<ReturnType<Calls[N]>>);

@@ -138,7 +138,10 @@ test("a volume of Ganeti's that is larger than it says is taken whole, within bo
   const transfer = async (size: number, from: Buffer) => {
     const to = memoryDisk(0, size, Buffer.alloc(from.length));
     const { cert, ports } = await driver.listen('web', {
-      ...{ host, disks: 1, peer_cert: key.cert, timeout_ms: 30_000 },
+      host,
+      disks: 1,
+      peer_cert: key.cert,
+      timeout_ms: 30_000,
     });
     const sent = [{ ...memoryDisk(0, from.length / mib, from), to: { host, ...ports[0]! } }];
     const [received] = await Promise.allSettled([

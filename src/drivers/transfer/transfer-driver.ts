@@ -137,8 +137,13 @@ function connectTo(
 ): Promise<TLSSocket> {
   const where = `${host}:${port}`;
   return new Promise((resolve, reject) => {
+    // Node passes `allowHalfOpen` on to the TCP socket, although its types for TLS omit that option.
+    const tcp_options = { host, port, allowHalfOpen: true };
     const socket = connect({
-      ...{ host, port, ...own, ca: [peer_cert], rejectUnauthorized: true, allowHalfOpen: true },
+      ...tcp_options,
+      ...own,
+      ca: [peer_cert],
+      rejectUnauthorized: true,
       // Certificates are for one transfer, and say nothing of addresses.
       checkServerIdentity: (_host, { raw }) =>
         raw.equals(new X509Certificate(peer_cert).raw)

@@ -165,8 +165,10 @@ export class Lab {
     ];
     const process = this.#spawn('qemu-storage-daemon', [
       ...nodes.flatMap((node) => ['--blockdev', JSON.stringify(node)]),
-      ...['--nbd-server', `addr.type=unix,addr.path=${socket},max-connections=0`],
-      ...['--export', `type=nbd,id=e,node-name=r,name=${disk},writable=on,writethrough=on`],
+      '--nbd-server',
+      `addr.type=unix,addr.path=${socket},max-connections=0`,
+      '--export',
+      `type=nbd,id=e,node-name=r,name=${disk},writable=on,writethrough=on`,
     ]);
     await waitFor('the export', timeout_ms, async () => {
       const probe = connect(socket);
@@ -182,11 +184,27 @@ export class Lab {
     const d0 = { driver: 'raw', 'node-name': 'd0', file: 'f0' };
     const f0 = { driver: 'file', 'node-name': 'f0', filename: this.path('a.img'), locking: 'off' };
     this.#spawn('qemu-system-x86_64', [
-      ...['-M', 'pc', '-m', '4', '-nodefaults', '-no-user-config', '-display', 'none', '-S'],
-      ...['-accel', 'tcg,tb-size=16', '-serial', `file:${this.path('serial')}`],
-      ...['-blockdev', JSON.stringify(f0), '-blockdev', JSON.stringify(d0)],
-      ...['-device', 'virtio-blk-pci,drive=d0,bootindex=0,romfile='],
-      ...['-qmp', `unix:${this.path('qmp')},server=on,wait=off`],
+      '-M',
+      'pc',
+      '-m',
+      '4',
+      '-nodefaults',
+      '-no-user-config',
+      '-display',
+      'none',
+      '-S',
+      '-accel',
+      'tcg,tb-size=16',
+      '-serial',
+      `file:${this.path('serial')}`,
+      '-blockdev',
+      JSON.stringify(f0),
+      '-blockdev',
+      JSON.stringify(d0),
+      '-device',
+      'virtio-blk-pci,drive=d0,bootindex=0,romfile=',
+      '-qmp',
+      `unix:${this.path('qmp')},server=on,wait=off`,
     ]);
     this.qemu = await waitFor('QEMU', timeout_ms, () =>
       connectQmp(this.path('qmp'), { timeout_ms }).catch(() => null),

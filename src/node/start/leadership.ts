@@ -249,7 +249,10 @@ function watchMaster(
   if (drivers.paths === undefined || drivers.master_ip.inspect === undefined) return null;
   const { holds, inspect } = drivers.master_ip;
   return startMasterWatch({
-    ...{ env, state, mesh, role },
+    env,
+    state,
+    mesh,
+    role,
     driver: { holds, inspect },
     ports: drivers.paths.ports,
     self: file.member,

@@ -89,7 +89,10 @@ export async function openMember(deps: MemberDeps) {
   const restore = new RestoreWatch({ ...deps, file, state }, restored);
   const witnesses = new Witnesses(
     {
-      ...{ env, mesh, file, records: host.membership },
+      env,
+      mesh,
+      file,
+      records: host.membership,
       life: `${deps.keeper.boot_id} ${mesh_since_ms}`,
       start_index: Math.max(last().index, machine.durable.index),
       onLoss: (proof) => restore.found(proof),
@@ -184,8 +187,18 @@ export function startCore(opened: OpenedMember, directory: PeerDirectory, replic
   opened.restore.start({ replica, catchUp: reads.catchUp });
   opened.witnesses.start(replica);
   return {
-    ...{ ...opened, node_uuid: file.node_uuid, directory, replica, surveyRecovery, addresses, own_number },
-    ...{ leader, events, reads, nodeName, onApplied },
+    ...opened,
+    node_uuid: file.node_uuid,
+    directory,
+    replica,
+    surveyRecovery,
+    addresses,
+    own_number,
+    leader,
+    events,
+    reads,
+    nodeName,
+    onApplied,
     tellApplied(): void {
       for (const handler of applied_handlers) handler();
     },

@@ -25,7 +25,11 @@ type SharedParts = Pick<Member, 'env' | 'state' | 'drivers' | 'leader' | 'replic
 function hookDeps(parts: SharedParts, onApplied: Member['onApplied']): EventHooksDeps & JoinHooksDeps {
   const { env, state, drivers, leader, replica, node_uuid } = parts;
   return {
-    ...{ env, state, driver: drivers.hooks, leader, node_uuid },
+    env,
+    state,
+    driver: drivers.hooks,
+    leader,
+    node_uuid,
     leaderName: () =>
       state.list('nodes').find(({ member }) => member === replica.status().leader)?.name ?? '',
     async catchUp() {
@@ -93,7 +97,8 @@ export function startParts(core: MemberCore) {
   });
 
   const lifetimes = countLifetimes({
-    ...{ env, state },
+    env,
+    state,
     leads: () => replica.status().role === 'leader',
     propose: node.world.propose,
   });

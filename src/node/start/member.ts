@@ -27,7 +27,15 @@ function viewOf(
   const { node, reads, addresses, nodeName, onApplied, inspectStandbys, surveyRecovery } = parts;
   const { master, duties } = parts.leadership;
   return {
-    ...{ options, env, drivers, mesh, replica, leader, state, events, master },
+    options,
+    env,
+    drivers,
+    mesh,
+    replica,
+    leader,
+    state,
+    events,
+    master,
     flush: () => machine.flush(),
     sites: node.world.sites,
     inspectStandbys,

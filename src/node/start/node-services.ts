@@ -158,7 +158,11 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     mirrorProgress: () => [...mirrors, drbd].flatMap((loop) => loop.progress()),
   });
   const { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard } = startNodeLease({
-    ...{ ...node, keeper, replica, mesh, propose },
+    ...node,
+    keeper,
+    replica,
+    mesh,
+    propose,
     machine: deps.own_machine,
     self_member: member,
     restore: deps.restore,
@@ -284,7 +288,14 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   });
 
   return {
-    ...{ lease, releases, updateKeeperPeers, world, steps, secrets, warmUp, activity },
+    lease,
+    releases,
+    updateKeeperPeers,
+    world,
+    steps,
+    secrets,
+    warmUp,
+    activity,
     probeNow: probes.refresh,
     isArmed: disarm.isArmed,
     replicatingDisks: async () =>

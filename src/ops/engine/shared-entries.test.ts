@@ -6,7 +6,9 @@ import { CommandRefused } from './op-result.ts';
 import { createSharedEntries, most_shared_commands } from './shared-entries.ts';
 
 const submit = (id, comment = '') => ({
-  ...{ type: 'job-submit', time: 1, request_id: `request-${id}` },
+  type: 'job-submit',
+  time: 1,
+  request_id: `request-${id}`,
   jobs: [{ ops: [{ OP_ID: 'OP_TEST_DELAY', comment }], priority: 0, depends: [], reason: [] }],
 });
 

@@ -7,8 +7,14 @@ import { ended, lead, runOp, settle } from '../testing/harness.ts';
 
 const all = [1, 2, 3].map(node_uuid);
 const create: OpInput = {
-  ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'web', mode: 'create', os_type: 'noop' },
-  ...{ disk_template: 'sharedfile', disks: [{ size: 128 }], nics: [{}], pnode: 'n2' },
+  OP_ID: 'OP_INSTANCE_CREATE',
+  instance_name: 'web',
+  mode: 'create',
+  os_type: 'noop',
+  disk_template: 'sharedfile',
+  disks: [{ size: 128 }],
+  nics: [{}],
+  pnode: 'n2',
 };
 
 function withHooks(hooks: readonly string[], nodes = all): FakeWorld {

@@ -23,7 +23,10 @@ test('a second copy that does not count is waited for, unless nobody can bring i
   world.apply({ ...second, changes: { offline: false } });
   assert.notEqual(copyBehind(world.state), null);
   world.apply({
-    ...{ type: 'instance-set', time: 1, uuid: 'inst-twin', if_epoch: null },
+    type: 'instance-set',
+    time: 1,
+    uuid: 'inst-twin',
+    if_epoch: null,
     changes: { admin_state: 'down' },
   });
   assert.equal(copyBehind(world.state), null, 'copies are made only while the guest runs');

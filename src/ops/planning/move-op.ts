@@ -31,8 +31,11 @@ export function moveOp(instance: Named, to: Named, how: HowItMoves, may_restart:
 
 /** The op that copies the local disks of an instance while it is stopped, or moves a reservation. */
 export const copyOp = (instance: Named, to: Named): OpInput => ({
-  ...{ OP_ID: 'OP_INSTANCE_MOVE', instance_name: instance.name, instance_uuid: instance.uuid },
-  ...{ target_node: to.name, target_node_uuid: to.uuid },
+  OP_ID: 'OP_INSTANCE_MOVE',
+  instance_name: instance.name,
+  instance_uuid: instance.uuid,
+  target_node: to.name,
+  target_node_uuid: to.uuid,
 });
 
 export const needsCopyOp = (how: HowItMoves, { forthcoming, disk_template }: Instance): boolean =>

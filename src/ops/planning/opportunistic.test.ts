@@ -6,8 +6,15 @@ import { ended, lead, runOp, settle } from '../testing/harness.ts';
 
 /** A node has room for one. */
 const create = (instance_name: string, memory = 3_000) => ({
-  ...{ OP_ID: 'OP_INSTANCE_CREATE', mode: 'create', instance_name, opportunistic_locking: true },
-  ...{ disk_template: 'diskless', disks: [], nics: [], no_install: true, beparams: { memory } },
+  OP_ID: 'OP_INSTANCE_CREATE',
+  mode: 'create',
+  instance_name,
+  opportunistic_locking: true,
+  disk_template: 'diskless',
+  disks: [],
+  nics: [],
+  no_install: true,
+  beparams: { memory },
 });
 
 function twoLocked() {

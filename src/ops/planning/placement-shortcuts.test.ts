@@ -124,7 +124,9 @@ test('the queue admits to a node what a view of the whole cluster does', async (
       const own = view.cluster.nodes[row.primary]!.uuid;
       const node = pick(own, otherThan(own));
       const ask: AdmitAsk = {
-        ...{ type: 'admit', node, admission: pick('off', 'off', 'off', 'warn') },
+        type: 'admit',
+        node,
+        admission: pick('off', 'off', 'off', 'warn'),
         instance: { ...row, status: 'running' },
         ...pick({}, {}, {}, { second: otherThan(node) }),
       };
@@ -158,8 +160,13 @@ test('a question about one group is answered without the instances of others as 
       { type: 'admit', instance: wanted, node, ...(mirrored && { second: otherThan(node) }), ...judged },
       { type: 'relocate', instance: row.uuid, may_stay: pick(true, false), to: pick(null, other, node) },
       {
-        ...{ type: 'allocate', instance: wanted, node_count: mirrored ? 2 : 1, group: pick(...groups).uuid },
-        ...{ exclude: [], check_policy: false, ...judged },
+        type: 'allocate',
+        instance: wanted,
+        node_count: mirrored ? 2 : 1,
+        group: pick(...groups).uuid,
+        exclude: [],
+        check_policy: false,
+        ...judged,
       },
     ];
     for (const ask of asks) {

@@ -85,7 +85,11 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
 
   function keptLoad(frame: Frame, node: Node, report: LiveNode | undefined, chosen: readonly Chosen[]): Load {
     const made_of = [
-      ...[frame.cluster, frame.node_at, report?.guests, ownedBy(node.uuid), state.get('groups', node.group)],
+      frame.cluster,
+      frame.node_at,
+      report?.guests,
+      ownedBy(node.uuid),
+      state.get('groups', node.group),
       frame.obstaclesOf,
       // Choices are other objects each time; one that comes here is among the instances of its owner.
       ...chosen.flatMap(({ choice, instance }) => [JSON.stringify(choice), ownedBy(instance.owner.node)]),

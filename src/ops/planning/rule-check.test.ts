@@ -19,8 +19,14 @@ function begin() {
     run({ OP_ID: 'OP_TAGS_SET', kind, name, tags });
   const create = (name: string, tags: readonly string[] = []) =>
     run({
-      ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: name, mode: 'create', disk_template: 'diskless' },
-      ...{ disks: [], nics: [], beparams: { memory: 128 }, tags },
+      OP_ID: 'OP_INSTANCE_CREATE',
+      instance_name: name,
+      mode: 'create',
+      disk_template: 'diskless',
+      disks: [],
+      nics: [],
+      beparams: { memory: 128 },
+      tags,
     });
   return { world, engine, run, tag, create };
 }

@@ -60,14 +60,18 @@ function changed(cluster: PlacementCluster, { kind, uuid, add, remove }: TagsCha
 
 /** Of which only the tags count. */
 const unborn: Omit<PlacementCluster['instances'][number], 'name' | 'uuid' | 'tags'> = {
-  ...{ memory_mib: 0, disk_mib: 0, disks: [], vcpus: 0, status: 'ADMIN_down', auto_balance: true },
-  ...{
-    primary: -1,
-    secondary: -1,
-    template: template_without_disks,
-    spindle_use: 0,
-    forthcoming: false,
-    nic_count: 0,
-  },
-  ...{ networks: [], utilisation: { cpu: 0, memory: 0, disk: 0, net: 0 } },
+  memory_mib: 0,
+  disk_mib: 0,
+  disks: [],
+  vcpus: 0,
+  status: 'ADMIN_down',
+  auto_balance: true,
+  primary: -1,
+  secondary: -1,
+  template: template_without_disks,
+  spindle_use: 0,
+  forthcoming: false,
+  nic_count: 0,
+  networks: [],
+  utilisation: { cpu: 0, memory: 0, disk: 0, net: 0 },
 };

@@ -105,8 +105,13 @@ test('a leader that has heard nobody yet places a new instance when it has', asy
   lead(world, 2);
   const [id = 0] = world.submit([
     {
-      ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'web', mode: 'create', no_install: true },
-      ...{ disk_template: 'diskless', disks: [], nics: [] },
+      OP_ID: 'OP_INSTANCE_CREATE',
+      instance_name: 'web',
+      mode: 'create',
+      no_install: true,
+      disk_template: 'diskless',
+      disks: [],
+      nics: [],
     },
   ]);
   await assert.rejects(settle(world, () => ended(world, id), 1_000));

@@ -15,8 +15,16 @@ export const drbd_scenarios: readonly Scenario[] = [
   {
     name: 'create with DRBD disks',
     op: {
-      ...{ OP_ID: 'OP_INSTANCE_CREATE', ...web, mode: 'create', disk_template: 'drbd', os_type: 'noop' },
-      ...{ disks: [{ size: 128 }, { size: 128 }], nics: [], pnode: 'n2', snode: 'n3', wait_for_sync: false },
+      OP_ID: 'OP_INSTANCE_CREATE',
+      ...web,
+      mode: 'create',
+      disk_template: 'drbd',
+      os_type: 'noop',
+      disks: [{ size: 128 }, { size: 128 }],
+      nics: [],
+      pnode: 'n2',
+      snode: 'n3',
+      wait_for_sync: false,
     },
     prepare: enableDrbd,
     check(world) {

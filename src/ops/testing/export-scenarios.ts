@@ -7,18 +7,27 @@ import { create, runsOn, type Scenario, web, withWeb } from './scenario.ts';
 /** On node 3, of an instance that is gone. */
 const keepBackup = (world: FakeWorld) =>
   void world.nodes.get(node_uuid(3))!.backups.set('old', {
-    ...{ version: 1, name: 'old', time: 1, disk_template: 'sharedfile', os: 'noop', hypervisor: 'fake' },
-    ...{ hvparams: {}, beparams: { vcpus: 3 }, osparams: {}, tags: [], nics: [] },
+    version: 1,
+    name: 'old',
+    time: 1,
+    disk_template: 'sharedfile',
+    os: 'noop',
+    hypervisor: 'fake',
+    hvparams: {},
+    beparams: { vcpus: 3 },
+    osparams: {},
+    tags: [],
+    nics: [],
     disks: [{ uuid: 'image-1', size: 64, mode: 'rw', name: 'root' }],
   });
 
 const sendAway: OpInput = {
-  ...{ OP_ID: 'OP_BACKUP_EXPORT', instance_name: 'web', mode: 'remote' },
-  ...{
-    x509_key_name: ['key', 'd', 's'],
-    destination_x509_ca: 'cert',
-    target_node: [['h', 1, 'm', 'd', 's']],
-  },
+  OP_ID: 'OP_BACKUP_EXPORT',
+  instance_name: 'web',
+  mode: 'remote',
+  x509_key_name: ['key', 'd', 's'],
+  destination_x509_ca: 'cert',
+  target_node: [['h', 1, 'm', 'd', 's']],
 };
 
 export const export_scenarios: readonly Scenario[] = [
@@ -99,8 +108,13 @@ export const export_scenarios: readonly Scenario[] = [
   {
     name: 'create from another cluster',
     op: {
-      ...{ ...create, mode: 'remote-import', os_type: null, compress: 'gzip' },
-      ...{ source_handshake: [0, 'd', 's'], source_x509_ca: 'cert', source_instance_name: 'old' },
+      ...create,
+      mode: 'remote-import',
+      os_type: null,
+      compress: 'gzip',
+      source_handshake: [0, 'd', 's'],
+      source_x509_ca: 'cert',
+      source_instance_name: 'old',
     },
     check: (w) => {
       assert.deepEqual([...w.nodes.get(node_uuid(2))!.copied], web(w)?.disks);

@@ -118,7 +118,9 @@ export function createReports({ state, nodes, silent, evidence }: FakeHosts): Op
       name,
       uuid: state.find('instances', `name ${name}`)[0]?.uuid ?? name,
       epoch,
-      ...{ state: 'running', memory_mib: 0, vcpus: 1 },
+      state: 'running',
+      memory_mib: 0,
+      vcpus: 1,
     }));
     if (!sameData(reported.get(uuid), guests)) reported.set(uuid, guests);
     return {

@@ -7,9 +7,18 @@ import type { Scenario } from './scenario.ts';
 
 export function putSchedule(w: FakeWorld, more: Partial<ScheduleSettings> = {}): void {
   const schedule = {
-    ...{ name: 'nightly', target: 'vault', cron: '30 2 * * *', timezone: 'UTC', tags: [], groups: [] },
-    ...{ keep: { last: 0, daily: 7, weekly: 0, monthly: 0 }, parallel: 1, paused: false },
-    ...{ due: 9_000, period_s: 86_400, ...more },
+    name: 'nightly',
+    target: 'vault',
+    cron: '30 2 * * *',
+    timezone: 'UTC',
+    tags: [],
+    groups: [],
+    keep: { last: 0, daily: 7, weekly: 0, monthly: 0 },
+    parallel: 1,
+    paused: false,
+    due: 9_000,
+    period_s: 86_400,
+    ...more,
   };
   w.apply({ type: 'backup-schedule-put', time: 1, schedule });
 }

@@ -62,7 +62,9 @@ export function anneal(table: Table, nodes: readonly number[], options: Annealin
   const { instances, progress, random } = options;
   const online = nodes.filter((node) => table.offline[node] === 0);
   const run: Run = {
-    ...{ table, online, options },
+    table,
+    online,
+    options,
     score: openScore(table, nodes),
     away: 0,
     current: 0,

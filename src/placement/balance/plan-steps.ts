@@ -128,7 +128,10 @@ function stepMade(
   move: { readonly kind: MoveKind; readonly target: number },
 ): Step {
   return {
-    ...{ instance, ...move, old_primary, old_secondary },
+    instance,
+    ...move,
+    old_primary,
+    old_secondary,
     primary: table.primary[instance]!,
     secondary: table.secondary[instance]!,
     score: clusterScore(table, nodes),

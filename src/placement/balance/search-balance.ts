@@ -163,7 +163,11 @@ function replay(task: Task, moves: readonly Move[]): Plan {
     tryMove(table, instance, kind, target, options.ignore_soft_errors);
     forget(table);
     return {
-      ...{ instance, kind, target, old_primary, old_secondary },
+      instance,
+      kind,
+      target,
+      old_primary,
+      old_secondary,
       primary: table.primary[instance]!,
       secondary: table.secondary[instance]!,
       score: clusterScore(table, nodes),

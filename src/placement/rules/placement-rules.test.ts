@@ -283,8 +283,14 @@ describe('rules by tags, in small', () => {
   it('a step that makes room for another, by a rule, is in a set before it', () => {
     const cluster = clusterOf(racks, [web('web1', 0), web('web2', 2), web('web3', 3)]);
     const step = (moved: number, old_primary: number, primary: number) => ({
-      ...{ instance: moved, old_primary, primary, kind: 1 as const, target: primary },
-      ...{ old_secondary: -1, secondary: -1, score: 0 },
+      instance: moved,
+      old_primary,
+      primary,
+      kind: 1 as const,
+      target: primary,
+      old_secondary: -1,
+      secondary: -1,
+      score: 0,
     });
     const steps = [step(0, 0, 2), step(1, 3, 1)];
     assert.equal(splitJobsets(steps).length, 1);

@@ -48,8 +48,18 @@ async function followAdvice(lab: Lab, text: string): Promise<readonly string[]> 
 }
 
 const nouns = [
-  ...['instance', 'node', 'group', 'network', 'firewall', 'project', 'image', 'disk', 'os', 'storage'],
-  ...['replication', 'backup schedule'],
+  'instance',
+  'node',
+  'group',
+  'network',
+  'firewall',
+  'project',
+  'image',
+  'disk',
+  'os',
+  'storage',
+  'replication',
+  'backup schedule',
 ];
 
 /** Their advice only has to run. */

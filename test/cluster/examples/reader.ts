@@ -41,7 +41,9 @@ export async function readersLab(t: CleanUp, options: LabOptions = {}): Promise<
   const files = {
     '.ssh/id_ed25519.pub': `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)} reader\n`,
     'web.yaml': '#cloud-config\npackages: [nginx]\n',
-    ...{ 'installer.iso': iso, 'Win11.iso': iso, 'virtio-win.iso': iso },
+    'installer.iso': iso,
+    'Win11.iso': iso,
+    'virtio-win.iso': iso,
     'disk.raw': Buffer.alloc(1 << 20, 1),
   };
   for (const [name, content] of Object.entries(files)) writeFileSync(join(lab.dir, name), content);

@@ -24,8 +24,10 @@ const situations: Situations = {
   'replace-host.md': (lab) =>
     loseHost(
       lab,
-      ...['instance stop web1', addInstance('files2', '-t file -n n2')],
-      ...[addTarget(lab, 'vault'), 'backup create files1'],
+      'instance stop web1',
+      addInstance('files2', '-t file -n n2'),
+      addTarget(lab, 'vault'),
+      'backup create files1',
     ),
   async 'copied-host.md'(lab) {
     await labPowerOff(lab, 'n2');

@@ -132,9 +132,18 @@ export class VolatileCluster {
 
   async #addGuest(name: string, program: Buffer, hvparams: Readonly<Record<string, string>>): Promise<void> {
     await this.job({
-      ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: name, mode: 'create', no_install: true, start: false },
-      ...{ disk_template: 'mirror', disks: [{ size: disk_mib }], nics: [], pnode: 'n2', snode: 'n3' },
-      ...{ beparams: { memory: 16, vcpus: 1 }, hvparams },
+      OP_ID: 'OP_INSTANCE_CREATE',
+      instance_name: name,
+      mode: 'create',
+      no_install: true,
+      start: false,
+      disk_template: 'mirror',
+      disks: [{ size: disk_mib }],
+      nics: [],
+      pnode: 'n2',
+      snode: 'n3',
+      beparams: { memory: 16, vcpus: 1 },
+      hvparams,
     });
     const images = await imagesOf(this.lab, 'n1', name);
     for (const image of images) await writeFile(image, program, { flag: 'r+', flush: true });

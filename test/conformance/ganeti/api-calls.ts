@@ -13,9 +13,19 @@ function call(line: string, body?: unknown, extra: Extra = {}): ApiCall {
 }
 
 export const usual_instance = {
-  ...{ __version__: 1, mode: 'create', name: '', disk_template: 'diskless', disks: [], nics: [] },
-  ...{ os_type: 'noop', hypervisor: 'fake', pnode: 'n1', start: true },
-  ...{ ip_check: false, name_check: false, conflicts_check: false },
+  __version__: 1,
+  mode: 'create',
+  name: '',
+  disk_template: 'diskless',
+  disks: [],
+  nics: [],
+  os_type: 'noop',
+  hypervisor: 'fake',
+  pnode: 'n1',
+  start: true,
+  ip_check: false,
+  name_check: false,
+  conflicts_check: false,
 };
 
 const create = (name: string, more: object = {}): ApiCall =>
@@ -43,13 +53,39 @@ const query_fields: Readonly<Record<string, readonly string[]>> = {
 };
 
 const resources = [
-  ...['/', '/2', '/version', '/2/features', '/2/info', '/2/os', '/2/tags', '/2/jobs', '/2/filters'],
-  ...['/2/groups', '/2/groups?bulk=1', '/2/groups/default', '/2/groups/default/tags'],
-  ...['/2/nodes', '/2/nodes?bulk=1', '/2/nodes/n1', '/2/nodes/n1/role', '/2/nodes/n1/tags'],
-  ...['/2/networks', '/2/networks?bulk=1', '/2/networks/lan', '/2/networks/lan/tags'],
-  ...['/2/instances', '/2/instances?bulk=1', '/2/instances/web1', '/2/instances/web2', '/2/instances/web3'],
-  ...['/2/instances/web1/tags', '/2/instances/web1/console', '/2/instances/web3/console'],
-  ...['/2/instances/web1/info', '/2/instances/web1/info?static=1', '/2/filters?bulk=1'],
+  '/',
+  '/2',
+  '/version',
+  '/2/features',
+  '/2/info',
+  '/2/os',
+  '/2/tags',
+  '/2/jobs',
+  '/2/filters',
+  '/2/groups',
+  '/2/groups?bulk=1',
+  '/2/groups/default',
+  '/2/groups/default/tags',
+  '/2/nodes',
+  '/2/nodes?bulk=1',
+  '/2/nodes/n1',
+  '/2/nodes/n1/role',
+  '/2/nodes/n1/tags',
+  '/2/networks',
+  '/2/networks?bulk=1',
+  '/2/networks/lan',
+  '/2/networks/lan/tags',
+  '/2/instances',
+  '/2/instances?bulk=1',
+  '/2/instances/web1',
+  '/2/instances/web2',
+  '/2/instances/web3',
+  '/2/instances/web1/tags',
+  '/2/instances/web1/console',
+  '/2/instances/web3/console',
+  '/2/instances/web1/info',
+  '/2/instances/web1/info?static=1',
+  '/2/filters?bulk=1',
 ];
 
 const looks: readonly ApiCall[] = [
@@ -228,8 +264,11 @@ const changes: readonly (readonly ApiCall[])[] = [
 export const rounds: readonly (readonly ApiCall[])[] = [
   [
     call('POST /2/networks', {
-      ...{ network_name: 'lan', network: '10.88.0.0/24', gateway: '10.88.0.1' },
-      ...{ add_reserved_ips: ['10.88.0.5'], tags: ['dmz'] },
+      network_name: 'lan',
+      network: '10.88.0.0/24',
+      gateway: '10.88.0.1',
+      add_reserved_ips: ['10.88.0.5'],
+      tags: ['dmz'],
     }),
     call('PUT /2/tags?tag=env:test&tag=owner:ops'),
     call('PUT /2/nodes/n1/tags?tag=rack:a'),
@@ -240,7 +279,10 @@ export const rounds: readonly (readonly ApiCall[])[] = [
   ],
   [
     call('PUT /2/networks/lan/connect', {
-      ...{ group_name: 'default', network_mode: 'routed', network_link: 'main', network_vlan: '' },
+      group_name: 'default',
+      network_mode: 'routed',
+      network_link: 'main',
+      network_vlan: '',
     }),
     create('web2', { disk_template: 'file', disks: [{ size: 16 }, { size: 8, name: 'data' }], tags: ['db'] }),
     create('web3', { start: false, nics: [{ mac: '02:00:00:00:00:07', ip: '10.99.0.7' }] }),

@@ -87,7 +87,8 @@ test('a burn-in in a troubled cluster', { skip }, async (t) => {
     await beforeMigration(() => makeLeader(lab, 'n2'));
     assertPassed(await report, [
       ...firstSteps('sharedfile', 'n1', 'n2'),
-      ...['sharedfile migration n1 n2', 'sharedfile migration n2 n1'],
+      'sharedfile migration n1 n2',
+      'sharedfile migration n2 n1',
     ]);
     await assertClean();
   });
@@ -109,9 +110,12 @@ test('a burn-in in a troubled cluster', { skip }, async (t) => {
     assertPassed(await burnin(socket, `${options} --automatic-failover n3 --force`), [
       ...['sharedfile', 'mirror'].flatMap((template) => [
         ...firstSteps(template, 'n2', 'n3'),
-        ...[`${template} start n3`, `${template} host failure n3`],
+        `${template} start n3`,
+        `${template} host failure n3`,
       ]),
-      ...['mirror replicas n2', 'mirror replicas n3', 'cluster rejoin n3'],
+      'mirror replicas n2',
+      'mirror replicas n3',
+      'cluster rejoin n3',
     ]);
     await assertClean();
   });

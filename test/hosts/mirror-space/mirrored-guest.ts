@@ -48,7 +48,10 @@ export class MirroredGuest {
       fs.writeFileSync(this.images[at], writerGuest(1024));
       fs.truncateSync(this.images[at], size_bytes);
       return createMirrorDriver({
-        ...{ data_dir: dir, run_dir: dir, log_dir: dir, keeper: this.keepers[at] },
+        data_dir: dir,
+        run_dir: dir,
+        log_dir: dir,
+        keeper: this.keepers[at],
         listen: { host: '127.0.0.1', port: 0 },
         gate_argv: [process.execPath, gates[at] ?? built_gate],
         patience_ms: 2_000,
@@ -79,7 +82,9 @@ export class MirroredGuest {
   async start({ hvparams, fast = true, may_discard = true }: StartOptions = {}): Promise<void> {
     const flush_socket = await this.#goAlone();
     const mirror = {
-      ...{ socket: this.#primary.socketOf(this.#uuid), size_bytes: this.#size_bytes, epoch: this.#epoch },
+      socket: this.#primary.socketOf(this.#uuid),
+      size_bytes: this.#size_bytes,
+      epoch: this.#epoch,
       ...(fast && flush_socket && { flush_socket }),
       ...(may_discard && { may_discard }),
     };

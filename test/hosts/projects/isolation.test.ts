@@ -82,7 +82,10 @@ describe('the admin of a project', () => {
     const { instances, networks, groups, filters } = await node.call('config.get', {});
     const kinds = ['project', 'disk', 'snapshot', 'image', 'firewall', 'job'] as const;
     const all = [
-      ...[instances, networks, groups, filters],
+      instances,
+      networks,
+      groups,
+      filters,
       ...(await Promise.all(kinds.map((kind) => rows(theLab(), 'n1', kind)))),
       (await node.call('api-token.list', {})).tokens,
       (await node.call('user.list', {})).users,

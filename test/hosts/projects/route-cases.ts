@@ -137,9 +137,21 @@ function objectFor(path: string, { name, instance, job, upload }: Owner): string
 export function requestFor(route: Resource, owner: Owner): readonly [line: string, body: unknown] {
   const { name, instance } = owner;
   const args = {
-    ...{ bulk: 1, since: 1, tag: 'new', fields: 'name', offset: 4096, node: 'n1', project: name, instance },
-    ...{ from: '192.0.2.1', to: instance, protocol: 'tcp', port: 22 },
-    ...{ name, storage_type: 'file', output_fields: 'name' },
+    bulk: 1,
+    since: 1,
+    tag: 'new',
+    fields: 'name',
+    offset: 4096,
+    node: 'n1',
+    project: name,
+    instance,
+    from: '192.0.2.1',
+    to: instance,
+    protocol: 'tcp',
+    port: 22,
+    name,
+    storage_type: 'file',
+    output_fields: 'name',
     ...(route.path.endsWith('multi-alloc') && { 'dry-run': 1 }),
   };
   const query = Object.entries(args).flatMap(([key, value]) =>

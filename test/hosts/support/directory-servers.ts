@@ -69,15 +69,16 @@ export function startSamba(t: TestContext): Promise<DirectoryServer> {
       'ntp signd socket directory',
     ];
     const options = [
-      ...[
-        `interfaces=${address}/8`,
-        'bind interfaces only=yes',
-        'server services=ldap',
-        `log file=${dir}/log`,
-      ],
-      ...[`tls keyfile=${dir}/key.pem`, `tls certfile=${dir}/cert.pem`, `tls cafile=${dir}/cert.pem`],
+      `interfaces=${address}/8`,
+      'bind interfaces only=yes',
+      'server services=ldap',
+      `log file=${dir}/log`,
+      `tls keyfile=${dir}/key.pem`,
+      `tls certfile=${dir}/cert.pem`,
+      `tls cafile=${dir}/cert.pem`,
       // A container may not set the extended attributes that hold the ACLs.
-      ...['vfs objects=acl_xattr xattr_tdb', `xattr_tdb:file=${dir}/xattr.tdb`],
+      'vfs objects=acl_xattr xattr_tdb',
+      `xattr_tdb:file=${dir}/xattr.tdb`,
       ...folders.map((name, at) => `${name}=${dir}/run${at}`),
     ].map((option) => `--option=${option}`);
     // Without a file of its own, samba-tool would copy the settings of the host.
@@ -87,14 +88,12 @@ export function startSamba(t: TestContext): Promise<DirectoryServer> {
     await run(
       dir,
       'samba-tool domain provision --realm=EXAMPLE.ORG --domain=EXAMPLE --host-name=dc --dns-backend=NONE',
-      ...[
-        '-s',
-        config,
-        `--targetdir=${dir}`,
-        `--host-ip=${address}`,
-        `--adminpass=${admin_password}`,
-        ...options,
-      ],
+      '-s',
+      config,
+      `--targetdir=${dir}`,
+      `--host-ip=${address}`,
+      `--adminpass=${admin_password}`,
+      ...options,
     );
     return [samba_path, '--interactive', '--model=single', '-s', config, ...options];
   });
@@ -105,16 +104,19 @@ export async function start389(t: TestContext): Promise<DirectoryServer> {
   const rootdn = 'cn=Directory Manager';
   const server = await start(t, rootdn, async (dir, address) => {
     const values: Record<string, string> = {
-      ...{
-        rootdn,
-        ds_passwd: `{SHA256}${hash('sha256', admin_password, 'base64')}`,
-        ds_port: '0',
-        ds_suffix: base_dn,
-        ds_user: 'root',
-        fqdn: 'localhost',
-      },
-      ...{ db_lib: 'bdb', ldapi: join(dir, 'socket'), ldapi_enabled: 'off', ldapi_autobind: 'off' },
-      ...{ schema_dir: join(dir, 'schema'), db_dir: join(dir, 'db'), db_home_dir: join(dir, 'db') },
+      rootdn,
+      ds_passwd: `{SHA256}${hash('sha256', admin_password, 'base64')}`,
+      ds_port: '0',
+      ds_suffix: base_dn,
+      ds_user: 'root',
+      fqdn: 'localhost',
+      db_lib: 'bdb',
+      ldapi: join(dir, 'socket'),
+      ldapi_enabled: 'off',
+      ldapi_autobind: 'off',
+      schema_dir: join(dir, 'schema'),
+      db_dir: join(dir, 'db'),
+      db_home_dir: join(dir, 'db'),
     };
     const settings = `nsslapd-security: on\nnsslapd-securelistenhost: ${address}\npasswordLockout: on\npasswordMaxFailure: 2\n`;
     const config = readFileSync('/usr/share/dirsrv/data/template-dse.ldif', 'utf8')

@@ -48,7 +48,9 @@ export async function startOpenIdProvider(dir: string, redirect_uris: string[]):
   const world: OpenIdProvider = {
     // For a browser, this is another site than the lab's 127.0.0.1.
     issuer: `https://localhost:${await listen(server)}`,
-    ...{ subject: '', groups: new Map(), hangs: false },
+    subject: '',
+    groups: new Map(),
+    hangs: false,
     close: () => server.close().closeAllConnections(),
   };
   const provider = new Provider(world.issuer, {
@@ -151,7 +153,9 @@ rootpw ${provider_secret}
     await client.add(`cn=${cn},${base_dn}`, { objectClass: 'groupOfNames', cn, member: bind_dn });
   const dnOf = (uid: string) => `uid=${uid},${base_dn}`;
   return {
-    ...{ ldaps, starttls, client },
+    ldaps,
+    starttls,
+    client,
     addUser: (uid, userPassword) =>
       client.add(dnOf(uid), { objectClass: ['account', 'simpleSecurityObject'], uid, userPassword }),
     removeUser: (uid) => client.del(dnOf(uid)),

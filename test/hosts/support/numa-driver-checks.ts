@@ -38,8 +38,12 @@ class Host {
 
   restartAgent(accel: 'kvm' | 'tcg' = 'tcg'): KvmDriver {
     this.driver = createKvmDriver({
-      ...{ run_dir: this.harness.dir, keeper: this.client, network: new Map(), accel },
-      ...{ start_timeout_ms: patience_ms, onWarning: console.log },
+      run_dir: this.harness.dir,
+      keeper: this.client,
+      network: new Map(),
+      accel,
+      start_timeout_ms: patience_ms,
+      onWarning: console.log,
     });
     return this.driver;
   }

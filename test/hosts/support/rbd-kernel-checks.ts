@@ -12,7 +12,11 @@ const params = { access: 'kernelspace', 'user-id': 'skein' };
 const driver = createRbdDriver({ cluster: () => undefined, nodeUuid: () => 'n1', diskParams: () => params });
 const other_node = createImageClients(runCeph, { nodeUuid: () => 'n2', isOwnClient: async () => false });
 const diskOf = (name: string): DiskSpec => ({
-  ...{ uuid: name, instance_name: name, index: 0, size: 8, mode: 'rw' },
+  uuid: name,
+  instance_name: name,
+  index: 0,
+  size: 8,
+  mode: 'rw',
   logical_id: ['rbd', name],
 });
 const run = (...argv: readonly string[]): string =>

@@ -37,8 +37,12 @@ export class S3Server {
   async start(): Promise<void> {
     const { namespace, address } = this.#lab.client!;
     const env = {
-      ...{ PATH: process.env.PATH, HOME: this.#dir, MINIO_BROWSER: 'off', MINIO_UPDATE: 'off' },
-      ...{ MINIO_ROOT_USER: this.access_key, MINIO_ROOT_PASSWORD: this.secret_key },
+      PATH: process.env.PATH,
+      HOME: this.#dir,
+      MINIO_BROWSER: 'off',
+      MINIO_UPDATE: 'off',
+      MINIO_ROOT_USER: this.access_key,
+      MINIO_ROOT_PASSWORD: this.secret_key,
     };
     const server = [
       minio_program!,

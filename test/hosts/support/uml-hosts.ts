@@ -237,9 +237,19 @@ export async function withUmlHosts(
       async powerOn() {
         const booting = start(at('console.log'), [
           // The kernel traces its processes, which is much faster when they share a CPU.
-          ...['taskset', '--cpu-list', String((first_cpu + index) % availableParallelism())],
-          ...['linux.uml', 'mem=1024M', `uml_dir=${fs.mkdtempSync(at('run-'))}`, 'quiet'],
-          ...['con=null', 'con0=null,fd:1', 'ssl=null', 'rootfstype=hostfs', 'ro', `init=${at('init')}`],
+          'taskset',
+          '--cpu-list',
+          String((first_cpu + index) % availableParallelism()),
+          'linux.uml',
+          'mem=1024M',
+          `uml_dir=${fs.mkdtempSync(at('run-'))}`,
+          'quiet',
+          'con=null',
+          'con0=null,fd:1',
+          'ssl=null',
+          'rootfstype=hostfs',
+          'ro',
+          `init=${at('init')}`,
           ...(options.kernel ?? []),
           ...[0, 1, 2].map((disk) => `ubd${disk}=${at(`${disk}.img`)}`),
           ...[98, 99].map(

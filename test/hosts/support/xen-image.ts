@@ -5,18 +5,26 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 
 const dom0_modules = [
-  ...[
-    'virtio_pci',
-    '9pnet_virtio',
-    '9p',
-    'overlay',
-    'virtio_console',
-    'virtio_net',
-    'virtio_blk',
-    'virtio-rng',
-  ],
-  ...['xen-evtchn', 'xen-gntdev', 'xen-gntalloc', 'xen-privcmd', 'xenfs', 'xen-blkback', 'xen-netback'],
-  ...['xen_wdt', 'loop', 'bridge', 'tun', 'dm-mod'],
+  'virtio_pci',
+  '9pnet_virtio',
+  '9p',
+  'overlay',
+  'virtio_console',
+  'virtio_net',
+  'virtio_blk',
+  'virtio-rng',
+  'xen-evtchn',
+  'xen-gntdev',
+  'xen-gntalloc',
+  'xen-privcmd',
+  'xenfs',
+  'xen-blkback',
+  'xen-netback',
+  'xen_wdt',
+  'loop',
+  'bridge',
+  'tun',
+  'dm-mod',
 ];
 const guest_modules = ['xen-blkfront', 'xen-netfront'];
 

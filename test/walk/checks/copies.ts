@@ -85,8 +85,11 @@ export function storedCopies(walk: Walk): readonly StoredCopy[] {
   );
   const exports = walk.model.exports.flatMap(({ node, name, parts }) =>
     parts.map(({ volume, content }) => ({
-      ...{ node, name: volume, kind: 'export' as const },
-      ...{ content, what: `the export of ${name}` },
+      node,
+      name: volume,
+      kind: 'export' as const,
+      content,
+      what: `the export of ${name}`,
     })),
   );
   return [...snapshots, ...exports];

@@ -102,7 +102,10 @@ export function restoreInPlace(
 
 function restoreAs(walk: Walk, backup: Backup, name: string): Promise<void> {
   const op = {
-    ...{ OP_ID: 'OP_BACKUP_RESTORE', ...seriesOf(walk, backup), id: backup.id, new_name: name },
+    OP_ID: 'OP_BACKUP_RESTORE',
+    ...seriesOf(walk, backup),
+    id: backup.id,
+    new_name: name,
     ...(walk.dice.chance(0.7) && placement(walk)),
   };
   const is_recreated =
@@ -216,12 +219,10 @@ export const backups: readonly Operation[] = [
       const target = 'configuration';
       if (!(await cluster.call('backup.list', {})).targets.some(({ name }) => name === target))
         await cluster.must({
-          ...{
-            OP_ID: 'OP_BACKUP_TARGET_ADD',
-            target,
-            kind: 'shared',
-            location: join(site.media_dir, target),
-          },
+          OP_ID: 'OP_BACKUP_TARGET_ADD',
+          target,
+          kind: 'shared',
+          location: join(site.media_dir, target),
           key_saved: true,
           encryption_key_secret: execFileSync('age-keygen', { encoding: 'utf8', stdio: 'pipe' }),
         });

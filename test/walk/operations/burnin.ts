@@ -26,14 +26,15 @@ export const burnin: readonly Operation[] = [
       const job = await cluster.submit({ OP_ID: 'OP_CLUSTER_BURNIN', run });
       await awaitLog(walk, job, burnin_ready);
       await cluster.must({
-        ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'test-guest', mode: 'create', skein_burnin: run },
-        ...{
-          no_install: true,
-          disks: [{ size: site.sizes[0] }],
-          nics: [],
-          beparams: { memory: 16 },
-          ...where,
-        },
+        OP_ID: 'OP_INSTANCE_CREATE',
+        instance_name: 'test-guest',
+        mode: 'create',
+        skein_burnin: run,
+        no_install: true,
+        disks: [{ size: site.sizes[0] }],
+        nics: [],
+        beparams: { memory: 16 },
+        ...where,
       });
       await cluster.call('job.cancel', { job });
       if (fault !== null) await walk.strike(fault);

@@ -47,8 +47,12 @@ function cloneOf(walk: Walk, instance: Instance): Copy {
   const { pnode } = walk.row(instance);
   return {
     op: {
-      ...{ OP_ID: 'OP_INSTANCE_CLONE', instance_name: instance.name, new_name: names.clone, start: false },
-      ...{ disk_template: walk.dice.pick(['file', 'sharedfile']), pnode: otherNode(walk, pnode) },
+      OP_ID: 'OP_INSTANCE_CLONE',
+      instance_name: instance.name,
+      new_name: names.clone,
+      start: false,
+      disk_template: walk.dice.pick(['file', 'sharedfile']),
+      pnode: otherNode(walk, pnode),
     },
     nodes: [pnode],
     async record(has_succeeded) {
@@ -115,7 +119,9 @@ async function cutPowerDuring(walk: Walk, victim: string, copies: readonly Copy[
   }
   assert.ok((await cluster.call('queue.info', {})).running >= jobs.length, 'a stalled job has ended');
   await walk.strike({
-    ...{ kind: 'outage', victim: { node: victim }, moment: 0 },
+    kind: 'outage',
+    victim: { node: victim },
+    moment: 0,
     async whileOff(died_at) {
       await Promise.all(managed.map((each) => checkFailsOver(walk, each, died_at, horizonMs(ha, ha))));
       stall.end();

@@ -59,8 +59,15 @@ export const exports: readonly Operation[] = [
       const source = walk.dice.pick(walk.model.exports);
       const name = walk.dice.pick(walk.model.new_names);
       const op = {
-        ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: name, mode: 'import', disks: [], nics: [] },
-        ...{ src_node: source.node, src_path: source.name, start: false, ...placement(walk) },
+        OP_ID: 'OP_INSTANCE_CREATE',
+        instance_name: name,
+        mode: 'import',
+        disks: [],
+        nics: [],
+        src_node: source.node,
+        src_path: source.name,
+        start: false,
+        ...placement(walk),
       };
       return createAndStart(walk, { name, op, contents: contentsIn(source) });
     },

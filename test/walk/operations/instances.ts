@@ -39,8 +39,13 @@ export function plan(
     dice.pick(site.sizes),
   );
   const op = {
-    ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: name, mode: 'create', start: false },
-    ...{ disks: sizes.map((size) => ({ size })), nics: [], beparams: { memory: 16 } },
+    OP_ID: 'OP_INSTANCE_CREATE',
+    instance_name: name,
+    mode: 'create',
+    start: false,
+    disks: sizes.map((size) => ({ size })),
+    nics: [],
+    beparams: { memory: 16 },
     ...placement(walk),
     ...params,
   };
@@ -145,8 +150,10 @@ export const instances: readonly Operation[] = [
       const instance = walk.dice.pick(walk.model.instances);
       const image = walk.dice.pick([...diskImages(walk), null]);
       const op = {
-        ...{ OP_ID: 'OP_INSTANCE_REINSTALL', instance_name: instance.name },
-        ...{ osparams: { [os_image_param]: image ?? '' }, os_type: image === null ? os_name : null },
+        OP_ID: 'OP_INSTANCE_REINSTALL',
+        instance_name: instance.name,
+        osparams: { [os_image_param]: image ?? '' },
+        os_type: image === null ? os_name : null,
       };
       return whileStopped(walk, instance, async (refusal) => {
         if (!(await walk.job(op, { refusal, repeat: true }))) return;

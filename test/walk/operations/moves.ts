@@ -80,8 +80,11 @@ export const moves: readonly Operation[] = [
       const { pnode, snodes } = walk.row(instance);
       const elsewhere = { mode: 'replace_new_secondary', remote_node: otherNode(walk, pnode, ...snodes) };
       const how = walk.dice.pick([
-        ...[elsewhere, elsewhere, { ...elsewhere, early_release: true }],
-        ...[{ mode: 'replace_on_secondary' }, { mode: 'replace_auto' }],
+        elsewhere,
+        elsewhere,
+        { ...elsewhere, early_release: true },
+        { mode: 'replace_on_secondary' },
+        { mode: 'replace_auto' },
       ]);
       const kept = how === elsewhere && { at_once: () => checkKept(walk, instance, snodes[0]!) };
       await walk.job(

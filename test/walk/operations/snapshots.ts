@@ -131,8 +131,12 @@ export const snapshots: readonly Operation[] = [
       const { instance, snapshot } = anySnapshot(walk);
       const name = walk.dice.pick(walk.model.new_names);
       const op = {
-        ...{ OP_ID: 'OP_INSTANCE_CLONE', instance_name: instance.name, snapshot_name: snapshot.name },
-        ...{ new_name: name, start: false, ...placement(walk) },
+        OP_ID: 'OP_INSTANCE_CLONE',
+        instance_name: instance.name,
+        snapshot_name: snapshot.name,
+        new_name: name,
+        start: false,
+        ...placement(walk),
       };
       return createAndStart(walk, { name, op, contents: snapshot.parts.map(({ content }) => content) });
     },

@@ -41,14 +41,22 @@ export function overwrite(path: string, offset: number, bytes: Uint8Array): void
 export async function boot(t: TestContext, disk: string, extra: readonly string[] = []): Promise<Machine> {
   const monitor = scratchPath(t);
   const args = [
-    ...['-nodefaults', '-display', 'none', '-accel', 'tcg,tb-size=8', '-m', String(least_memory_mib)],
-    ...['-serial', 'stdio', '-qmp', `unix:${monitor},server=on,wait=off`, ...extra],
-    ...[
-      '-drive',
-      `if=none,id=disk,format=raw,file=${disk}`,
-      '-device',
-      'virtio-blk-pci,drive=disk,bootindex=1',
-    ],
+    '-nodefaults',
+    '-display',
+    'none',
+    '-accel',
+    'tcg,tb-size=8',
+    '-m',
+    String(least_memory_mib),
+    '-serial',
+    'stdio',
+    '-qmp',
+    `unix:${monitor},server=on,wait=off`,
+    ...extra,
+    '-drive',
+    `if=none,id=disk,format=raw,file=${disk}`,
+    '-device',
+    'virtio-blk-pci,drive=disk,bootindex=1',
   ];
   const qemu = spawn('qemu-system-x86_64', args, { stdio: ['pipe', 'pipe', 'inherit'] });
   const closed = once(qemu, 'close');

@@ -98,7 +98,11 @@ export class Device {
   get status(): ReplicationStatus {
     const { role, data, frozen, connection, volume } = this;
     return {
-      ...{ role, data, frozen, connection: this.#connectionState(), peer_role: this.#peer_role },
+      role,
+      data,
+      frozen,
+      connection: this.#connectionState(),
+      peer_role: this.#peer_role,
       peer_data: connection === null ? null : this.#peer_data,
       out_of_sync_bytes: volume.dirty === 0 ? 0 : volume.dirty === all_blocks ? volume.size << 20 : 4096,
     };

@@ -22,8 +22,11 @@ class Pair {
 
   constructor() {
     const world = {
-      ...{ time: this.time, fork: () => new Knobs(1) },
-      ...{ reaches: () => !this.cut, habits: {}, mirrors: { failing: this.failing } },
+      time: this.time,
+      fork: () => new Knobs(1),
+      reaches: () => !this.cut,
+      habits: {},
+      mirrors: { failing: this.failing },
     };
     this.net = new DrbdNet(world, new Proxy({} as DrbdObserver, { get: () => () => undefined }));
   }

@@ -21,19 +21,28 @@ export function fakeCounters(guest: GuestSpec, time_s: number): GuestCounters {
   const requests = { reads, writes, flushes: 0, read_s: reads * 4e-4, write_s: writes * 12e-4, flush_s: 0 };
   const used_mib = Math.round(memory_mib * (0.3 + load + 0.05 * Math.sin(time_s / 200 + seed)));
   return {
-    ...{ name, uuid, vcpus, run: epoch },
+    name,
+    uuid,
+    vcpus,
+    run: epoch,
     cpu_s: total(load * vcpus, time_s, seed),
     steal_s: total((load * vcpus) / 50, time_s, seed),
     memory_total_bytes: memory_mib * bytes_per_mib,
     memory_used_bytes: used_mib * bytes_per_mib,
     disks: guest.disks.map((_disk, index) => ({
-      ...{ disk: String(index), requests },
-      ...{ read_bytes: reads * 16_384, written_bytes: writes * 8_192 },
+      disk: String(index),
+      requests,
+      read_bytes: reads * 16_384,
+      written_bytes: writes * 8_192,
     })),
     nics: guest.nics.map((_nic, nic) => ({
-      ...{ nic, receive_drops: 0, transmit_drops: 0 },
-      ...{ receive_packets: received, receive_bytes: received * 400 },
-      ...{ transmit_packets: transmitted, transmit_bytes: transmitted * 1_200 },
+      nic,
+      receive_drops: 0,
+      transmit_drops: 0,
+      receive_packets: received,
+      receive_bytes: received * 400,
+      transmit_packets: transmitted,
+      transmit_bytes: transmitted * 1_200,
     })),
   };
 }

@@ -90,7 +90,9 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<re
       kvm_extra: extra.flatMap(wordsOf).map(shellWord).join(' '),
       mem_path: '',
       // These need their state disks.
-      ...{ uefi: null, secure_boot: null, tpm: null },
+      uefi: null,
+      secure_boot: null,
+      tpm: null,
       usb_devices: (str(given.hvparams, 'usb_devices').match(/[^ ,]+/g) ?? [])
         .filter((item) => !usbDevices(item)[0]?.startsWith('usb-host'))
         .join(' '),

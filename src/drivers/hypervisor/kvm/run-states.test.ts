@@ -44,7 +44,12 @@ async function runningGuest(t: TestContext, hvparams = {}) {
   await waitFor('the boot', 60_000, async () => (await readFile(console_log, 'utf8')).includes('booted'));
   const status = async () => ((await askMonitor(socket, 'query-status')) as { status: string }).status;
   return {
-    ...{ driver, newDriver, socket, start, status, console_log },
+    driver,
+    newDriver,
+    socket,
+    start,
+    status,
+    console_log,
     pid: (await driver.list())[0]!.pid,
     reaches: (wanted: string) => waitFor(wanted, 30_000, async () => (await status()) === wanted),
     async seen(by = driver) {

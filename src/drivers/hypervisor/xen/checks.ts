@@ -26,7 +26,9 @@ export async function checkPaths(hvparams: Hvparams): Promise<void> {
   const names = [
     ...(hvparams['use_bootloader'] === true ? ['bootloader_path'] : ['kernel_path', 'initrd_path']),
     ...(hvparams['vnc_bind_address'] ? ['vnc_password_file'] : []),
-    ...['cdrom_image_path', 'device_model', 'vif_script'],
+    'cdrom_image_path',
+    'device_model',
+    'vif_script',
   ];
   for (const name of names.filter((each) => hvparams[each])) {
     const path = String(hvparams[name]);

@@ -31,9 +31,18 @@ export async function connectNic(
   for (const suffix of suffixes(guest)) {
     const name = tapName(`${nic.uuid}${suffix}`);
     await runTool([
-      ...['ip', 'link', 'set', 'dev', `vif${id}.${at}${suffix}`, 'name', name],
+      'ip',
+      'link',
+      'set',
+      'dev',
+      `vif${id}.${at}${suffix}`,
+      'name',
+      name,
       // A bridge takes the lowest address of its ports.
-      ...['address', 'fe:ff:ff:ff:ff:ff', 'alias', `skein ${guest.name} nic ${nic.index}`],
+      'address',
+      'fe:ff:ff:ff:ff:ff',
+      'alias',
+      `skein ${guest.name} nic ${nic.index}`,
       // A guest on a switch must not reach the host through a link-local address.
       ...(nic.mode === 'routed' ? [] : noLinkLocal()),
     ]);

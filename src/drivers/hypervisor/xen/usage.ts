@@ -23,7 +23,14 @@ export async function xenUsage(guests: XenGuests): Promise<readonly GuestCounter
       return ends.length === 0 ? [] : [{ nic, ...guestTraffic(ends) }];
     });
     found.push({
-      ...{ name, uuid, vcpus, nics, run: domain.id, cpu_s: domain.cpu_s, steal_s: null, disks: [] },
+      name,
+      uuid,
+      vcpus,
+      nics,
+      run: domain.id,
+      cpu_s: domain.cpu_s,
+      steal_s: null,
+      disks: [],
       memory_total_bytes: guest.memory_mib * bytes_per_mib,
       memory_used_bytes: memory_mib * bytes_per_mib,
     });

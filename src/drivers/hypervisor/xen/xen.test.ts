@@ -26,7 +26,13 @@ function config(
   more: Partial<GuestSpec> = {},
 ): string {
   const guest: GuestSpec = {
-    ...{ uuid, name: 'web', epoch: 1, memory_mib: 512, vcpus: 2, tags: [], protected: false },
+    uuid,
+    name: 'web',
+    epoch: 1,
+    memory_mib: 512,
+    vcpus: 2,
+    tags: [],
+    protected: false,
     hvparams: { ...default_hvparams[hypervisor], ...given },
     disks: [{ uuid, path: '/srv/disk', mode: 'ro' }],
     nics: [{ ...nic, link }],

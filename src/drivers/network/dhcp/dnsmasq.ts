@@ -97,14 +97,12 @@ export class Dnsmasq {
     const capabilities = is_server ? '-all,+net_admin,+net_raw,+net_bind_service' : '-all,+net_raw';
     // If dnsmasq changed its user itself, it would lose the signal that ends it with the keeper.
     const command = [
-      ...[
-        'setpriv',
-        `--reuid=${uid}`,
-        `--regid=${uid}`,
-        '--clear-groups',
-        '--no-new-privs',
-        '--pdeathsig=KILL',
-      ],
+      'setpriv',
+      `--reuid=${uid}`,
+      `--regid=${uid}`,
+      '--clear-groups',
+      '--no-new-privs',
+      '--pdeathsig=KILL',
       ...['inh-caps', 'ambient-caps', 'bounding-set'].map((set) => `--${set}=${capabilities}`),
       await requireProgram('dnsmasq'),
       ...[...common_settings, ...settings].map((setting) => `--${setting}`),

@@ -54,9 +54,15 @@ export async function ipmiPower(
   try {
     await writeFile(join(cwd, 'ipmitool'), wrapper, { mode: 0o700 });
     const options = {
-      ...{ action, ip: bmc.ip, ipport: bmc.port, username: bmc.user },
-      ...{ lanplus: 1, cipher: bmc.cipher ?? usual_ciphers[0], privlvl: 'operator' },
-      ...{ ipmitool_path: './ipmitool', ipmitool_timeout: 1 },
+      action,
+      ip: bmc.ip,
+      ipport: bmc.port,
+      username: bmc.user,
+      lanplus: 1,
+      cipher: bmc.cipher ?? usual_ciphers[0],
+      privlvl: 'operator',
+      ipmitool_path: './ipmitool',
+      ipmitool_timeout: 1,
     };
     const result = await runAgent([agent], options, { timeout_ms, cwd, env: environmentOf(bmc) });
     const messages = await readFile(join(cwd, 'messages'), 'utf8').catch(() => '');

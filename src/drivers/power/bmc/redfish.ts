@@ -42,8 +42,12 @@ export async function redfishPower(bmc: BmcLogin, action: FenceAction, timeout_m
   if (bmc.system === undefined) throw new DriverError('invalid', 'its Redfish system is not known');
   const host = hostToCall(bmc);
   const options = {
-    ...{ action, ip: host.includes(':') ? `[${host}]` : host, ipport: bmc.port },
-    ...{ username: bmc.user, password: bmc.password, systems_uri: bmc.system },
+    action,
+    ip: host.includes(':') ? `[${host}]` : host,
+    ipport: bmc.port,
+    username: bmc.user,
+    password: bmc.password,
+    systems_uri: bmc.system,
   };
   const argv = [
     '/usr/bin/python3',

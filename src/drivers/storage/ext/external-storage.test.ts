@@ -66,8 +66,12 @@ test("the scripts get Ganeti's environment, in Ganeti's order", { skip }, async 
       Object.entries(provider.environment(script)).filter(([key]) => /^(VOL|EXTP)_/.test(key)),
     );
   const always = {
-    ...{ VOL_NAME: disk.logical_id[1], VOL_UUID: disk.uuid, VOL_CNAME: 'root' },
-    ...{ EXTP_PROVIDER: 'traced', EXTP_ACCESS: 'kernelspace', EXTP_TIER: 'gold' },
+    VOL_NAME: disk.logical_id[1],
+    VOL_UUID: disk.uuid,
+    VOL_CNAME: 'root',
+    EXTP_PROVIDER: 'traced',
+    EXTP_ACCESS: 'kernelspace',
+    EXTP_TIER: 'gold',
   };
   await driver.create(disk);
   assert.equal(provider.calls().join(), 'attach,create,attach,setinfo,attach,open True,close,detach');

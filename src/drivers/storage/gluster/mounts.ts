@@ -41,7 +41,10 @@ async function mountedAt(path: string): Promise<readonly string[]> {
 
 async function mountGluster({ host, port, volume }: GlusterVolume, path: string): Promise<void> {
   const argv = [
-    ...['glusterfs', `--volfile-server=${host}`, `--volfile-server-port=${port}`, `--volfile-id=${volume}`],
+    'glusterfs',
+    `--volfile-server=${host}`,
+    `--volfile-server-port=${port}`,
+    `--volfile-id=${volume}`,
     // By default the client buffers even O_DIRECT writes, and could send those of a fenced guest after its failover.
     '--xlator-option=*-write-behind.strict-O_DIRECT=on',
     `--log-file=${path}.log`,

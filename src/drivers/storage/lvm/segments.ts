@@ -3,12 +3,28 @@ import { findProgram } from '../../process/program-path.ts';
 import { createLvm } from './lvm-command.ts';
 
 const texts = [
-  ...['lv_uuid', 'lv_name', 'lv_attr', 'lv_tags', 'lv_modules', 'vg_uuid', 'vg_name'],
-  ...['segtype', 'seg_tags', 'seg_pe_ranges', 'devices'],
+  'lv_uuid',
+  'lv_name',
+  'lv_attr',
+  'lv_tags',
+  'lv_modules',
+  'vg_uuid',
+  'vg_name',
+  'segtype',
+  'seg_tags',
+  'seg_pe_ranges',
+  'devices',
 ];
 const numbers = [
-  ...['lv_major', 'lv_minor', 'lv_kernel_major', 'lv_kernel_minor', 'lv_size'],
-  ...['seg_count', 'seg_start', 'seg_start_pe', 'seg_size'],
+  'lv_major',
+  'lv_minor',
+  'lv_kernel_major',
+  'lv_kernel_minor',
+  'lv_size',
+  'seg_count',
+  'seg_start',
+  'seg_start_pe',
+  'seg_size',
 ];
 
 export type Segment = Readonly<Record<string, string | number>>;

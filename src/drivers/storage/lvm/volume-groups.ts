@@ -7,8 +7,15 @@ const fields = {
   vg: ['vg_name', 'vg_size', 'vg_free', 'vg_extent_size'],
   pv: ['pv_name', 'pv_size', 'pv_free', 'pv_attr'],
   lv: [
-    ...['lv_uuid', 'lv_name', 'lv_size', 'lv_attr', 'lv_tags'],
-    ...['pool_lv', 'data_percent', 'metadata_percent', 'lv_when_full'],
+    'lv_uuid',
+    'lv_name',
+    'lv_size',
+    'lv_attr',
+    'lv_tags',
+    'pool_lv',
+    'data_percent',
+    'metadata_percent',
+    'lv_when_full',
   ],
   seg: ['lv_uuid', 'seg_start', 'stripes', 'seg_pe_ranges'],
   // It is not used, but it cannot be left out.

@@ -9,11 +9,17 @@ test('URIs of Ceph and Gluster become the options of a block node', () => {
     image: 'a.rbd.disk0',
   });
   assert.deepEqual(uriBlockOptions('rbd:vms/blue/a:id=skein:conf=/etc/ceph/b.conf'), {
-    ...{ driver: 'rbd', pool: 'vms', namespace: 'blue', image: 'a' },
-    ...{ user: 'skein', conf: '/etc/ceph/b.conf' },
+    driver: 'rbd',
+    pool: 'vms',
+    namespace: 'blue',
+    image: 'a',
+    user: 'skein',
+    conf: '/etc/ceph/b.conf',
   });
   const gluster = (host: string, port: string) => ({
-    ...{ driver: 'gluster', volume: 'gv0', path: 'ganeti/a.0' },
+    driver: 'gluster',
+    volume: 'gv0',
+    path: 'ganeti/a.0',
     server: [{ type: 'inet', host, port }],
   });
   assert.deepEqual(uriBlockOptions('gluster://store1:24010/gv0/ganeti/a.0'), gluster('store1', '24010'));

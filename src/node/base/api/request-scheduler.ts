@@ -178,8 +178,13 @@ export class RequestScheduler {
     this.#callers.set(id, caller);
     caller.open += 1;
     const request: Request = {
-      ...{ caller, group, bytes: 0, used_ms: 0, waiters: 0 },
-      ...{ may_idle: false, is_closed: signal.aborted },
+      caller,
+      group,
+      bytes: 0,
+      used_ms: 0,
+      waiters: 0,
+      may_idle: false,
+      is_closed: signal.aborted,
     };
     const stop = (): void => {
       request.is_closed = true;

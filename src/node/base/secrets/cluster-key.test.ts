@@ -38,7 +38,9 @@ async function makeCluster() {
   const proposed: Command[] = [];
   const keyOf = (node_uuid: string, { sealer }: typeof first) =>
     createClusterKey({
-      ...{ state, sealer, node_uuid },
+      state,
+      sealer,
+      node_uuid,
       env: { after: () => () => undefined, log: () => undefined, wall_s: () => now },
       async propose(command) {
         await Promise.resolve();

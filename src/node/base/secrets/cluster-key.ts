@@ -73,7 +73,9 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
   }
 
   const giveTo = ({ uuid, peer_id }: Node, private_key: string): Command => ({
-    ...{ type: 'node-set', time: env.wall_s(), uuid },
+    type: 'node-set',
+    time: env.wall_s(),
+    uuid,
     changes: { secrets_key: needSealer().seal({ peer_id }, private_key) },
   });
 

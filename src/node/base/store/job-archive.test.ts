@@ -24,7 +24,9 @@ function setUp(t: TestContext, limits: Parameters<typeof openJobArchive>[2] = {}
   const archive = openJobArchive(dir, env, { spare_bytes: 0, ...limits });
   const ops = [{ input: { OP_ID: 'OP_TEST_DELAY' }, result: 'x'.repeat(1_000) }];
   return {
-    ...{ dir, env, archive },
+    dir,
+    env,
+    archive,
     add(...ids: readonly number[]) {
       for (const id of ids) archive.add({ id, ops } as unknown as Job);
     },

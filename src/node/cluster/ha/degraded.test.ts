@@ -40,13 +40,23 @@ function worldOf(scene: Scene): HaWorld {
   const at_ms = scene.at_ms ?? now_ms;
   const { lease_ms, guard_slack_ms, kill_ms } = default_ha;
   const live = (node: Node): LiveNode => ({
-    ...{ boot: 1, total_memory_mib: 1, free_memory_mib: 1, cpus: 1, total_disk_mib: 1, free_disk_mib: 1 },
+    boot: 1,
+    total_memory_mib: 1,
+    free_memory_mib: 1,
+    cpus: 1,
+    total_disk_mib: 1,
+    free_disk_mib: 1,
     os: [],
     age_ms: scene.silent?.includes(node.name) ? 2 * lease_ms : 100,
     guests: instances
       .filter(({ owner, name }) => owner.node === node.uuid && !scene.ended?.includes(name))
       .map(({ name, uuid, owner }) => ({
-        ...{ name, uuid, epoch: owner.epoch, state: 'running', memory_mib: 1, vcpus: 1 },
+        name,
+        uuid,
+        epoch: owner.epoch,
+        state: 'running',
+        memory_mib: 1,
+        vcpus: 1,
       })),
     ...(scene.says?.[node.name] === undefined ? {} : { ailing: scene.says[node.name]! }),
   });

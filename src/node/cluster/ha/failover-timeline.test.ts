@@ -13,7 +13,13 @@ const level = (feature_level: number): Command => ({
   changes: { feature_level },
 });
 const health = (health: NodeHealth, time: number, more = {}): Command => ({
-  ...{ type: 'node-health', time, uuid: 'node-1', health, reason: `is ${health}`, if_boot: 1, ...more },
+  type: 'node-health',
+  time,
+  uuid: 'node-1',
+  health,
+  reason: `is ${health}`,
+  if_boot: 1,
+  ...more,
 });
 const move = (
   name: string,
@@ -22,7 +28,12 @@ const move = (
   kind: Evidence['kind'],
   time: number,
 ): Command => ({
-  ...{ type: 'instance-owner', time, uuid: `instance-${name}`, if_epoch, node, boot: 1 },
+  type: 'instance-owner',
+  time,
+  uuid: `instance-${name}`,
+  if_epoch,
+  node,
+  boot: 1,
   evidence: { kind, text: `by ${kind}` },
 });
 

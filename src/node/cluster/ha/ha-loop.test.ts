@@ -377,7 +377,12 @@ test('repairs begin in waves, and those that keep failing do not crowd out the o
     new Map(state.list('nodes').map(({ uuid }) => [uuid, { uuid, boot: 1, ...facts }]));
   const tried = new Set();
   const loop = createHaLoop({
-    ...{ env, machine: { state }, term: 1, since_ms: env.now_ms(), self_member: 1, self_boot: 1 },
+    env,
+    machine: { state },
+    term: 1,
+    since_ms: env.now_ms(),
+    self_member: 1,
+    self_boot: 1,
     clocksOff: () => new Map(),
     votesAlone: () => false,
     isOverloaded: () => true,

@@ -24,8 +24,16 @@ function lead(hangs = false) {
       }),
     );
   createHaLoop({
-    ...{ env, machine: { state }, self_member: 1, self_boot: 1, term: 1, since_ms: env.now_ms() },
-    ...{ isPowered: assert.fail, powerOff: assert.fail, clocksOff: () => new Map(), votesAlone: () => false },
+    env,
+    machine: { state },
+    self_member: 1,
+    self_boot: 1,
+    term: 1,
+    since_ms: env.now_ms(),
+    isPowered: assert.fail,
+    powerOff: assert.fail,
+    clocksOff: () => new Map(),
+    votesAlone: () => false,
     granter: { bar: () => () => undefined, heard, live: () => new Map() },
     async propose(command) {
       proposed.push(command.type);

@@ -41,14 +41,21 @@ interface Scene {
 function wantedIn(scene: Scene): readonly string[] {
   const nodes = [1, 2, 3, 4, 5].map(
     (at): Node => ({
-      ...{ ...node, uuid: `node-${at}`, name: `node${at}` },
+      ...node,
+      uuid: `node-${at}`,
+      name: `node${at}`,
       ...(at === 2 ? scene.second : at > 2 ? scene.others : {}),
     }),
   );
   const like = stateWith(...three_nodes, instanceAdd('web')).list('instances')[0]!;
   const instances = (scene.instances ?? ['web']).map(
     (name): Instance => ({
-      ...{ ...like, uuid: name, name, disks: [`disk-${name}`], disk_template: 'mirror', admin_state: 'up' },
+      ...like,
+      uuid: name,
+      name,
+      disks: [`disk-${name}`],
+      disk_template: 'mirror',
+      admin_state: 'up',
       ...scene.instance,
     }),
   );
@@ -60,8 +67,12 @@ function wantedIn(scene: Scene): readonly string[] {
   const silence = (at: number) =>
     at === 1 ? (scene.silent_ms ?? 10 * minute) : at === 0 ? (scene.owner_silent_ms ?? 100) : 100;
   const guests = instances.map(({ uuid, name, owner }) => ({
-    ...{ uuid, name, epoch: owner.epoch, state: scene.runs === false ? 'shutdown' : 'running' },
-    ...{ memory_mib: 1, vcpus: 1 },
+    uuid,
+    name,
+    epoch: owner.epoch,
+    state: scene.runs === false ? 'shutdown' : 'running',
+    memory_mib: 1,
+    vcpus: 1,
   }));
   const world: HaWorld = {
     now_ms,
@@ -79,8 +90,15 @@ function wantedIn(scene: Scene): readonly string[] {
       [
         'node-1',
         {
-          ...{ boot: 1, total_memory_mib: 1, free_memory_mib: 1, cpus: 1, total_disk_mib: 1 },
-          ...{ free_disk_mib: 1, guests, os: [], age_ms: 10 },
+          boot: 1,
+          total_memory_mib: 1,
+          free_memory_mib: 1,
+          cpus: 1,
+          total_disk_mib: 1,
+          free_disk_mib: 1,
+          guests,
+          os: [],
+          age_ms: 10,
           mirrors: [
             { disk: 'disk-web', left_bytes: 1, problem: 'full', keeps_failing: scene.keeps_failing ?? 0 },
           ],

@@ -7,7 +7,10 @@ import { bytes_per_mib } from '../../../text/quantities.ts';
 import { checkJobMemory, createHistoryTrimmer } from './job-memory.ts';
 
 const jobOf = (mib: number, project?: string): SubmittedJob => ({
-  ...{ priority: 0, depends: [], reason: [], ...(project && { project }) },
+  priority: 0,
+  depends: [],
+  reason: [],
+  ...(project && { project }),
   ops: [{ OP_ID: 'OP_TEST_DELAY', comment: 'x'.repeat(mib * bytes_per_mib) }],
 });
 
@@ -37,7 +40,9 @@ test('an ordinary job is never refused for its size', () => {
 test('the oldest large jobs leave the history, unless the job that submitted them is unfinished', () => {
   const state = stateWith(init);
   const trim = createHistoryTrimmer({
-    ...{ state, log: () => undefined, wall_s: () => now },
+    state,
+    log: () => undefined,
+    wall_s: () => now,
     propose: async (command) => accept(state, command),
     after: (_delay_ms, act) => {
       act();

@@ -689,7 +689,10 @@ test('a lease that was away for a moment only while a guest was to be resumed: r
   guard.wake();
   await rig.env.advance(10);
   assert.deepEqual(rig.acts.slice(2), [
-    ...['keeper web false', 'keeper web true', 'keeper web false', 'resume web'],
+    'keeper web false',
+    'keeper web true',
+    'keeper web false',
+    'resume web',
   ]);
 });
 

@@ -34,7 +34,11 @@ function setUp(recorded: Machine | null, running_on: Machine = own) {
   const claimOf = (machine: Machine) => ({ machine, name: 'host', rightful_boot: 0 });
   const arrive = (machine: Machine, address: string, beside?: Machine, more: Partial<Arrival> = {}) =>
     admission.admit({
-      ...{ peer_id: 'p2', claim: claimOf(machine), address, is_dialled: false, connected_to: '' },
+      peer_id: 'p2',
+      claim: claimOf(machine),
+      address,
+      is_dialled: false,
+      connected_to: '',
       connected: beside ? { claim: claimOf(beside), address: home, heard_ms: clock.now_ms } : null,
       ...more,
     });

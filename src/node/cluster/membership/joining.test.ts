@@ -61,7 +61,10 @@ function rig(answers: readonly (JoinAnswer | RpcError)[]) {
   const deps: JoiningDeps = { options, env, host, boot: 1, boot_id: 'boot-1', life: 'life-1' };
   const peers = ['peer-1', 'peer-2'].map((peer_id) => ({ peer_id, addresses: ['/ip4/192.0.2.11/tcp/1820'] }));
   const { text } = createJoinToken({
-    ...{ id: 't1', cluster_name: 'lab', peers, secret: new Uint8Array(32) },
+    id: 't1',
+    cluster_name: 'lab',
+    peers,
+    secret: new Uint8Array(32),
     expires: env.wall_s() * 1000 + 60_000,
   });
   return {

@@ -18,7 +18,9 @@ function setUp({ guests = false, record = null as RestoreRecord | null } = {}) {
       },
     },
     keeper: {
-      ...{ boot: 4, boot_id: 'own', processes_at_start: processes },
+      boot: 4,
+      boot_id: 'own',
+      processes_at_start: processes,
       list: async () => processes,
       raiseBoot: async (above: number) => void events.push(`above ${above}`),
     },

@@ -11,7 +11,14 @@ import { ballooning_off } from '../memory/testing/off.ts';
 import { checkNode, storageOfNode, verifyReport } from './node.ts';
 
 const detached = (uuid: string, node: string | null): Disk => ({
-  ...{ uuid, name: null, serial_no: 1, ctime: 0, mtime: 0, size: 1, instance: '', iv_name: '' },
+  uuid,
+  name: null,
+  serial_no: 1,
+  ctime: 0,
+  mtime: 0,
+  size: 1,
+  instance: '',
+  iv_name: '',
   mode: 'rw',
   dev_type: node === null ? 'sharedfile' : 'file',
   logical_id: ['loop', `/srv/${uuid}`],
@@ -37,7 +44,10 @@ async function host(name: string, files: readonly string[], wall_s = 0, version 
     resources: () => ({ free_memory_mib: 1_000 }),
   };
   const report = await verifyReport({
-    ...{ state, version, node_uuid: `u-${name}`, hash: () => ({ index: 1, hash: '' }) },
+    state,
+    version,
+    node_uuid: `u-${name}`,
+    hash: () => ({ index: 1, hash: '' }),
     env: { wall_s: () => wall_s },
     drivers: {
       storage,

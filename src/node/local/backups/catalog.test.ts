@@ -17,16 +17,27 @@ function manifest(first: number, last: number): Manifest {
   }));
   const time = start_s + last;
   return {
-    ...{
-      format: 'skein-backup-1',
-      id: id(last),
-      time,
-      full_reason: first === last ? 'it is the first' : null,
-    },
-    ...{ consistency: 'crash', cluster_uuid: 'cluster-1', instance_uuid: 'web-1', chains: [chain] },
+    format: 'skein-backup-1',
+    id: id(last),
+    time,
+    full_reason: first === last ? 'it is the first' : null,
+    consistency: 'crash',
+    cluster_uuid: 'cluster-1',
+    instance_uuid: 'web-1',
+    chains: [chain],
     instance: {
-      ...{ version: 1, name: 'web', time, disk_template: 'file', os: '', hypervisor: 'kvm' },
-      ...{ hvparams: {}, beparams: {}, osparams: {}, tags: [], nics: [], disks },
+      version: 1,
+      name: 'web',
+      time,
+      disk_template: 'file',
+      os: '',
+      hypervisor: 'kvm',
+      hvparams: {},
+      beparams: {},
+      osparams: {},
+      tags: [],
+      nics: [],
+      disks,
     },
   };
 }

@@ -198,7 +198,11 @@ export const backup_methods = {
       return {
         backups: inListOrder(found, now_s).filter(({ other_instance }) => !(own_only && other_instance)),
         targets: targets.map(({ name, kind, location, node, encryption_key, compress = false }, at) => ({
-          ...{ name, kind, location, encrypted: encryption_key !== undefined, compress },
+          name,
+          kind,
+          location,
+          encrypted: encryption_key !== undefined,
+          compress,
           node: node === null ? null : (state.get('nodes', node)?.name ?? node),
           reserved: whyReserved(state.list('sites'), name) !== null,
           warning: warningOf(state, targets[at]!),

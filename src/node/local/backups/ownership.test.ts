@@ -21,7 +21,12 @@ const start_s = 1_772_331_300;
 const id = (n: number): string => newBackupId(start_s + n, 'abcdef');
 
 const targetAt = (name: string, location: string): BackupTarget => ({
-  ...{ name, kind: 'shared', location, node: null, timeout_s: 60, ctime: 1 },
+  name,
+  kind: 'shared',
+  location,
+  node: null,
+  timeout_s: 60,
+  ctime: 1,
 });
 
 const env = createRealEnv('test', 'error');
@@ -54,18 +59,29 @@ async function newVault(t: TestContext): Promise<BackupTarget> {
 function writeBackup({ location }: BackupTarget, n: number, origin: object): void {
   const [time, name] = [start_s + n, diskFileName(id(n), 0)];
   const instance = {
-    ...{ version: 1, name: 'web', time, disk_template: 'file', os: '', hypervisor: 'kvm', hvparams: {} },
-    ...{
-      beparams: {},
-      osparams: {},
-      tags: [],
-      nics: [],
-      disks: [{ uuid: 'd', size: 1, mode: 'rw', name: null }],
-    },
+    version: 1,
+    name: 'web',
+    time,
+    disk_template: 'file',
+    os: '',
+    hypervisor: 'kvm',
+    hvparams: {},
+    beparams: {},
+    osparams: {},
+    tags: [],
+    nics: [],
+    disks: [{ uuid: 'd', size: 1, mode: 'rw', name: null }],
   };
   const manifest = {
-    ...{ format: 'skein-backup-1', id: id(n), time, full_reason: 'it is the first', consistency: 'crash' },
-    ...{ cluster_uuid: 'first', instance_uuid: 'a', instance, ...origin },
+    format: 'skein-backup-1',
+    id: id(n),
+    time,
+    full_reason: 'it is the first',
+    consistency: 'crash',
+    cluster_uuid: 'first',
+    instance_uuid: 'a',
+    instance,
+    ...origin,
     chains: [[{ name, size_bytes: 4, sha256: '0'.repeat(64) }]],
   };
   writeFileSync(join(location, 'web', name), 'data');

@@ -20,11 +20,23 @@ function stepFor(changes: Changes): string {
       ...changes,
     },
     status: {
-      ...{ role: 'primary', data: 'up-to-date', connection: 'connected', peer_role: 'secondary' },
-      ...{ peer_data: 'up-to-date', frozen: false, out_of_sync_bytes: 0, ...changes },
+      role: 'primary',
+      data: 'up-to-date',
+      connection: 'connected',
+      peer_role: 'secondary',
+      peer_data: 'up-to-date',
+      frozen: false,
+      out_of_sync_bytes: 0,
+      ...changes,
     },
-    ...{ is_missing: false, may_record_sync: true },
-    ...{ is_current: true, configured: true, knows_peer: true, link: plain_link, wanted: null, ...changes },
+    is_missing: false,
+    may_record_sync: true,
+    is_current: true,
+    configured: true,
+    knows_peer: true,
+    link: plain_link,
+    wanted: null,
+    ...changes,
   });
   const options = step.kind === 'connect' ? Object.entries(step.link).filter(([, on]) => on) : [];
   return [step.kind, ...options.map(([name]) => name)].join(' ');

@@ -214,7 +214,11 @@ export class DrbdDevice {
     // If both replicas are in sync, a connection that an earlier agent made must be to the right peer, and can stay.
     if (is_current && replica.mirror.in_sync.length > 1) memory.pair ??= pair;
     const view: ReplicaView = {
-      ...{ record: replica.record, status, is_current, wanted, link: memory.link },
+      record: replica.record,
+      status,
+      is_current,
+      wanted,
+      link: memory.link,
       is_missing: memory.volume === 'missing',
       configured: memory.settings === settingsOf(deps, replica),
       knows_peer: memory.pair === pair,

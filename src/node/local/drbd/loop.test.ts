@@ -10,8 +10,13 @@ import { createFakeWorld, node_uuid } from '../../../ops/testing/fake-world.ts';
 import { createDrbdLoop } from './loop.ts';
 
 const healthy: ReplicationStatus = {
-  ...{ role: 'primary', data: 'up-to-date', connection: 'connected', peer_role: 'secondary' },
-  ...{ peer_data: 'up-to-date', frozen: false, out_of_sync_bytes: 0 },
+  role: 'primary',
+  data: 'up-to-date',
+  connection: 'connected',
+  peer_role: 'secondary',
+  peer_data: 'up-to-date',
+  frozen: false,
+  out_of_sync_bytes: 0,
 };
 const frozen: ReplicationStatus = {
   ...healthy,
@@ -51,7 +56,9 @@ async function start(node: number, { is_woken = true } = {}) {
   };
   const loop = createDrbdLoop({
     env: { after, now_ms: () => host.now_ms, wall_s: () => 1, log: () => undefined },
-    ...{ state: world.state, node_uuid: node_uuid(node), mayStart: () => null },
+    state: world.state,
+    node_uuid: node_uuid(node),
+    mayStart: () => null,
     drivers: { hypervisors: new Map(), storage: new Map([['drbd', storage]]) },
     propose: (command) =>
       new Promise<void>((commit) => void proposals.push({ type: command.type, commit })).then(

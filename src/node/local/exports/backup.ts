@@ -22,7 +22,14 @@ export function backupOf(state: StateView, instance: Instance, wall_s: number): 
   return {
     version: 1,
     time: wall_s,
-    ...{ name, disk_template, os, hypervisor, hvparams, beparams, osparams, tags },
+    name,
+    disk_template,
+    os,
+    hypervisor,
+    hvparams,
+    beparams,
+    osparams,
+    tags,
     ...(osparams_private === undefined ? {} : { osparams_private }),
     ...(instance.description && { description: instance.description }),
     nics: instance.nics.map((nic) => ({

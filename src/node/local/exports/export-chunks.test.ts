@@ -64,7 +64,8 @@ test('only a node with an open step may write that export or read that dump', as
     state: { list: () => steps, get: () => ({ member: 1 }) },
     drivers: { backup: { openDraft: () => undefined, withChunks: () => [0] } },
     mesh: { handle: handlers.set.bind(handlers) },
-    ...{ node_uuid: 'n2', catchUp: () => Promise.resolve() },
+    node_uuid: 'n2',
+    catchUp: () => Promise.resolve(),
   } as never);
   const call = (method: string, member: number, params: object) => handlers.get(method)!(member, params, {});
   assert.equal(await call('export.open', 1, { name: 'web' }), null);

@@ -97,7 +97,10 @@ export function backupOfConfig(
     osparams: config.osparams,
     tags: config.tags,
     nics: config.nics.map(({ name, mac, ip, network, mode, link, vlan }) => ({
-      ...{ name, network, mac: mac?.toLowerCase() ?? '', ips: ip === null ? [] : [ip] },
+      name,
+      network,
+      mac: mac?.toLowerCase() ?? '',
+      ips: ip === null ? [] : [ip],
       nicparams: network === null ? takeNicParams({ mode, link, vlan }, '', notes) : {},
     })),
     disks: config.disks.map(({ dump, size_mib, name }) => ({ uuid: dump, size: size_mib, mode: 'rw', name })),

@@ -54,7 +54,9 @@ class Upload {
 
   async #sendDump(all: readonly CapturedDisk[], { spec }: CapturedDisk): Promise<number> {
     const disks = all.map(({ spec: { uuid, mode, size }, source }) => ({
-      ...{ uuid, mode, size_mib: size },
+      uuid,
+      mode,
+      size_mib: size,
       path: accessPath(source),
     }));
     const args = {

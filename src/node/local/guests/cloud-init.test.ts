@@ -4,12 +4,25 @@ import type { NicSpec } from '../../../drivers/network/types.ts';
 import { seedFiles } from './cloud-init.ts';
 
 const network = {
-  ...{ name: 'lan', uuid: 'lan', mac_prefix: null, tags: [] },
-  ...{ network: '192.0.2.0/24', gateway: '192.0.2.1', network6: '2001:db8::/64', gateway6: 'fe80::1' },
+  name: 'lan',
+  uuid: 'lan',
+  mac_prefix: null,
+  tags: [],
+  network: '192.0.2.0/24',
+  gateway: '192.0.2.1',
+  network6: '2001:db8::/64',
+  gateway6: 'fe80::1',
 };
 const nic = (index: number, more: Partial<NicSpec> = {}): NicSpec => ({
-  ...{ uuid: `nic${index}`, index, name: null, mac: `aa:00:00:00:00:0${index}`, ip: null },
-  ...{ mode: 'bridged', link: 'br0', vlan: '', ...more },
+  uuid: `nic${index}`,
+  index,
+  name: null,
+  mac: `aa:00:00:00:00:0${index}`,
+  ip: null,
+  mode: 'bridged',
+  link: 'br0',
+  vlan: '',
+  ...more,
 });
 const subnetsOf = (nics: readonly NicSpec[], osparams = {}) =>
   JSON.parse(seedFiles({ uuid: 'u', name: 'web1', nics }, osparams)['network-config']!).config.map(
@@ -86,8 +99,12 @@ test('a DHCP client asks by its MAC address, and has the given name servers and 
   );
   const { eth0, eth1 } = JSON.parse(files['network-config']!).ethernets;
   assert.deepEqual(eth0, {
-    ...{ match: { macaddress: nics[0]!.mac }, 'set-name': 'eth0', mtu: 1450 },
-    ...{ dhcp4: true, 'dhcp-identifier': 'mac', 'dhcp4-overrides': { 'use-dns': false } },
+    match: { macaddress: nics[0]!.mac },
+    'set-name': 'eth0',
+    mtu: 1450,
+    dhcp4: true,
+    'dhcp-identifier': 'mac',
+    'dhcp4-overrides': { 'use-dns': false },
     nameservers: { addresses: ['192.0.2.53'] },
   });
   assert.deepEqual([eth1.dhcp4, eth1.addresses], [true, undefined]);

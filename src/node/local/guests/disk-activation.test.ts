@@ -31,16 +31,14 @@ function setUp(node_uuid = 'node-1') {
     cleanup: note('cleanup'),
   };
   const world = {
-    ...{
-      state,
-      node_uuid,
-      boot: 1,
-      log_dir: '/log',
-      mayStart: () => null,
-      stopping: () => undefined,
-      controlGuest: <T>(_uuid: string, step: () => Promise<T>) => step(),
-      generations: { advance: async () => undefined, aroundStop: (_uuid, stop) => stop() },
-    },
+    state,
+    node_uuid,
+    boot: 1,
+    log_dir: '/log',
+    mayStart: () => null,
+    stopping: () => undefined,
+    controlGuest: <T>(_uuid: string, step: () => Promise<T>) => step(),
+    generations: { advance: async () => undefined, aroundStop: (_uuid, stop) => stop() },
     env: { log: (_level: string, message: string) => void calls.push(message) },
     drivers: {
       hypervisors: new Map([[hypervisor, driver]]),

@@ -11,7 +11,10 @@ function host(changes: Partial<FullDisksDeps> = {}) {
   const tried: string[] = [];
   const driver = { retryWrites: async (name: string) => void tried.push(name) };
   const look = createFullDisks({
-    ...{ env, state: stateWith(...three_nodes, instanceAdd('web1')), node_uuid: 'node-1', boot: 1 },
+    env,
+    state: stateWith(...three_nodes, instanceAdd('web1')),
+    node_uuid: 'node-1',
+    boot: 1,
     drivers: { hypervisors: new Map([['fake', driver]]) } as unknown as FullDisksDeps['drivers'],
     mayStart: () => null,
     ...changes,

@@ -14,7 +14,11 @@ async function isResumed(halt: string, for_s: number, changes = {}, host = {}): 
     env: { after: () => () => undefined, log: () => undefined, now_ms: () => now_ms, wall_s: () => 1 },
     state: sceneState({ cluster: aCluster(), nodes: [aNode('n1')], instances: [instance] }),
     drivers: { hypervisors: new Map([['kvm', { endHalt }]]) },
-    ...{ node_uuid, boot, mayStart: () => null, isFenced: () => false, ...host },
+    node_uuid,
+    boot,
+    mayStart: () => null,
+    isFenced: () => false,
+    ...host,
   });
   const guests = [{ name: 'web', uuid: instance.uuid, epoch, state: 'paused', halt }];
   await tend(guests);

@@ -25,7 +25,9 @@ function resize(vcpus: number, memory_mib: number, refusal: string | null = null
   const state = stateWith(...three_nodes);
   const instance = { name: 'web', hypervisor: 'kvm', owner: { node: 'here', boot: 1, epoch: 1 } };
   const world = {
-    ...{ node_uuid: 'here', boot: 1, drivers: { hypervisors: new Map([['kvm', driver]]) } },
+    node_uuid: 'here',
+    boot: 1,
+    drivers: { hypervisors: new Map([['kvm', driver]]) },
     state: {
       get: (table: 'cluster' | 'instances', key: string) =>
         table === 'instances' ? instance : state.get(table, key),

@@ -87,7 +87,12 @@ test('one with mirrored disks that ends just when it is started again is not sta
   };
   const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }), ...activation };
   const world = {
-    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, generations, mayStart: () => null },
+    state,
+    node_uuid: 'node-1',
+    boot: 1,
+    controlGuest,
+    generations,
+    mayStart: () => null,
     captures: createOpenCaptures(() => assert.fail()),
     drivers: {
       hypervisors: new Map([[command.instance.hypervisor, driver]]),
@@ -108,7 +113,11 @@ test('a system is installed where the guest has powered off, and is ended first;
   const driver = { list: async () => [guest], stop: async () => void acts.push('stop') };
   const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }), ...activation };
   const world = {
-    ...{ state, node_uuid: 'node-1', boot: 1, log_dir: '/log', generations },
+    state,
+    node_uuid: 'node-1',
+    boot: 1,
+    log_dir: '/log',
+    generations,
     drivers: {
       hypervisors: new Map([[hypervisor, driver]]),
       storage: new Map([['file', storage]]),
@@ -133,7 +142,12 @@ test('a start whose step ended while it looked for its disks starts nothing', as
     return { exists: true, size: 1 << 20, path: '/disk' };
   }
   const world = {
-    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, generations, mayStart: () => null },
+    state,
+    node_uuid: 'node-1',
+    boot: 1,
+    controlGuest,
+    generations,
+    mayStart: () => null,
     captures: createOpenCaptures(() => assert.fail()),
     drivers: {
       hypervisors: new Map([[hypervisor, { start: assert.fail }]]),
@@ -156,7 +170,13 @@ test('a guest does not start while an interrupted job still reads its disks', as
   });
   const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }), ...activation };
   const world = {
-    ...{ state, node_uuid: 'node-1', boot: 1, controlGuest, generations, mayStart: () => null, captures },
+    state,
+    node_uuid: 'node-1',
+    boot: 1,
+    controlGuest,
+    generations,
+    mayStart: () => null,
+    captures,
     drivers: {
       hypervisors: new Map([[hypervisor, { start: async () => void acts.push('start') }]]),
       storage: new Map([['file', storage]]),

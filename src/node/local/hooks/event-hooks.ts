@@ -42,7 +42,10 @@ export function createEventHooks({ env, state, driver, leader, ...deps }: EventH
   let last: Promise<void> = Promise.resolve();
 
   const general = (hook: string, op: string, target: string, master: string): Environment => ({
-    ...{ HOOKS_PATH: hook, OP_CODE: op, OP_TARGET: target, MASTER: master },
+    HOOKS_PATH: hook,
+    OP_CODE: op,
+    OP_TARGET: target,
+    MASTER: master,
     CLUSTER: state.get('cluster', cluster_key)?.cluster_name ?? '',
   });
   const own = (): string => state.get('nodes', deps.node_uuid)?.name ?? '';

@@ -8,15 +8,18 @@ const now_ms = 1_000_000;
 function guest(uuid: string, changes: Partial<Guest> = {}): Guest {
   const size_mib = changes.target_mib ?? 4096;
   return {
-    ...{ uuid, state: 'working', is_pinned: false, migration: null, priority: 0, shrunk_ms: 0 },
-    ...{
-      least_mib: 512,
-      most_mib: 4096,
-      target_mib: size_mib,
-      size_mib,
-      resident_mib: size_mib,
-      used_mib: 1024,
-    },
+    uuid,
+    state: 'working',
+    is_pinned: false,
+    migration: null,
+    priority: 0,
+    shrunk_ms: 0,
+    least_mib: 512,
+    most_mib: 4096,
+    target_mib: size_mib,
+    size_mib,
+    resident_mib: size_mib,
+    used_mib: 1024,
     ...changes,
   };
 }

@@ -49,8 +49,18 @@ const reasons: Readonly<Record<Exclude<Reason, 'start'>, string>> = {
 
 function aboutToBoot({ uuid, least_mib, most_mib }: Waiting, target_mib: number): Guest {
   return {
-    ...{ uuid, least_mib, most_mib, target_mib, size_mib: most_mib, resident_mib: 0, used_mib: undefined },
-    ...{ state: 'booting', is_pinned: false, migration: null, priority: 0, shrunk_ms: 0 },
+    uuid,
+    least_mib,
+    most_mib,
+    target_mib,
+    size_mib: most_mib,
+    resident_mib: 0,
+    used_mib: undefined,
+    state: 'booting',
+    is_pinned: false,
+    migration: null,
+    priority: 0,
+    shrunk_ms: 0,
   };
 }
 

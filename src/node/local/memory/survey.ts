@@ -73,7 +73,14 @@ export function createSurvey({ env, state, drivers, node_uuid }: SurveyDeps): ()
       instance && found ? Math.min(most_mib, leastMemory(state, instance, node_uuid)) : most_mib;
     const is_fixed = least_mib === most_mib && target_mib === most_mib;
     return {
-      ...{ uuid, name, epoch, balloon, least_mib, most_mib, target_mib, size_mib },
+      uuid,
+      name,
+      epoch,
+      balloon,
+      least_mib,
+      most_mib,
+      target_mib,
+      size_mib,
       resident_mib: Math.min(resident_mib, most_mib),
       state: is_fixed ? 'fixed' : stateOf(track, is_pinned, env.now_ms()),
       is_pinned,

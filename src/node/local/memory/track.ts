@@ -58,8 +58,13 @@ export function updateTrack(last: Track | undefined, reading: Reading, now_ms: n
   const here = { at_ms: now_ms, size_mib };
   const never = Number.NEGATIVE_INFINITY;
   const before: Track = last ?? {
-    ...{ proof: 'silent', since_ms: now_ms, heard_ms: never, used_mib: undefined },
-    ...{ size_mib, resized_ms: never, progress: here },
+    proof: 'silent',
+    since_ms: now_ms,
+    heard_ms: never,
+    used_mib: undefined,
+    size_mib,
+    resized_ms: never,
+    progress: here,
   };
   const resized_ms = size_mib === before.size_mib ? before.resized_ms : now_ms;
   const advances =

@@ -48,7 +48,11 @@ function fullSecond() {
     },
   };
   const loop = createMirrorLoop({
-    ...{ env, state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
+    env,
+    state,
+    node_uuid: 'node-1',
+    boot: 1,
+    mayStart: () => null,
     drivers: {
       hypervisors: new Map([['fake', kvm]]),
       storage: new Map([['mirror', { info: async () => ({ path: '/disk' }) }]]),

@@ -29,7 +29,10 @@ async function removedBy(whileForgetting: Command | null): Promise<readonly stri
     end = resolve;
   });
   const loop = createMirrorLoop({
-    ...{ state, node_uuid: 'node-2', boot: 1, mayStart: () => null },
+    state,
+    node_uuid: 'node-2',
+    boot: 1,
+    mayStart: () => null,
     env: { after: () => () => undefined, now_ms: () => 0, wall_s: () => now, log: () => undefined },
     drivers: { hypervisors: new Map() },
     volumes: guardVolumes({
@@ -75,7 +78,10 @@ test('a disk that the guest is yet to get is let be: whoever plugs it sees to th
   const guest = { uuid: 'instance-web1', name: 'web1', epoch: 1, state: 'running' };
   const has = [disk];
   const loop = createMirrorLoop({
-    ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
+    state,
+    node_uuid: 'node-1',
+    boot: 1,
+    mayStart: () => null,
     env: { after: () => () => undefined, now_ms: () => 0, wall_s: () => now, log: () => undefined },
     drivers: {
       hypervisors: new Map([
@@ -122,7 +128,10 @@ test('a hypervisor that copies nothing says so, since jobs would wait for it', a
     list: async () => [{ uuid: 'instance-web1', epoch: 1 }],
   };
   const loop = createMirrorLoop({
-    ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
+    state,
+    node_uuid: 'node-1',
+    boot: 1,
+    mayStart: () => null,
     env: { after: () => () => undefined, now_ms: () => 0, wall_s: () => now, log: () => undefined },
     drivers: { hypervisors: new Map([['fake', driver]]), mirror: { status: async () => [] } },
   } as unknown as MirrorLoopDeps);

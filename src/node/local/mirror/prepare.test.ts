@@ -19,7 +19,9 @@ function hostWith(...more: readonly Command[]): ActionWorld {
   const state = stateWith(...three_nodes, enable, { ...command, disks }, ...more);
   const done = async (): Promise<void> => undefined;
   return {
-    ...{ state, node_uuid: 'node-1', env: { wall_s: () => now, after: later, log: () => undefined } },
+    state,
+    node_uuid: 'node-1',
+    env: { wall_s: () => now, after: later, log: () => undefined },
     propose: async (proposed: Command) => void accept(state, proposed),
     drivers: {
       mirror: { withdrawn: async () => 0, close: done, lead: done, release: done, socketOf: () => '/gate' },

@@ -45,13 +45,18 @@ for (const cause of ['the loop', 'a backup'])
       },
     };
     const loop = createMirrorLoop({
-      ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
+      state,
+      node_uuid: 'node-1',
+      boot: 1,
+      mayStart: () => null,
       env: {
         after(ms: number, run: () => void) {
           const timer = setTimeout(run, ms);
           return () => clearTimeout(timer);
         },
-        ...{ now_ms: () => Date.now(), wall_s: () => now, log: () => undefined },
+        now_ms: () => Date.now(),
+        wall_s: () => now,
+        log: () => undefined,
       },
       drivers: {
         hypervisors: new Map([['fake', driver]]),

@@ -46,7 +46,10 @@ async function firstPass({ guests = [], meanwhile }: Scene): Promise<readonly st
     read: async () => new Uint8Array(1),
   };
   const loop = createStoppedLoop({
-    ...{ env, state, node_uuid: 'node-1', mayStart: () => null },
+    env,
+    state,
+    node_uuid: 'node-1',
+    mayStart: () => null,
     volumes: { inTurn: (_uuid: string, use: () => Promise<unknown>) => use() },
     drivers: {
       hypervisors: new Map([['kvm', { list: async () => guests }]]),

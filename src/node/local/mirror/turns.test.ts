@@ -4,7 +4,10 @@ import { type OutOfSyncInstance, whoseTurn } from './turns.ts';
 
 const gib = 1 << 30;
 const one = (instance: string, more: Partial<OutOfSyncInstance> = {}): OutOfSyncInstance => ({
-  ...{ instance, priority: 0, begun: false, left_bytes: gib },
+  instance,
+  priority: 0,
+  begun: false,
+  left_bytes: gib,
   ...more,
 });
 const turns = (...behind: readonly OutOfSyncInstance[]) => [...whoseTurn(behind)].sort().join('');

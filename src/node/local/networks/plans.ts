@@ -123,7 +123,12 @@ function networkPlan(
   const { dns_servers = [], dns_domain = default_dns_domain } = stored;
   const connection = state.get('groups', state.get('nodes', node_uuid)?.group ?? '')?.networks?.[uuid];
   return {
-    ...{ uuid, name, network, gateway, network6, gateway6 },
+    uuid,
+    name,
+    network,
+    gateway,
+    network6,
+    gateway6,
     mtu: stored.mtu ?? (vni === undefined ? null : default_overlay_mtu),
     mode: String(connection?.mode ?? ''),
     link: String(connection?.link ?? ''),

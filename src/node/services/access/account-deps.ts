@@ -42,7 +42,11 @@ export function accountDeps(member: Member, { users }: UsersFile): AccountDeps {
       () => false,
     );
   return {
-    ...{ env, state, seal, unseal, users },
+    env,
+    state,
+    seal,
+    unseal,
+    users,
     propose: (command) => propose(member, command),
     async read(stale_ok) {
       if (stale_ok && hasLeader() && (await isConfirmed())) return { state, stale_ms: null };

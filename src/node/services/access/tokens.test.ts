@@ -177,16 +177,16 @@ test('no resource serves a token whose rights are about something else', async (
     if (status !== 403) others.push(`${status} ${filled}`);
   }
   assert.deepEqual(others, [
-    ...[
-      '200 /',
-      '200 /2',
-      '200 /version',
-      '200 /2/features',
-      '200 /2/jobs',
-      '404 /2/jobs/1',
-      '400 /2/jobs/1/wait',
-    ],
-    ...['200 /2/query/node/fields', '404 /skein/v1/jobs/1/events', '200 /skein/v1/openapi.json'],
+    '200 /',
+    '200 /2',
+    '200 /version',
+    '200 /2/features',
+    '200 /2/jobs',
+    '404 /2/jobs/1',
+    '400 /2/jobs/1/wait',
+    '200 /2/query/node/fields',
+    '404 /skein/v1/jobs/1/events',
+    '200 /skein/v1/openapi.json',
   ]);
 });
 

@@ -24,7 +24,8 @@ function world(...targets: readonly ReturnType<typeof aTarget>[]) {
   const attempts: string[] = [];
   const newCourier = () =>
     new Courier({
-      ...{ env, gather_ms: 10_000 },
+      env,
+      gather_ms: 10_000,
       async send({ name }, alerts) {
         attempts.push(`${name} ${alerts.map(short).join('')}`);
         if (faults.get(name) === 'refuses') throw new Error('refused');
@@ -37,7 +38,10 @@ function world(...targets: readonly ReturnType<typeof aTarget>[]) {
     });
   let courier = newCourier();
   return {
-    ...{ state, faults, run, failures: () => courier.failures() },
+    state,
+    faults,
+    run,
+    failures: () => courier.failures(),
     newLeader() {
       courier = newCourier();
     },

@@ -38,7 +38,9 @@ export function createLeaderAlerts(
   }
 
   const courier = new Courier({
-    ...{ env, send, gather_ms },
+    env,
+    send,
+    gather_ms,
     record: ({ uuid }, serial, sent) =>
       propose({ type: 'alerts-delivered', time: env.wall_s(), uuid, serial, sent }),
   });
@@ -47,7 +49,9 @@ export function createLeaderAlerts(
     const facts = collector.now(true);
     const scale = timeScale(facts.cluster);
     const { raised, resolved, ...next } = review(memory, {
-      ...{ now_ms: env.now_ms(), wall_s: facts.wall_s, scale },
+      now_ms: env.now_ms(),
+      wall_s: facts.wall_s,
+      scale,
       findings: findProblems(facts),
       alerts: state.list('alerts'),
       isUndecided: (alert) => isUndecided(facts, alert),

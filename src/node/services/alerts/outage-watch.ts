@@ -49,7 +49,9 @@ export function createOutageWatch(
   }
 
   const courier = new Courier({
-    ...{ env, send, gather_ms: 0 },
+    env,
+    send,
+    gather_ms: 0,
     async record({ uuid }, serial) {
       if (outage) save({ ...outage, delivered: { ...outage.delivered, [uuid]: serial } });
     },

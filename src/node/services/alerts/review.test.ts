@@ -11,8 +11,16 @@ import { anAlert } from './testing/alerts.ts';
 import { isUndecided } from './undecided.ts';
 
 const warning: Finding = {
-  ...{ id: 'x', kind: 'node-unreachable', severity: 'warning', subject: { type: 'node', name: 'n' } },
-  ...{ text: '', detail: '', next: '', command: null, since: null, alert_after_s: 60 },
+  id: 'x',
+  kind: 'node-unreachable',
+  severity: 'warning',
+  subject: { type: 'node', name: 'n' },
+  text: '',
+  detail: '',
+  next: '',
+  command: null,
+  since: null,
+  alert_after_s: 60,
 };
 const critical: Finding = { ...warning, kind: 'node-lost', severity: 'critical', alert_after_s: 0 };
 const findings: Readonly<Record<string, Finding>> = {

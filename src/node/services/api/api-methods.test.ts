@@ -9,8 +9,17 @@ test('a host outside a cluster answers every cluster method with no-cluster', as
   const refusals = withoutCluster(() => null);
   const served = Object.keys(api_methods).filter((name) => !refusals.has(name));
   assert.deepEqual(served.sort(), [
-    ...['agent.stop', 'cluster.follow', 'cluster.init', 'cluster.join', 'cluster.leave', 'cluster.recover'],
-    ...['host.check', 'node.log', 'recover.look', 'recover.word', 'status'],
+    'agent.stop',
+    'cluster.follow',
+    'cluster.init',
+    'cluster.join',
+    'cluster.leave',
+    'cluster.recover',
+    'host.check',
+    'node.log',
+    'recover.look',
+    'recover.word',
+    'status',
   ]);
   for (const name of ['api-token.list', 'ha.what-if', 'usage', ...refusals.keys()])
     await assert.rejects(refusals.get(name)!({}, {} as ApiContext), { code: 'no-cluster' }, name);

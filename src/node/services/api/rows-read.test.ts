@@ -110,8 +110,14 @@ async function costs(others: number, apart: boolean): Promise<ReadonlyMap<string
   await run({ OP_ID: 'OP_NETWORK_ADD', network_name: 'lan', network: '10.0.0.0/24' });
   await run({ OP_ID: 'OP_NETWORK_CONNECT', ...lan, network_mode: 'bridged', network_link: 'br0' });
   await onWeb('CREATE', {
-    ...{ mode: 'create', os_type: 'noop', hypervisor: 'fake', pnode: first, start: false },
-    ...{ disk_template: 'sharedfile', disks: [{ size: 1024 }], nics: [] },
+    mode: 'create',
+    os_type: 'noop',
+    hypervisor: 'fake',
+    pnode: first,
+    start: false,
+    disk_template: 'sharedfile',
+    disks: [{ size: 1024 }],
+    nics: [],
   });
   await onWeb('SET_PARAMS', { nics: [['add', -1, { network: 'lan', ip: 'pool' }]] });
   await run({ OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: 'lan', gateway: '10.0.0.254' });
@@ -179,8 +185,14 @@ async function looks(others: number): Promise<ReadonlyMap<string, number>> {
   const found = new Map<string, number>();
   const look = async (what: string) => found.set(what, await rowsRead(() => env.advance(250)));
   const loop = createHaLoop({
-    ...{ env, machine: { state }, self_member: 1, self_boot: 1, term: 1, since_ms: env.now_ms() },
-    ...{ clocksOff: () => new Map(), votesAlone: () => false },
+    env,
+    machine: { state },
+    self_member: 1,
+    self_boot: 1,
+    term: 1,
+    since_ms: env.now_ms(),
+    clocksOff: () => new Map(),
+    votesAlone: () => false,
     isPowered: () => Promise.reject(new Error('nobody is to ask')),
     powerOff: () => Promise.reject(new Error('nobody is to be switched off')),
     granter: {

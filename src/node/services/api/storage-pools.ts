@@ -16,7 +16,10 @@ const unknown = { total_mib: null, free_mib: null };
 
 function localPools(cluster: Cluster, { name }: Node, report: LiveNode | undefined): StoragePoolRow[] {
   const row = (type: string, location: string, space: DiskSpace | undefined): StoragePoolRow => ({
-    ...{ type, location, node: name, problem: space?.disk_problem ?? null },
+    type,
+    location,
+    node: name,
+    problem: space?.disk_problem ?? null,
     ...(space && !space.disk_problem
       ? { total_mib: space.total_disk_mib, free_mib: space.free_disk_mib }
       : unknown),
@@ -77,7 +80,10 @@ export function backupTargetRows(state: StateView): readonly BackupTargetRow[] {
     const statuses = by_target.get(name) ?? [];
     const times = statuses.flatMap(({ success }) => success?.time ?? []);
     return {
-      ...{ name, kind, location, node: node && (state.get('nodes', node)?.name ?? node) },
+      name,
+      kind,
+      location,
+      node: node && (state.get('nodes', node)?.name ?? node),
       instances: statuses.length,
       failing: statuses.filter(lastBackupFailed).length,
       last_success: times.length > 0 ? Math.max(...times) : null,

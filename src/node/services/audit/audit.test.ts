@@ -127,7 +127,9 @@ test('recording returns despite an unusable disk, an older node and a hung node'
         member === 2 ? Promise.reject(new Error('unknown method')) : Promise.withResolvers().promise,
     },
     env: {
-      ...{ now_ms: () => 0, wall_s: () => 0, uuid: () => 'u' },
+      now_ms: () => 0,
+      wall_s: () => 0,
+      uuid: () => 'u',
       log: (_level: string, message: string) => logged.push(message),
       after(delay_ms: number, act: () => void) {
         const timer = setTimeout(act, delay_ms);

@@ -153,7 +153,12 @@ export function createFactCollector(member: Member): FactCollector {
     const leader = (led && nodes.find((node) => node.member === knownLeader(member))) || null;
     const connected = nodes.filter((node) => node === self || mesh.isUp(node.member));
     return {
-      ...{ state, cluster, self, leader, wall_s: env.wall_s(), jobs: jobs.now() },
+      state,
+      cluster,
+      self,
+      leader,
+      wall_s: env.wall_s(),
+      jobs: jobs.now(),
       voters: nodes
         .filter((node) => status.configuration.voters.includes(node.member))
         .sort((a, b) => a.member - b.member),
@@ -161,7 +166,9 @@ export function createFactCollector(member: Member): FactCollector {
       live: leader ? member.liveNodes() : new Map(),
       copies: member.copies(),
       held: leader ? member.repairHeld() : '',
-      ...{ stranded: null, certificates: new Map(), shared_directory: null },
+      stranded: null,
+      certificates: new Map(),
+      shared_directory: null,
     };
   }
 

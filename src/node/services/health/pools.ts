@@ -17,7 +17,9 @@ function poolsOfNode(facts: Facts, node: Node): readonly Pool[] {
   const report = reportOf(facts, node);
   if (report === undefined || !node.vm_capable) return [];
   const pool = (kind: Pool['kind'], label: string, space: DiskSpace): Pool => ({
-    ...{ kind, node, label },
+    kind,
+    node,
+    label,
     total_mib: space.total_disk_mib,
     free_mib: space.free_disk_mib,
   });
@@ -44,8 +46,11 @@ function sharedPools(facts: Facts): readonly Pool[] {
     spaces.filter(({ total_mib }) => total_mib > 0).map((one) => [one.location, one]),
   );
   return [...by_location.values()].map(({ location, total_mib, free_mib }) => ({
-    ...{ kind: 'shared', node: null, label: `shared storage ${location}` },
-    ...{ total_mib, free_mib },
+    kind: 'shared',
+    node: null,
+    label: `shared storage ${location}`,
+    total_mib,
+    free_mib,
   }));
 }
 

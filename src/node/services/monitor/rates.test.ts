@@ -10,7 +10,9 @@ import { guestRates, nodeRates } from './rates.ts';
 import { guestCounters, hostCounters } from './testing/counters.ts';
 
 const disk = (name: string, bytes: number, writes: number, write_s: number) => ({
-  ...{ disk: name, read_bytes: 0, written_bytes: bytes },
+  disk: name,
+  read_bytes: 0,
+  written_bytes: bytes,
   requests: { reads: 0, read_s: 0, flushes: 0, flush_s: 0, writes, write_s },
 });
 
@@ -23,8 +25,12 @@ test('a host’s rates come from the kernel’s files, and the time of guests is
   const before = reading('cpu  100 0 100 100 0 0 0 0 50 0', 10);
   const rates = nodeRates(before, reading('cpu  400 0 200 500 100 0 0 100 350 0', 30), 10);
   assert.partialDeepStrictEqual(rates, {
-    ...{ cpu_ratio: 0.4, iowait_ratio: 0.1, steal_ratio: 0.1, memory_used_bytes: 600 },
-    ...{ disk_read_bytes_per_s: 1_024, io_pressure_ratio: null },
+    cpu_ratio: 0.4,
+    iowait_ratio: 0.1,
+    steal_ratio: 0.1,
+    memory_used_bytes: 600,
+    disk_read_bytes_per_s: 1_024,
+    io_pressure_ratio: null,
   });
   assert.equal(nodeRates(undefined, before, 0).cpu_ratio, null);
 });
@@ -34,8 +40,12 @@ test('what the host receives on a tap is what the guest has sent', () => {
     'sk0123456789ab',
   )!;
   assert.deepEqual(guestTraffic([tap]), {
-    ...{ receive_bytes: 9_000, receive_packets: 9, receive_drops: 2 },
-    ...{ transmit_bytes: 500, transmit_packets: 5, transmit_drops: 1 },
+    receive_bytes: 9_000,
+    receive_packets: 9,
+    receive_drops: 2,
+    transmit_bytes: 500,
+    transmit_packets: 5,
+    transmit_drops: 1,
   });
 });
 
@@ -47,8 +57,14 @@ test('a guest’s rates cover the disks that both readings have', () => {
     disks: [disk('0', 3_000, 30, 2), disk('1', 9e9, 9e3, 9)],
   });
   assert.partialDeepStrictEqual(guestRates(before, now, 10), {
-    ...{ cpu_cores: 1, cpu_ratio: 0.5, steal_ratio: 0.1, disk_write_bytes_per_s: 200, disk_writes_per_s: 2 },
-    ...{ disk_write_latency_s: 0.05, disk_read_latency_s: null, net_receive_bytes_per_s: null },
+    cpu_cores: 1,
+    cpu_ratio: 0.5,
+    steal_ratio: 0.1,
+    disk_write_bytes_per_s: 200,
+    disk_writes_per_s: 2,
+    disk_write_latency_s: 0.05,
+    disk_read_latency_s: null,
+    net_receive_bytes_per_s: null,
   });
 });
 

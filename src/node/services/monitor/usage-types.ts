@@ -4,18 +4,36 @@
  */
 
 export const node_series = [
-  ...['cpu_ratio', 'iowait_ratio', 'steal_ratio', 'load1'],
-  ...['memory_total_bytes', 'memory_used_bytes', 'swap_used_bytes'],
-  ...['cpu_pressure_ratio', 'memory_pressure_ratio', 'io_pressure_ratio'],
-  ...['disk_read_bytes_per_s', 'disk_write_bytes_per_s'],
-  ...['net_receive_bytes_per_s', 'net_transmit_bytes_per_s'],
+  'cpu_ratio',
+  'iowait_ratio',
+  'steal_ratio',
+  'load1',
+  'memory_total_bytes',
+  'memory_used_bytes',
+  'swap_used_bytes',
+  'cpu_pressure_ratio',
+  'memory_pressure_ratio',
+  'io_pressure_ratio',
+  'disk_read_bytes_per_s',
+  'disk_write_bytes_per_s',
+  'net_receive_bytes_per_s',
+  'net_transmit_bytes_per_s',
 ] as const;
 
 export const instance_series = [
-  ...['cpu_cores', 'cpu_ratio', 'steal_ratio', 'memory_total_bytes', 'memory_used_bytes'],
-  ...['disk_read_bytes_per_s', 'disk_write_bytes_per_s', 'disk_reads_per_s', 'disk_writes_per_s'],
-  ...['disk_read_latency_s', 'disk_write_latency_s'],
-  ...['net_receive_bytes_per_s', 'net_transmit_bytes_per_s'],
+  'cpu_cores',
+  'cpu_ratio',
+  'steal_ratio',
+  'memory_total_bytes',
+  'memory_used_bytes',
+  'disk_read_bytes_per_s',
+  'disk_write_bytes_per_s',
+  'disk_reads_per_s',
+  'disk_writes_per_s',
+  'disk_read_latency_s',
+  'disk_write_latency_s',
+  'net_receive_bytes_per_s',
+  'net_transmit_bytes_per_s',
 ] as const;
 
 export const max_history_s = 86_400;

@@ -179,8 +179,11 @@ export const query_methods = {
    */
   query: clusterMethod({
     params: z.object({
-      ...{ resource: kind, names: names.optional(), fields: fields.optional() },
-      ...{ stale, ganeti },
+      resource: kind,
+      names: names.optional(),
+      fields: fields.optional(),
+      stale,
+      ganeti,
     }),
     access: (who, params, pass) =>
       params.resource === 'cluster'

@@ -13,8 +13,12 @@ import { type QueryWorld, UnknownNames } from './types.ts';
 
 type Guests = LiveNode['guests'];
 const guest = (uuid: string, state = 'running') => ({
-  ...{ name: uuid, uuid, epoch: 1, state },
-  ...{ memory_mib: 128, vcpus: 1 },
+  name: uuid,
+  uuid,
+  epoch: 1,
+  state,
+  memory_mib: 128,
+  vcpus: 1,
 });
 const reportOf = (guests: Guests, age_ms = 100): LiveNode => ({
   boot: 3,
@@ -111,14 +115,12 @@ test('cells say why there is no value: unknown field, no data, nothing there, no
     cells(worldOf([...two_nodes, ...add, ...more], live), 'instance', 'web', fields)?.slice(1, 3);
   const world = worldOf(add, { 'node-1': reportOf([guest('instance-web')]) });
   assert.deepEqual(cells(world, 'instance', 'web', fields), [
-    ...[
-      [0, 'web'],
-      [0, 128],
-      [0, true],
-      [0, 1024],
-      [3, null],
-      [1, null],
-    ],
+    [0, 'web'],
+    [0, 128],
+    [0, true],
+    [0, 1024],
+    [3, null],
+    [1, null],
   ]);
   assert.deepEqual(web({ 'node-1': reportOf([]) }), [
     [3, null],
@@ -193,7 +195,7 @@ test('a query needs live data only for fields that are, in its filter, too', () 
 });
 
 test('every field of every kind answers, with a status that fits its value', () => {
-  const nic = { ...{ uuid: 'nic-1', name: null, mac: 'aa:00:00:00:00:01' }, ip: null, network: null };
+  const nic = { uuid: 'nic-1', name: null, mac: 'aa:00:00:00:00:01', ip: null, network: null };
   const nics = [{ ...nic, nicparams: { mode: 'routed' } }];
   const reports = { 'node-1': reportOf([guest('instance-web')]), 'node-2': reportOf([guest('instance-db')]) };
   const world = worldOf(
@@ -221,8 +223,15 @@ test('every field of every kind answers, with a status that fits its value', () 
     plainRows(runQuery(world, 'instance', ['name', ...fields, 'colour'], ['==', 'name', 'web'])),
     [
       {
-        ...{ name: 'web', status: 'running', oper_ram: 128, 'be/memory': 256, vcpus: 1 },
-        ...{ 'nic.modes': ['routed'], nic_mode: 'routed', 'hv/acpi': true, 'hv/pae': null },
+        name: 'web',
+        status: 'running',
+        oper_ram: 128,
+        'be/memory': 256,
+        vcpus: 1,
+        'nic.modes': ['routed'],
+        nic_mode: 'routed',
+        'hv/acpi': true,
+        'hv/pae': null,
       },
     ],
   );

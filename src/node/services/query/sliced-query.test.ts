@@ -22,7 +22,11 @@ function setUp(count: number) {
     ...Array.from({ length: count }, (_, at) => instanceAdd(`i${at}`, 'sharedfile')),
   );
   const member = {
-    ...{ env, state, readBarrier: async () => undefined, liveNodes: () => new Map(), lags: () => new Map() },
+    env,
+    state,
+    readBarrier: async () => undefined,
+    liveNodes: () => new Map(),
+    lags: () => new Map(),
     replica: { status: () => ({ leader: 1, configuration: { voters: [1] } }) },
   };
   const handler = bindMethods(query_methods, member as unknown as Member).get('query2')!;

@@ -45,7 +45,10 @@ export interface Client {
 }
 
 const nobody = (cluster: ClusterApi): Client => ({
-  ...{ caller: null, name: null, cluster, stale_ms: null },
+  caller: null,
+  name: null,
+  cluster,
+  stale_ms: null,
   recheck: () => undefined,
 });
 

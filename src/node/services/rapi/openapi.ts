@@ -7,21 +7,35 @@ import { cookie_name } from './browser-guards.ts';
 import type { Resource } from './resource.ts';
 
 const flags = new Set([
-  ...['bulk', 'lock', 'force', 'dry-run', 'static', 'live', 'no_remember', 'nostartup', 'auto-promote'],
-  ...['ignore_size', 'ignore_secondaries', 'early_release', 'allocatable', 'kill'],
-  ...['allow_restart', 'offline'],
+  'bulk',
+  'lock',
+  'force',
+  'dry-run',
+  'static',
+  'live',
+  'no_remember',
+  'nostartup',
+  'auto-promote',
+  'ignore_size',
+  'ignore_secondaries',
+  'early_release',
+  'allocatable',
+  'kill',
+  'allow_restart',
+  'offline',
 ]);
 
 function parametersOf({ path, query }: Resource) {
   const in_path = [...path.matchAll(/\{(#?)(\w+)\}/g)].map(([, number, name]) => ({
-    ...{ name, in: 'path', required: true, schema: { type: number ? 'integer' : 'string' } },
+    name,
+    in: 'path',
+    required: true,
+    schema: { type: number ? 'integer' : 'string' },
   }));
   const in_query = query.map((name) => ({
-    ...{
-      name,
-      in: 'query',
-      schema: flags.has(name) ? { type: 'integer', enum: [0, 1] } : { type: 'string' },
-    },
+    name,
+    in: 'query',
+    schema: flags.has(name) ? { type: 'integer', enum: [0, 1] } : { type: 'string' },
   }));
   return [...in_path, ...in_query];
 }

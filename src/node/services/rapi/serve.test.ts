@@ -250,7 +250,10 @@ test('opcodes from address, query and body, by their names of now', async (t) =>
       [
         {
           OP_ID: 'OP_INSTANCE_CREATE',
-          ...{ instance_name: 'a', os_type: 'noop', hvparams: { usb_devices: 'a,b' }, dry_run: true },
+          instance_name: 'a',
+          os_type: 'noop',
+          hvparams: { usb_devices: 'a,b' },
+          dry_run: true,
         },
       ],
     ],
@@ -285,8 +288,12 @@ test('opcodes from address, query and body, by their names of now', async (t) =>
       [
         {
           OP_ID: 'OP_NODE_SET_PARAMS',
-          ...{ node_name: 'n', master_candidate: false, offline: false, drained: false },
-          ...{ force: true, auto_promote: false },
+          node_name: 'n',
+          master_candidate: false,
+          offline: false,
+          drained: false,
+          force: true,
+          auto_promote: false,
         },
       ],
     ],

@@ -23,7 +23,11 @@ export function typedRoute<Body = undefined, Result extends z.ZodType = z.ZodNul
 ): Resource {
   const [method, path] = line.split(' ') as [Method, string];
   return {
-    ...{ method, path, about, query, opcodes: [] },
+    method,
+    path,
+    about,
+    query,
+    opcodes: [],
     access: method === 'GET' ? 'read' : 'write',
     ...(body && { schema: () => z.toJSONSchema(body, { io: 'input' }) }),
     result: () => z.toJSONSchema(result ?? z.null()),

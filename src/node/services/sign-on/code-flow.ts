@@ -45,7 +45,11 @@ export function loginPage(
   const redirect_uri = new URL('/ui/sign-on', origin).href;
   const query = {
     ...Object.fromEntries(new URLSearchParams(auth_params)),
-    ...{ redirect_uri, state, nonce, scope: scopes, ...(prompt && { prompt }) },
+    redirect_uri,
+    state,
+    nonce,
+    scope: scopes,
+    ...(prompt && { prompt }),
     code_challenge: hash('sha256', verifier, 'base64url'),
     code_challenge_method: 'S256',
   };
@@ -73,7 +77,9 @@ export async function beginLogin(
     state_prefix,
   );
   const pending: PendingLogin = {
-    ...{ realm: name, realm_uuid: realm.uuid, redirect_uri },
+    realm: name,
+    realm_uuid: realm.uuid,
+    redirect_uri,
     expires: deps.env.wall_s() + flow_lifetime_s,
     challenge,
   };

@@ -63,7 +63,9 @@ export async function userOf(
     .filter((group) => groupName.safeParse(group).success);
   const granted = valid.filter((group) => hasAccess(state, { realm: realm.name, groups: [group] }));
   return {
-    ...{ subject, login, confirmed_at },
+    subject,
+    login,
+    confirmed_at,
     ...shownLogin(state, login),
     id: hash('sha256', JSON.stringify([realm.uuid, subject])),
     realm: realm.name,

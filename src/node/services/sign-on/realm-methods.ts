@@ -66,7 +66,11 @@ async function withChanges(
   });
   const sealed = secret ? await member.seal(secret) : null;
   const { data: realm, error } = realm_schema.safeParse({
-    ...{ name, uuid: old.uuid, revision: old.revision, ca, valid_s },
+    name,
+    uuid: old.uuid,
+    revision: old.revision,
+    ca,
+    valid_s,
     settings: Object.fromEntries(
       merged.filter(([key, value]) => value !== '' || !optional_settings.includes(key)),
     ),

@@ -8,17 +8,25 @@ import type { VerbName } from '../../verbs/node-verbs.ts';
 import { instanceCreate } from '../instance/create/instance-create.ts';
 
 const sending = {
-  ...{ OP_ID: 'OP_BACKUP_EXPORT', instance_name: 'web', mode: 'remote', remove_instance: true },
-  ...{
-    x509_key_name: ['key', 'd', 's'],
-    destination_x509_ca: 'cert',
-    target_node: [['h', 1, 'm', 'd', 's']],
-  },
+  OP_ID: 'OP_BACKUP_EXPORT',
+  instance_name: 'web',
+  mode: 'remote',
+  remove_instance: true,
+  x509_key_name: ['key', 'd', 's'],
+  destination_x509_ca: 'cert',
+  target_node: [['h', 1, 'm', 'd', 's']],
 };
 const arriving = {
-  ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'web', mode: 'remote-import', pnode: 'n1' },
-  ...{ disk_template: 'file', disks: [{ size: 64 }], nics: [], source_instance_name: 'web' },
-  ...{ source_handshake: [0, 'd', 's'], source_x509_ca: 'cert' },
+  OP_ID: 'OP_INSTANCE_CREATE',
+  instance_name: 'web',
+  mode: 'remote-import',
+  pnode: 'n1',
+  disk_template: 'file',
+  disks: [{ size: 64 }],
+  nics: [],
+  source_instance_name: 'web',
+  source_handshake: [0, 'd', 's'],
+  source_x509_ca: 'cert',
 };
 
 async function run(op: typeof sending | typeof arriving, failing: VerbName): Promise<FakeWorld> {

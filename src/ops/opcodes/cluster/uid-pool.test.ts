@@ -11,13 +11,15 @@ test('ranges come and go; instances and the feature level hold them', async () =
   const set = (more: object) => run('CLUSTER_SET_PARAMS', more);
   const add = (disk_template: string) =>
     run('INSTANCE_CREATE', {
-      ...{ instance_name: 'web', mode: 'create', disk_template, disks: [{ size: 128 }], nics: [] },
-      ...{
-        no_install: true,
-        pnode: 'n1',
-        hypervisor: 'kvm',
-        hvparams: { security_model: 'pool', sandbox: false },
-      },
+      instance_name: 'web',
+      mode: 'create',
+      disk_template,
+      disks: [{ size: 128 }],
+      nics: [],
+      no_install: true,
+      pnode: 'n1',
+      hypervisor: 'kvm',
+      hvparams: { security_model: 'pool', sandbox: false },
     });
   const lower = { type: 'cluster-set', time: 1, changes: { feature_level: 1 } } as const;
   await set({ enabled_hypervisors: ['fake', 'kvm'] });

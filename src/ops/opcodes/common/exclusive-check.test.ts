@@ -23,8 +23,15 @@ function begin(t: { after(end: () => unknown): void }) {
   };
   const create = (beparams: object, tags: readonly string[] = []) =>
     run({
-      ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'db', mode: 'create', disk_template: 'diskless' },
-      ...{ disks: [], nics: [], start: false, beparams, tags },
+      OP_ID: 'OP_INSTANCE_CREATE',
+      instance_name: 'db',
+      mode: 'create',
+      disk_template: 'diskless',
+      disks: [],
+      nics: [],
+      start: false,
+      beparams,
+      tags,
     });
   const tag = (kind: string, name: string, what: string) =>
     run({ OP_ID: 'OP_TAGS_SET', kind, name, tags: [`skein:${what}:exclusive`] });

@@ -6,8 +6,15 @@ import { ended, lead, settle } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
 
 const create = (more: Readonly<Record<string, unknown>> = {}): OpInput => ({
-  ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'web', mode: 'create', disk_template: 'plain' },
-  ...{ pnode: 'n1', os_type: 'noop', nics: [], disks: [{ adopt: 'old' }], ignore_ipolicy: true },
+  OP_ID: 'OP_INSTANCE_CREATE',
+  instance_name: 'web',
+  mode: 'create',
+  disk_template: 'plain',
+  pnode: 'n1',
+  os_type: 'noop',
+  nics: [],
+  disks: [{ adopt: 'old' }],
+  ignore_ipolicy: true,
   ...more,
 });
 

@@ -21,8 +21,16 @@ async function run(world: FakeWorld, ...ops: readonly OpInput[]): Promise<readon
 }
 
 const create = (instance_name: string, disk: object = {}): OpInput => ({
-  ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name, mode: 'create', disk_template: 'drbd', os_type: 'noop' },
-  ...{ disks: [{ size: 128, ...disk }], nics: [], pnode: 'n1', snode: 'n2', wait_for_sync: false },
+  OP_ID: 'OP_INSTANCE_CREATE',
+  instance_name,
+  mode: 'create',
+  disk_template: 'drbd',
+  os_type: 'noop',
+  disks: [{ size: 128, ...disk }],
+  nics: [],
+  pnode: 'n1',
+  snode: 'n2',
+  wait_for_sync: false,
 });
 
 test('only its own parameter enables real DRBD, which then has its own disk parameters', async () => {
@@ -48,8 +56,11 @@ test('only its own parameter enables real DRBD, which then has its own disk para
 
 test('drbd is another name for mirror until it is enabled', () => {
   const op = (name: string) => ({
-    ...{ disk_template: name, enabled_disk_templates: [name], os_type: 'drbd' },
-    ...{ ipolicy: { 'disk-templates': [name] }, instances: [{ disk_template: name }] },
+    disk_template: name,
+    enabled_disk_templates: [name],
+    os_type: 'drbd',
+    ipolicy: { 'disk-templates': [name] },
+    instances: [{ disk_template: name }],
   });
   assert.deepEqual(withOwnTemplates(op('drbd'), {}), op('mirror'));
   assert.deepEqual(withOwnTemplates(op('drbd'), { drbd_enabled: true }), op('drbd'));

@@ -39,8 +39,13 @@ for (const op of [
   { OP_ID: 'OP_INSTANCE_ACTIVATE_DISKS', wait_for_sync: true },
   { OP_ID: 'OP_INSTANCE_SET_PARAMS', disks: [['add', -1, { size: 64 }]] },
   {
-    ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'db', mode: 'create', os_type: 'noop' },
-    ...{ disk_template: 'mirror', disks: [{ size: 128 }], nics: [] },
+    OP_ID: 'OP_INSTANCE_CREATE',
+    instance_name: 'db',
+    mode: 'create',
+    os_type: 'noop',
+    disk_template: 'mirror',
+    disks: [{ size: 128 }],
+    nics: [],
   },
 ]) {
   test(`${op.OP_ID} ends when both copies count`, async () => {

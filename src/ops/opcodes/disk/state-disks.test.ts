@@ -17,8 +17,16 @@ async function led(): Promise<FakeWorld> {
 
 const create = (world: FakeWorld, given: Fields = {}) =>
   runOp(world, {
-    ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'vm', mode: 'create', hypervisor: 'kvm', pnode: 'n1' },
-    ...{ disk_template: 'sharedfile', disks: [{ size: 64 }], nics: [], no_install: true, start: false },
+    OP_ID: 'OP_INSTANCE_CREATE',
+    instance_name: 'vm',
+    mode: 'create',
+    hypervisor: 'kvm',
+    pnode: 'n1',
+    disk_template: 'sharedfile',
+    disks: [{ size: 64 }],
+    nics: [],
+    no_install: true,
+    start: false,
     ...given,
   });
 const modify = (world: FakeWorld, given: Fields) =>

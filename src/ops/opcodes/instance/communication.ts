@@ -75,8 +75,15 @@ export function networkCommands(ctx: RunContext, name: string): readonly Command
   const wrong = checkNetworkName(name);
   if (wrong !== null) throw wrongInput(`instance_communication_network: ${wrong}`);
   const network = {
-    ...{ uuid, name, tags: [], mac_prefix: '52:54:00', reserved: [communication_address] },
-    ...{ network: '169.254.0.0/16', gateway: null, network6: null, gateway6: null },
+    uuid,
+    name,
+    tags: [],
+    mac_prefix: '52:54:00',
+    reserved: [communication_address],
+    network: '169.254.0.0/16',
+    gateway: null,
+    network6: null,
+    gateway6: null,
   };
   return [{ type: 'network-add', time, network }, ...connections];
 }

@@ -137,8 +137,20 @@ export function asEntered(instance: Instance): Plan['instance'] {
   const { uuid, name, tags, primary_node, os, hypervisor, hvparams, beparams, osparams } = instance;
   const { osparams_private, admin_state, admin_state_source, disk_template, disks, nics } = instance;
   return {
-    ...{ uuid, name, tags, primary_node, os, hypervisor, hvparams, beparams, osparams },
-    ...{ admin_state, admin_state_source, disk_template, disks, nics },
+    uuid,
+    name,
+    tags,
+    primary_node,
+    os,
+    hypervisor,
+    hvparams,
+    beparams,
+    osparams,
+    admin_state,
+    admin_state_source,
+    disk_template,
+    disks,
+    nics,
     ...(osparams_private && { osparams_private }),
     ...(instance.project && { project: instance.project }),
     ...(instance.description && { description: instance.description }),

@@ -46,8 +46,15 @@ test('disks come, change and go, by index, name or uuid, one change after the ot
 test('a NIC keeps what a change does not name, but in another network neither its address nor its link', async () => {
   const world = led();
   const network = {
-    ...{ uuid: 'net-1', name: 'lan', network: '192.0.2.0/24', gateway: null, network6: null, gateway6: null },
-    ...{ mac_prefix: null, reserved: [], tags: [] },
+    uuid: 'net-1',
+    name: 'lan',
+    network: '192.0.2.0/24',
+    gateway: null,
+    network6: null,
+    gateway6: null,
+    mac_prefix: null,
+    reserved: [],
+    tags: [],
   };
   world.apply({ type: 'network-add', time: 1, network });
   const nicparams = { mode: 'bridged', link: 'br-lan', vlan: '' };

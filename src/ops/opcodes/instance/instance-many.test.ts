@@ -8,7 +8,11 @@ import { ended, lead, runOp, settle } from '../../testing/harness.ts';
 import { opcodes } from '../registry.ts';
 
 const one: Omit<OpInput, 'OP_ID'> = {
-  ...{ instance_name: 'web', disk_template: 'diskless', disks: [], nics: [], no_install: true },
+  instance_name: 'web',
+  disk_template: 'diskless',
+  disks: [],
+  nics: [],
+  no_install: true,
 };
 
 /** A node has room for one. */
@@ -122,8 +126,12 @@ test('mirrored disks go to another group one copy after the other', async () => 
   assert.deepEqual(disk().in_sync, [node_uuid(1)]);
   const { epoch: if_disk_epoch } = disk();
   world.apply({
-    ...{ type: 'mirror-in-sync', time: 1, uuid: 'inst-web', if_epoch: 1 },
-    ...{ disk: 'disk-web', if_disk_epoch },
+    type: 'mirror-in-sync',
+    time: 1,
+    uuid: 'inst-web',
+    if_epoch: 1,
+    disk: 'disk-web',
+    if_disk_epoch,
   });
   await settle(world, () => ended(world, job));
   assert.equal(world.job(job).status, 'success', JSON.stringify(world.job(job).ops));

@@ -82,8 +82,16 @@ test("a new DRBD disk does not get one of Ganeti's ports", async () => {
   const world = ganetiWorld();
   assert.match(await run(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', drbd_first_port: 14_999 }), /^success/);
   const create = (instance_name: string): OpInput => ({
-    ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name, mode: 'create', disk_template: 'drbd', os_type: 'noop' },
-    ...{ disks: [{ size: 128 }], nics: [], pnode: 'n2', snode: 'n3', wait_for_sync: false },
+    OP_ID: 'OP_INSTANCE_CREATE',
+    instance_name,
+    mode: 'create',
+    disk_template: 'drbd',
+    os_type: 'noop',
+    disks: [{ size: 128 }],
+    nics: [],
+    pnode: 'n2',
+    snode: 'n3',
+    wait_for_sync: false,
   });
   assert.match(await run(world, create('first')), /^success/);
   assert.equal(world.state.list('disks')[0]!.logical_id[2], 14_999);

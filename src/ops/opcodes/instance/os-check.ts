@@ -41,7 +41,12 @@ export function onlyAtCreation(os: string): OpError {
 export async function checkOs(ctx: RunContext, facts: InstanceFacts, os: string): Promise<void> {
   const { hypervisor, disk_template, owner, node_name, name } = facts;
   const { problems, os_problem, os_untrusted } = await ctx.step('check', owner.node, 'node.check', {
-    ...{ hypervisor, disk_template, os, memory_mib: 0, hvparams: {}, nics: [] },
+    hypervisor,
+    disk_template,
+    os,
+    memory_mib: 0,
+    hvparams: {},
+    nics: [],
   });
   if (os_problem) throw osRefused(node_name, os_problem);
   if (os_untrusted) throw onlyAtCreation(os);

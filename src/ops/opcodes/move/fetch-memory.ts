@@ -56,7 +56,12 @@ export async function fetchMemory(
   const text = `part of its memory was lost on the way from node ${from.name}; ended by job ${ctx.job}`;
   const [owner] = await ctx.commit('own-anew', [
     {
-      ...{ type: 'instance-owner', time: ctx.wall(), uuid, if_epoch: to.epoch, node: to.node, boot: to.boot },
+      type: 'instance-owner',
+      time: ctx.wall(),
+      uuid,
+      if_epoch: to.epoch,
+      node: to.node,
+      boot: to.boot,
       evidence: { kind: 'stopped', text },
     },
   ]);

@@ -199,8 +199,11 @@ function opsFor(
   const { name: instance_name, uuid: instance_uuid } = instance;
   const named = { instance_name, instance_uuid };
   const copyTo = (node: Node): OpInput => ({
-    ...{ OP_ID: 'OP_INSTANCE_REPLACE_DISKS', ...named, mode: 'replace_new_secondary' },
-    ...{ remote_node: node.name, remote_node_uuid: node.uuid },
+    OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
+    ...named,
+    mode: 'replace_new_secondary',
+    remote_node: node.name,
+    remote_node_uuid: node.uuid,
     ...(early_release && { early_release }),
   });
   if (instance.forthcoming) return [anyMoveOp(how, instance, target, true), copyTo(second)];

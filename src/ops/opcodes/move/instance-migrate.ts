@@ -198,8 +198,13 @@ async function failOverInstead(
 ): Promise<{ readonly restarted: string } | null> {
   await ctx.log(`${failover}; failing over instead`, restarts ? 'warning' : 'message');
   await instanceFailover.run(ctx, {
-    ...{ instance, target, ignore_ipolicy, shutdown_timeout: 120 },
-    ...{ skein_repair: false, allow_restart: true, ignore_consistency: false },
+    instance,
+    target,
+    ignore_ipolicy,
+    shutdown_timeout: 120,
+    skein_repair: false,
+    allow_restart: true,
+    ignore_consistency: false,
   });
   return restarts ? { restarted: failover } : null;
 }
@@ -535,7 +540,10 @@ function needsOf(
   { guest, platform }: NodeVerbs['instance.describe']['result'],
 ): Needs {
   const check = {
-    ...{ hypervisor: facts.hypervisor, disk_template: facts.disk_template, os: '', memory_mib },
+    hypervisor: facts.hypervisor,
+    disk_template: facts.disk_template,
+    os: '',
+    memory_mib,
     hvparams: { ...guest.hvparams },
     ...(platform && { platform }),
     nics,
@@ -565,7 +573,9 @@ async function goOn(ctx: RunContext, { facts, target }: Plan, { epoch }: Owner):
     'warning',
   );
   await ctx.step('restart-clear', target.uuid, 'instance.cleanup', {
-    ...{ instance: uuid, name: instance_name, hypervisor },
+    instance: uuid,
+    name: instance_name,
+    hypervisor,
   });
   await startGuest(ctx, facts, target.uuid, epoch, { hvparams: {}, paused: false, undo: false });
   return arrived;

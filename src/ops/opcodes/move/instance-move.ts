@@ -202,7 +202,11 @@ async function copyDisks(
   const text = `stopped, and ${mib} MiB copied from node ${facts.node_name}, by job ${ctx.job}`;
   const [given] = await ctx.commit('owner', [
     {
-      ...{ type: 'instance-owner', time: ctx.wall(), uuid, if_epoch: owner.epoch, ...to },
+      type: 'instance-owner',
+      time: ctx.wall(),
+      uuid,
+      if_epoch: owner.epoch,
+      ...to,
       evidence: { kind: 'migrated', text },
     },
     ...dropOldCopies(ctx, old_copies),

@@ -52,8 +52,15 @@ test('a move asks the other node for the links that its own group has', async ()
   world.apply({ type: 'group-add', time: 1, group: fresh });
   world.apply({ type: 'node-set', time: 1, uuid: node_uuid(3), changes: { group: 'group-2' } });
   const network = {
-    ...{ uuid: 'net-1', name: 'lan', network: '192.0.2.0/24', gateway: null, network6: null, gateway6: null },
-    ...{ mac_prefix: null, reserved: [], tags: [] },
+    uuid: 'net-1',
+    name: 'lan',
+    network: '192.0.2.0/24',
+    gateway: null,
+    network6: null,
+    gateway6: null,
+    mac_prefix: null,
+    reserved: [],
+    tags: [],
   };
   world.apply({ type: 'network-add', time: 1, network });
   for (const [uuid, link] of [
@@ -61,7 +68,10 @@ test('a move asks the other node for the links that its own group has', async ()
     ['group-2', 'br-there'],
   ] as const)
     world.apply({
-      ...{ type: 'network-connect', time: 1, uuid: 'net-1', group: uuid },
+      type: 'network-connect',
+      time: 1,
+      uuid: 'net-1',
+      group: uuid,
       nicparams: { mode: 'bridged', link, vlan: '' },
     });
   const nic = { uuid: 'nic-1', name: null, mac: 'aa:00:00:00:00:01', ip: 'pool', nicparams: {} };

@@ -96,7 +96,12 @@ test('a hold that is replayed keeps its recorded reason, however this release wo
   const step = world.state.list('steps').find(({ name }) => name.startsWith('hold-'))!;
   const committed: unknown[] = [];
   const ctx = {
-    ...{ job, op: 0, state: world.state, wall: () => 9, log: async () => null, until: async () => true },
+    job,
+    op: 0,
+    state: world.state,
+    wall: () => 9,
+    log: async () => null,
+    until: async () => true,
     commit: async (_name: string, commands: readonly unknown[]) => committed.push(...commands),
   };
   await holdJob(ctx as unknown as RunContext, step.name.replace('hold-', ''), 'another wording');

@@ -57,8 +57,13 @@ test('what is up is migrated, by jobs of one submission that are not waited for'
 
 test('target, mode and what else Ganeti sends are handed on, or taken', async () => {
   const { world, children, status, result } = await outcome({
-    ...{ mode: 'non-live', live: null, target_node: 'n3', target_node_uuid: null },
-    ...{ ignore_ipolicy: true, allow_runtime_changes: true, iallocator: 'hail' },
+    mode: 'non-live',
+    live: null,
+    target_node: 'n3',
+    target_node_uuid: null,
+    ignore_ipolicy: true,
+    allow_runtime_changes: true,
+    iallocator: 'hail',
   });
   assert.equal(status, 'success', JSON.stringify(result));
   for (const { ops } of children) {

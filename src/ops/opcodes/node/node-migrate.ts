@@ -79,7 +79,8 @@ function makePlan(
   const ops = up.map(
     ({ name: instance_name, uuid: instance_uuid }): OpInput => ({
       OP_ID: 'OP_INSTANCE_MIGRATE',
-      ...{ instance_name, instance_uuid },
+      instance_name,
+      instance_uuid,
       ...to,
       ...given.options,
     }),

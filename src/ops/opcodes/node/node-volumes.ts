@@ -27,7 +27,10 @@ function rowsOf(node: string, { groups }: LvmReport) {
     .flatMap(({ name: vg, volumes }) =>
       volumes.flatMap(({ name: volume, size_mib, parts, in_pool }) =>
         (parts.length === 0 ? [in_pool || '-'] : parts.map(({ device }) => device)).map((phys) => ({
-          ...{ node, phys, vg, name: volume },
+          node,
+          phys,
+          vg,
+          name: volume,
           size: Math.floor(size_mib),
         })),
       ),

@@ -24,7 +24,10 @@ const kept = optional(integer(0, 10_000), 0);
 const parse = parser({
   instance_name: name,
   target: name,
-  ...{ keep_last: kept, keep_daily: kept, keep_weekly: kept, keep_monthly: kept },
+  keep_last: kept,
+  keep_daily: kept,
+  keep_weekly: kept,
+  keep_monthly: kept,
   timezone: optional(name, 'UTC'),
   preview: optional(flag, false),
   /** Nothing is pruned unless the instance with this UUID still has the name. Schedules set it. */

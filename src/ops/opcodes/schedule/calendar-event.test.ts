@@ -11,9 +11,24 @@ test('a calendar event runs when systemd would run it', {
   skip: !existsSync(analyze) && 'needs systemd',
 }, () => {
   for (const given of [
-    ...['mon..fri 02:00', '*-*-* 02:00', '02:00:00', 'Saturday..Sunday', 'Wed, 17:48', '*:0/15', '2,22:30'],
-    ...['mon..wed,fri 8..17/4,22:5/20', 'sat *-1..7 15:00', '*-*~01', 'Fri *-*~07/1 3:00', '*-02/3-01'],
-    ...['quarterly', 'semiannually', 'yearly', 'minutely', 'daily UTC', 'Mon..Sun 04:00 Asia/Tokyo'],
+    'mon..fri 02:00',
+    '*-*-* 02:00',
+    '02:00:00',
+    'Saturday..Sunday',
+    'Wed, 17:48',
+    '*:0/15',
+    '2,22:30',
+    'mon..wed,fri 8..17/4,22:5/20',
+    'sat *-1..7 15:00',
+    '*-*~01',
+    'Fri *-*~07/1 3:00',
+    '*-02/3-01',
+    'quarterly',
+    'semiannually',
+    'yearly',
+    'minutely',
+    'daily UTC',
+    'Mon..Sun 04:00 Asia/Tokyo',
   ]) {
     let now_s = 1_800_000_000;
     const args = ['calendar', '--iterations=9', `--base-time=@${now_s}`, given];

@@ -18,8 +18,13 @@ test('times are read as people write them', () => {
     '*/15 8-18 * * 1-5',
   ];
   assert.deepEqual(given.map(cronOf), [
-    ...['30 2 * * *', '5 2 * * *', '0 23 * * sat,sun', '0 18 * * mon-fri'],
-    ...['0 0 * * *', '0 * * * *', '*/15 8-18 * * 1-5'],
+    '30 2 * * *',
+    '5 2 * * *',
+    '0 23 * * sat,sun',
+    '0 18 * * mon-fri',
+    '0 0 * * *',
+    '0 * * * *',
+    '*/15 8-18 * * 1-5',
   ]);
   for (const text of ['25:00', 'someday 02:30', '* * * * * *', '2027-01-01T00:00', 'constructor', ''])
     assert.throws(() => cronOf(text), /expected a time such as/, text);

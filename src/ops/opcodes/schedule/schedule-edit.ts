@@ -28,7 +28,10 @@ const settings_params = {
   all: nullable(flag),
   tags: nullable(listOf(name, 64)),
   groups: nullable(listOf(name, 64)),
-  ...{ keep_last: kept, keep_daily: kept, keep_weekly: kept, keep_monthly: kept },
+  keep_last: kept,
+  keep_daily: kept,
+  keep_weekly: kept,
+  keep_monthly: kept,
   parallel: nullable(integer(1, 16)),
   paused: nullable(flag),
 };

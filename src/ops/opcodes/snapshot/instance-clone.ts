@@ -97,7 +97,13 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
   const disk_template = given.create.disk_template ?? instance.disk_template;
   const create = recordedSettings({
     ...given.create,
-    ...{ hypervisor, hvparams, beparams, osparams, osparams_private, tags, disk_template },
+    hypervisor,
+    hvparams,
+    beparams,
+    osparams,
+    osparams_private,
+    tags,
+    disk_template,
     project: instance.project ?? null,
     skein_description: instance.description ?? null,
     os_type: os === '' ? null : os,

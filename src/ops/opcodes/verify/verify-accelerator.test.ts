@@ -21,7 +21,10 @@ test('emulation in a lab or by choice is no fault, and an older agent does not s
   assert.deepEqual(verifyAccelerator(state, node, { accelerator: lab, guests }), []);
   assert.deepEqual(verifyAccelerator(state, node, { guests }), []);
   const chosen = stateWith(...three_nodes, instanceAdd('web1'), {
-    ...{ type: 'instance-set', time: now, uuid: 'instance-web1', if_epoch: null },
+    type: 'instance-set',
+    time: now,
+    uuid: 'instance-web1',
+    if_epoch: null,
     changes: { hvparams: { kvm_flag: 'disabled' } },
   });
   assert.deepEqual(verifyAccelerator(chosen, node, { accelerator: { ...broken, accel: 'kvm' }, guests }), []);

@@ -150,8 +150,14 @@ test('a file that is left over on shared storage is named once, one of a host fo
   const state = stateWith(...three_nodes);
   const { file_storage_dir, shared_file_storage_dir } = state.list('cluster')[0]!;
   const report: NodeVerifyReport = {
-    ...{ guests: [], missing_disks: [], hypervisors: {}, free_mib: {}, version: '1', wall_time: now },
-    ...{ applied_index: 1, state_hash_at: { index: 1, hash: '' } },
+    guests: [],
+    missing_disks: [],
+    hypervisors: {},
+    free_mib: {},
+    version: '1',
+    wall_time: now,
+    applied_index: 1,
+    state_hash_at: { index: 1, hash: '' },
     orphan_files: [`${file_storage_dir}/own`, `${shared_file_storage_dir}/common`],
   };
   const reports = [1, 2].map((n) => ({ uuid: `node-${n}`, name: `node${n}`, report, problem: '' }));
@@ -165,12 +171,21 @@ test('a wrong clock, another version, another state and guests that do not belon
   const state = stateWith(...three_nodes, instanceAdd('web1'), up);
   const web1 = { name: 'web1', uuid: 'instance-web1', epoch: 1, state: 'running' };
   const well: NodeVerifyReport = {
-    ...{ guests: [], missing_disks: [], orphan_files: [], hypervisors: {}, free_mib: {} },
-    ...{ version: '1', wall_time: now + 150, applied_index: 1, state_hash_at: { index: 1, hash: 'a' } },
+    guests: [],
+    missing_disks: [],
+    orphan_files: [],
+    hypervisors: {},
+    free_mib: {},
+    version: '1',
+    wall_time: now + 150,
+    applied_index: 1,
+    state_hash_at: { index: 1, hash: 'a' },
   };
   const found = (second: Partial<NodeVerifyReport>) => {
     const reports = [{ guests: [web1] }, second].map((own, at) => ({
-      ...{ uuid: `node-${at + 1}`, name: `node${at + 1}`, problem: '' },
+      uuid: `node-${at + 1}`,
+      name: `node${at + 1}`,
+      problem: '',
       report: { ...well, ...own },
     }));
     return verifyNodes(state, reports, now).flatMap(([, code, , name]) =>

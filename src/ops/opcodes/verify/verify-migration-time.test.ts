@@ -9,7 +9,9 @@ function warning(sizes_gib: readonly number[], changes = {}, template = 'diskles
     { type: 'cluster-set', time: now, changes: { enabled_hypervisors: ['fake', 'kvm'], ...cluster } },
     ...sizes_gib.map((gib, at) =>
       instanceAdd(`web${at}`, template, {
-        ...{ hypervisor: 'kvm', nics: [], beparams: { maxmem: gib * 1024, minmem: 128 } },
+        hypervisor: 'kvm',
+        nics: [],
+        beparams: { maxmem: gib * 1024, minmem: 128 },
         ...changes,
       }),
     ),

@@ -17,9 +17,22 @@ function storeExport({
   const { name, os, hypervisor, hvparams, beparams, osparams, tags, disk_template } = instance!;
   const disks = instance!.disks.map((id) => state.get('disks', id)!);
   node.backups.set(String(args.name ?? name), {
-    ...{ version: 1, time: 1, name, os, hypervisor, hvparams, beparams, osparams, tags, disk_template },
+    version: 1,
+    time: 1,
+    name,
+    os,
+    hypervisor,
+    hvparams,
+    beparams,
+    osparams,
+    tags,
+    disk_template,
     nics: instance!.nics.map(({ mac, ip, nicparams }) => ({
-      ...{ name: null, mac, ips: ip === null ? [] : [ip], network: null, nicparams },
+      name: null,
+      mac,
+      ips: ip === null ? [] : [ip],
+      network: null,
+      nicparams,
     })),
     disks: disks.map(({ uuid: id, size, mode, name: disk_name, params }) => ({
       uuid: id,

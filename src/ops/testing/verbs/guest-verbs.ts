@@ -113,7 +113,9 @@ export const guest_verbs = {
       throw new NodeCallError('failed', `${String(args.instance)} does not run on ${uuid}`);
     node.sent.set(instance.uuid, Number(args.epoch));
     return {
-      ...{ total_ms: 7, stood_ms: 5, sent_bytes: 1_000_000 },
+      total_ms: 7,
+      stood_ms: 5,
+      sent_bytes: 1_000_000,
       ...(args.limits.capabilities.includes(postcopy_capability) ? { postcopy: true } : {}),
       ...(node.disks_failed === true ? { differs: true } : {}),
     };

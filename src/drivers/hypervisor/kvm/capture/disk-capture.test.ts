@@ -84,7 +84,16 @@ async function rig(t: TestContext, { hvparams = {}, tmpfs = '', roles = [] as Di
     assert.equal(await qmp('human-monitor-command', { 'command-line': line }), '');
   }
   return {
-    ...{ driver, newDriver, guest, name, disks, replica, dir, scratch_dir, qmp, io },
+    driver,
+    newDriver,
+    guest,
+    name,
+    disks,
+    replica,
+    dir,
+    scratch_dir,
+    qmp,
+    io,
     write: (disk: number, byte: number, at: string, length = '4k') =>
       io(disk, `write -P ${byte} ${at} ${length}`),
     async capture(

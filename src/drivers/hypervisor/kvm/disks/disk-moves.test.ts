@@ -33,7 +33,12 @@ async function rig(t: TestContext) {
   const qmp = (command: string, args?: Record<string, unknown>) =>
     withMonitor(guestFiles(source.dir, name), 5_000, (client) => client.execute(command, args, 5_000));
   return {
-    ...{ ...sides, name, old, moves, volume, qmp },
+    ...sides,
+    name,
+    old,
+    moves,
+    volume,
+    qmp,
     async copy(from: readonly GuestDisk[], to: readonly GuestDisk[]): Promise<void> {
       await moves.begin(name, new Map(from.map(({ uuid }, at) => [uuid, to[at]!])));
       await waitFor('the copy', 20_000, async () => (await moves.progress(name)).ready);

@@ -33,7 +33,10 @@ async function start(t: TestContext) {
   const disk = { path, uuid, mode: 'rw' } as const;
   const job = async () => (await mirror.jobs(name))[0]!;
   return {
-    ...{ source, files, serve, job },
+    source,
+    files,
+    serve,
+    job,
     secondary: await serve(size_bytes),
     plugUnmirrored: () => hotplug.plug(name, { disks: [disk], nics: [] }),
     plug: () =>

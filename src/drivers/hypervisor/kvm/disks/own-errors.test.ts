@@ -75,11 +75,16 @@ async function stopped(
     argv: [
       'qemu-storage-daemon',
       // With a slow replica, a busy guest almost always has a write in flight.
-      ...['--object', `throttle-group,id=slow,x-iops-write=${busy ? 10 : 0}`],
-      ...['--blockdev', `driver=file,node-name=file,filename=${replica}`],
-      ...['--blockdev', 'driver=throttle,node-name=disk,throttle-group=slow,file=file'],
-      ...['--nbd-server', `addr.type=unix,addr.path=${socket}`],
-      ...['--export', `type=nbd,id=e,node-name=disk,name=${uuid},writable=on,writethrough=on`],
+      '--object',
+      `throttle-group,id=slow,x-iops-write=${busy ? 10 : 0}`,
+      '--blockdev',
+      `driver=file,node-name=file,filename=${replica}`,
+      '--blockdev',
+      'driver=throttle,node-name=disk,throttle-group=slow,file=file',
+      '--nbd-server',
+      `addr.type=unix,addr.path=${socket}`,
+      '--export',
+      `type=nbd,id=e,node-name=disk,name=${uuid},writable=on,writethrough=on`,
     ],
   });
   const driver = createKvmDriver({ run_dir: join(dir, 'run'), keeper, network: new Map(), accel: 'tcg' });

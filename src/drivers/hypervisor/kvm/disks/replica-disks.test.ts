@@ -6,7 +6,9 @@ import type { QmpClient } from '../qmp.ts';
 import { beginReplicas, replicasOf, withRenewed } from './replica-disks.ts';
 
 const mirrored = (uuid: string): GuestDisk => ({
-  ...{ uuid, path: `/${uuid}`, mode: 'rw' },
+  uuid,
+  path: `/${uuid}`,
+  mode: 'rw',
   mirror: { socket: '/gate', size_bytes: 1, epoch: 3, even: true },
 });
 

@@ -8,8 +8,12 @@ import { tpmFiles } from './tpm-files.ts';
 
 /** Only code in System Management Mode may write the variables. OVMF cannot resume from S3 in that mode. */
 const secure_boot = [
-  ...['-machine', 'smm=on', '-global', 'driver=cfi.pflash01,property=secure,value=on'],
-  ...['-global', 'ICH9-LPC.disable_s3=1'],
+  '-machine',
+  'smm=on',
+  '-global',
+  'driver=cfi.pflash01,property=secure,value=on',
+  '-global',
+  'ICH9-LPC.disable_s3=1',
 ];
 
 /** A guest cannot flush flash memory, so each write is flushed. Only `-drive` can ask for that. */
@@ -18,16 +22,22 @@ function flash(role: DiskRole, node: Readonly<Record<string, unknown>>): readonl
   const mode = (cache as { readonly direct: boolean }).direct ? 'directsync' : 'writethrough';
   return [
     ...(role === 'secure_boot' ? secure_boot : []),
-    ...['-drive', `if=pflash,unit=0,format=raw,readonly=on,file=${ovmfFiles(role).code}`],
-    ...['-drive', `if=pflash,unit=1,cache=${mode},file=json:${escaped(JSON.stringify(options))}`],
+    '-drive',
+    `if=pflash,unit=0,format=raw,readonly=on,file=${ovmfFiles(role).code}`,
+    '-drive',
+    `if=pflash,unit=1,cache=${mode},file=json:${escaped(JSON.stringify(options))}`,
   ];
 }
 
 /** QEMU waits until the relay has connected. */
 function tpm(directory: string): readonly string[] {
   return [
-    ...['-chardev', `socket,id=tpm-control,path=${escaped(tpmFiles(directory).control)},server=on,wait=on`],
-    ...['-tpmdev', 'emulator,id=tpm0,chardev=tpm-control', '-device', 'tpm-tis,id=dev-tpm,tpmdev=tpm0'],
+    '-chardev',
+    `socket,id=tpm-control,path=${escaped(tpmFiles(directory).control)},server=on,wait=on`,
+    '-tpmdev',
+    'emulator,id=tpm0,chardev=tpm-control',
+    '-device',
+    'tpm-tis,id=dev-tpm,tpmdev=tpm0',
   ];
 }
 

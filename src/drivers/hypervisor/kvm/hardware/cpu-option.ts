@@ -8,8 +8,15 @@ import { flag, str } from './guest-devices.ts';
  * Running guests depend on this list, so another list needs another parameter value.
  */
 const enlightenments = [
-  ...['hv-relaxed', 'hv-vapic', 'hv-spinlocks=0x1fff', 'hv-time', 'hv-vpindex'],
-  ...['hv-runtime', 'hv-synic', 'hv-stimer', 'hv-ipi'],
+  'hv-relaxed',
+  'hv-vapic',
+  'hv-spinlocks=0x1fff',
+  'hv-time',
+  'hv-vpindex',
+  'hv-runtime',
+  'hv-synic',
+  'hv-stimer',
+  'hv-ipi',
 ];
 
 /** Empty means QEMU's default. Only KVM implements the enlightenments. */

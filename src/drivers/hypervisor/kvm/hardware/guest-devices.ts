@@ -191,7 +191,11 @@ export function nicParts(
   };
   if (tap === null) return { netdev: { type: 'user', id }, device };
   const netdev = {
-    ...{ type: 'tap', id, ifname: tap, script: 'no', downscript: 'no' },
+    type: 'tap',
+    id,
+    ifname: tap,
+    script: 'no',
+    downscript: 'no',
     ...(queues && { queues }),
     // The guest sees this: without the header, its NIC offers no offloading.
     ...(likeGaneti(hvparams) && !flag(hvparams, 'vnet_hdr', true) && { vnet_hdr: false }),

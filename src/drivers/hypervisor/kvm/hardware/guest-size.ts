@@ -74,9 +74,11 @@ export function sizeArguments(guest: GuestSpec): readonly string[] {
   const most_mib = mostMemoryMib(guest);
   const slots = most_mib === 0 ? '' : `,slots=${module_slots},maxmem=${most_mib}M`;
   return [
-    ...['-smp', `${guest.vcpus}${topology.join('')}`],
+    '-smp',
+    `${guest.vcpus}${topology.join('')}`,
     ...fixedQueues(guest),
-    ...['-m', `size=${bootMemoryMib(guest)}M${slots}`],
+    '-m',
+    `size=${bootMemoryMib(guest)}M${slots}`,
     ...modulesOf(guest).flatMap((module) => {
       const { backend, device } = moduleParts(guest, module);
       return ['-object', JSON.stringify(backend), '-device', JSON.stringify(device)];

@@ -146,8 +146,12 @@ describe('virtual hardware', {
     assert.deepEqual(
       devices.filter((device) => /^(ide-|floppy|isa-par|piix3-usb)|VGA| 0[2-9]\.0$/.test(device)),
       [
-        ...['ide-cd ide.1 0', 'ide-cd ide.1 1', 'lsi53c895a 05.0', 'qemu-xhci 02.0'],
-        ...['virtio-balloon-pci 04.0', 'virtio-serial-pci 03.0'],
+        'ide-cd ide.1 0',
+        'ide-cd ide.1 1',
+        'lsi53c895a 05.0',
+        'qemu-xhci 02.0',
+        'virtio-balloon-pci 04.0',
+        'virtio-serial-pci 03.0',
       ],
     );
   });

@@ -24,8 +24,16 @@ const default_devices = '-usb -parallel null -drive if=floppy -drive if=ide,inde
 
 /** Parameters whose devices differ between the revisions. */
 const revised = [
-  ...['kvm_extra', 'cdrom_image_path', 'cdrom2_image_path', 'floppy_image_path', 'soundhw'],
-  ...['usb_mouse', 'usb_devices', 'use_guest_agent', 'vnc_bind_address', 'spice_bind'],
+  'kvm_extra',
+  'cdrom_image_path',
+  'cdrom2_image_path',
+  'floppy_image_path',
+  'soundhw',
+  'usb_mouse',
+  'usb_devices',
+  'use_guest_agent',
+  'vnc_bind_address',
+  'spice_bind',
 ];
 
 /** Whether revision 1 can describe the hardware of revision 2 for this guest. */

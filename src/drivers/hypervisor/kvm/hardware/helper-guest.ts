@@ -3,11 +3,18 @@ import type { GuestSpec } from '../../types.ts';
 import { escaped } from './guest-devices.ts';
 
 const helper_params = {
-  ...{ kernel_path: '', initrd_path: '', kvm_extra: '', usb_devices: '' },
+  kernel_path: '',
+  initrd_path: '',
+  kvm_extra: '',
+  usb_devices: '',
   // There is none: so the instance's disks have no place in the boot order.
-  ...{ boot_order: 'cdrom', cdrom_image_path: '', cdrom2_image_path: '', floppy_image_path: '' },
+  boot_order: 'cdrom',
+  cdrom_image_path: '',
+  cdrom2_image_path: '',
+  floppy_image_path: '',
   // It must be able to power off, and its image needs a slot before the disks.
-  ...{ acpi: true, kvm_pci_reservations: 12 },
+  acpi: true,
+  kvm_pci_reservations: 12,
 };
 
 /** A helper boots with the BIOS, and must not reach the instance's variables or TPM. */
@@ -22,7 +29,11 @@ export const asBooted = (guest: GuestSpec): GuestSpec =>
 export function helperDisk({ helper }: GuestSpec): readonly string[] {
   if (!helper) return [];
   return [
-    ...['-drive', `if=none,id=helper,format=raw,snapshot=on,file=${escaped(helper.image)}`],
-    ...['-device', 'virtio-blk-pci,drive=helper,bootindex=0', '-boot', 'strict=on'],
+    '-drive',
+    `if=none,id=helper,format=raw,snapshot=on,file=${escaped(helper.image)}`,
+    '-device',
+    'virtio-blk-pci,drive=helper,bootindex=0',
+    '-boot',
+    'strict=on',
   ];
 }

@@ -39,8 +39,12 @@ async function setUp(t: TestContext) {
     t.after(() => keeper.close());
     const make = (): KvmDriver =>
       createKvmDriver({
-        ...{ run_dir, keeper, network: new Map([['user', user]]), accel: 'tcg' },
-        ...{ unplug_timeout_ms: 300, live_emulated: true },
+        run_dir,
+        keeper,
+        network: new Map([['user', user]]),
+        accel: 'tcg',
+        unplug_timeout_ms: 300,
+        live_emulated: true,
       });
     return { files: (name: string) => guestFiles(run_dir, name), make };
   };

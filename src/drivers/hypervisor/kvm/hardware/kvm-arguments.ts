@@ -137,7 +137,8 @@ function cdrom(params: Params, { index, path, driver }: Cdrom, position?: object
     ...(path === ''
       ? []
       : ['-blockdev', JSON.stringify({ ...imageSource(path), 'node-name': node, 'read-only': true })]),
-    ...['-device', JSON.stringify({ ...device, ...position })],
+    '-device',
+    JSON.stringify({ ...device, ...position }),
   ];
 }
 
@@ -291,11 +292,19 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
   const { qemu, guest } = input;
   const attached = { ...input, guest: { ...guest, disks: guest.disks.filter(({ role }) => !role) } };
   return [
-    ...[qemu, '-name', `guest=${escaped(guest.name)},debug-threads=on`, '-uuid', guest.uuid],
-    ...['-no-user-config', '-S', '-msg', 'timestamp=on'],
+    qemu,
+    '-name',
+    `guest=${escaped(guest.name)},debug-threads=on`,
+    '-uuid',
+    guest.uuid,
+    '-no-user-config',
+    '-S',
+    '-msg',
+    'timestamp=on',
     ...machine(guest.hvparams),
     ...processor(input),
-    ...['-rtc', flag(guest.hvparams, 'use_localtime', false) ? 'base=localtime' : 'base=utc'],
+    '-rtc',
+    flag(guest.hvparams, 'use_localtime', false) ? 'base=localtime' : 'base=utc',
     ...(str(guest.hvparams, 'reboot_behavior', 'reboot') === 'exit' ? ['-no-reboot'] : []),
     ...kernel(input),
     ...channels(input),

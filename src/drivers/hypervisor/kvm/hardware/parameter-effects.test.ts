@@ -41,7 +41,11 @@ async function host(t: TestContext) {
   const ask = async (command: string, args?: Record<string, unknown>) =>
     JSON.stringify(await withMonitor(files, 10_000, (client) => client.execute(command, args)));
   return {
-    ...{ dir, driver, files, image, ask },
+    dir,
+    driver,
+    files,
+    image,
+    ask,
     info: (what: string) => ask('human-monitor-command', { 'command-line': `info ${what}` }),
     async start(hvparams: GuestSpec['hvparams'], more: Partial<GuestSpec> = {}) {
       await driver.stop(name, 0);
@@ -57,8 +61,20 @@ async function credentials(dir: string): Promise<void> {
   const make = (who: string, ...more: string[]) =>
     run(
       'openssl',
-      ...['req', '-x509', '-nodes', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256'],
-      ...['-subj', `/CN=${who}`, '-keyout', at(`${who}-key`), '-out', at(`${who}-cert`), ...more],
+      'req',
+      '-x509',
+      '-nodes',
+      '-newkey',
+      'ec',
+      '-pkeyopt',
+      'ec_paramgen_curve:P-256',
+      '-subj',
+      `/CN=${who}`,
+      '-keyout',
+      at(`${who}-key`),
+      '-out',
+      at(`${who}-cert`),
+      ...more,
     );
   await make('ca');
   await make('server', '-CA', at('ca-cert'), '-CAkey', at('ca-key'), '-addext', 'basicConstraints=CA:FALSE');
@@ -76,12 +92,13 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
       ['q35', 'paravirtual', 'virtio-blk-pci'],
     ] as const) {
       await start({
-        ...{ machine_version, cdrom_disk_type, cdrom_image_path: image, use_guest_agent: true },
-        ...{
-          floppy_image_path: image,
-          boot_order: 'floppy',
-          usb_devices: 'keyboard host:fffe:0001',
-        },
+        machine_version,
+        cdrom_disk_type,
+        cdrom_image_path: image,
+        use_guest_agent: true,
+        floppy_image_path: image,
+        boot_order: 'floppy',
+        usb_devices: 'keyboard host:fffe:0001',
       });
       const tree = await info('qtree');
       const wanted = [`dev: ${cdrom}`, 'dev: floppy', 'dev: usb-kbd', 'vendorid = 65534'];
@@ -170,8 +187,11 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
     assert.equal((await start({ vnc_bind_address: 'lo', vnc_tls: true })).screen_port, 5900);
     assert.match(await ask('query-vnc'), /vencrypt\+tls\+none/);
     await start({
-      ...{ vnc_bind_address: '::1', vnc_password_file: join(dir, 'secret') },
-      ...{ vnc_tls: true, vnc_x509_path: dir, vnc_x509_verify: true },
+      vnc_bind_address: '::1',
+      vnc_password_file: join(dir, 'secret'),
+      vnc_tls: true,
+      vnc_x509_path: dir,
+      vnc_x509_verify: true,
     });
     assert.match(await ask('query-vnc'), /vencrypt\+x509\+vnc/);
     assert.equal(await ask('qom-get', { path: 'vnctls', property: 'verify-peer' }), 'true');
@@ -183,9 +203,13 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
     await assert.rejects(start(tls), /spice\.pem/);
     await credentials(dir);
     const { screen_port } = await start({
-      ...{ ...tls, spice_password_file: join(dir, 'secret'), spice_tls_ciphers: 'HIGH:-DES' },
-      ...{ spice_image_compression: 'quic', spice_jpeg_wan_compression: 'never' },
-      ...{ spice_zlib_glz_wan_compression: 'always', spice_streaming_video: 'filter' },
+      ...tls,
+      spice_password_file: join(dir, 'secret'),
+      spice_tls_ciphers: 'HIGH:-DES',
+      spice_image_compression: 'quic',
+      spice_jpeg_wan_compression: 'never',
+      spice_zlib_glz_wan_compression: 'always',
+      spice_streaming_video: 'filter',
     });
     const { auth, port } = JSON.parse(await ask('query-spice'));
     assert.deepEqual([auth, port, await readFile(files.password, 'utf8')], ['spice', undefined, 'word']);

@@ -46,8 +46,10 @@ export function hotplugBridge(params: Params): readonly string[] {
   const slot = bridge_slots.find((each) => !claimedSlots(params).includes(each)) ?? bridge_slots[0]!;
   return [
     // This is off by default in machine types before 6.1.
-    ...['-global', 'ICH9-LPC.acpi-pci-hotplug-with-bridge-support=on'],
-    ...['-device', `pci-bridge,id=${bridge_id},${bridge_options},bus=pcie.0,addr=${slot.toString(16)}`],
+    '-global',
+    'ICH9-LPC.acpi-pci-hotplug-with-bridge-support=on',
+    '-device',
+    `pci-bridge,id=${bridge_id},${bridge_options},bus=pcie.0,addr=${slot.toString(16)}`,
   ];
 }
 

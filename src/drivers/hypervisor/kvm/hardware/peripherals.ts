@@ -20,7 +20,8 @@ export function floppy(params: Params): readonly string[] {
   if (path === '') return [];
   const boot = bootIndex(params, 'floppy', 0);
   return [
-    ...['-drive', `if=floppy,format=raw,readonly=on,file=${escaped(path)}`],
+    '-drive',
+    `if=floppy,format=raw,readonly=on,file=${escaped(path)}`,
     ...(boot === null ? [] : ['-global', `isa-fdc.bootindexA=${boot}`]),
   ];
 }
@@ -29,7 +30,8 @@ export function sound(params: Params): readonly string[] {
   const cards = soundCards(str(params, 'soundhw')).map((name) => sound_cards[name]!);
   if (cards.length === 0) return [];
   return [
-    ...['-audiodev', `${params['spice_bind'] ? 'spice' : 'none'},id=audio0`],
+    '-audiodev',
+    `${params['spice_bind'] ? 'spice' : 'none'},id=audio0`,
     ...cards.flatMap((card) =>
       card.length === 0
         ? ['-machine', 'pcspk-audiodev=audio0']
@@ -39,8 +41,10 @@ export function sound(params: Params): readonly string[] {
 }
 
 const port = (controller: string, id: string, name: string, chardev: string): readonly string[] => [
-  ...['-chardev', `${chardev},id=${id}`],
-  ...['-device', `virtserialport,bus=${controller}.0,chardev=${id},name=${name}`],
+  '-chardev',
+  `${chardev},id=${id}`,
+  '-device',
+  `virtserialport,bus=${controller}.0,chardev=${id},name=${name}`,
 ];
 
 const guestAgentPort = (params: Params, controller: string, socket: string): readonly string[] =>

@@ -37,7 +37,9 @@ async function setUp(t: TestContext) {
   const [here, there] = [side('a'), side('b')];
   t.after(() => rm(dir, { recursive: true }));
   return {
-    ...{ here, there, dir },
+    here,
+    there,
+    dir,
     async disk(uuid: string) {
       await writeFile(join(dir, uuid), Buffer.alloc(1 << 20));
       return { path: join(dir, uuid), mode: 'rw', uuid } as const;
@@ -114,8 +116,12 @@ test('after an agent died in the middle of a change, nothing is added twice or f
 test('on q35, SCSI disks and CD-ROMs keep their IDs and NICs their slots in a copy', { skip }, async (t) => {
   const { here, there, start, migrate, disk } = await setUp(t);
   const hvparams = {
-    ...{ machine_version: 'q35', q35_hotplug: true, scsi_controller_type: 'virtio-scsi-pci' },
-    ...{ disk_type: 'scsi-hd', cdrom_disk_type: 'scsi-cd', cdrom_image_path: (await disk('cd')).path },
+    machine_version: 'q35',
+    q35_hotplug: true,
+    scsi_controller_type: 'virtio-scsi-pci',
+    disk_type: 'scsi-hd',
+    cdrom_disk_type: 'scsi-cd',
+    cdrom_image_path: (await disk('cd')).path,
   };
   await start({ hvparams, disks: [await disk('first'), await disk('second')], nics: [nicSpec()] });
   const revision = async () => (await here.driver.describe(name)).hvparams['hardware_revision'];

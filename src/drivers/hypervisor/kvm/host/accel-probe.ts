@@ -30,34 +30,37 @@ const marker = 'ACCELERATOR WORKS';
 /** The command line that boots the sector at `image` under `accel`; QEMU exits by itself when it has printed. */
 export function probeArguments(qemu: string, accel: 'kvm' | 'tcg', image: string): readonly string[] {
   return [
-    ...[
-      qemu,
-      '-nodefaults',
-      '-no-user-config',
-      '-display',
-      'none',
-      '-machine',
-      'pc',
-      '-m',
-      '4',
-      '-accel',
-      accel,
-      // As guests get it: some hosts have a /dev/kvm that runs a plain processor at a crawl and not this one.
-      ...(accel === 'kvm' ? ['-cpu', 'host'] : []),
-    ],
-    ...['-serial', 'stdio', '-monitor', 'none', '-device', 'isa-debug-exit,iobase=0xf4,iosize=0x04'],
-    ...[
-      '-blockdev',
-      JSON.stringify({
-        driver: 'file',
-        'node-name': 'f0',
-        filename: image,
-        'read-only': true,
-        locking: 'off',
-      }),
-    ],
-    ...['-blockdev', JSON.stringify({ driver: 'raw', 'node-name': 'd0', file: 'f0', 'read-only': true })],
-    ...['-device', 'virtio-blk-pci,drive=d0,bootindex=0,romfile='],
+    qemu,
+    '-nodefaults',
+    '-no-user-config',
+    '-display',
+    'none',
+    '-machine',
+    'pc',
+    '-m',
+    '4',
+    '-accel',
+    accel,
+    // As guests get it: some hosts have a /dev/kvm that runs a plain processor at a crawl and not this one.
+    ...(accel === 'kvm' ? ['-cpu', 'host'] : []),
+    '-serial',
+    'stdio',
+    '-monitor',
+    'none',
+    '-device',
+    'isa-debug-exit,iobase=0xf4,iosize=0x04',
+    '-blockdev',
+    JSON.stringify({
+      driver: 'file',
+      'node-name': 'f0',
+      filename: image,
+      'read-only': true,
+      locking: 'off',
+    }),
+    '-blockdev',
+    JSON.stringify({ driver: 'raw', 'node-name': 'd0', file: 'f0', 'read-only': true }),
+    '-device',
+    'virtio-blk-pci,drive=d0,bootindex=0,romfile=',
   ];
 }
 

@@ -11,8 +11,16 @@ export interface CpuModel {
  * `pcid`, which makes one of them cheaper, and huge pages of 1 GiB. Each can be added to any model.
  */
 const optional_flags = [
-  ...['amd-ssbd', 'amd-stibp', 'ibpb', 'md-clear', 'pcid'],
-  ...['pdpe1gb', 'spec-ctrl', 'ssbd', 'stibp', 'virt-ssbd'],
+  'amd-ssbd',
+  'amd-stibp',
+  'ibpb',
+  'md-clear',
+  'pcid',
+  'pdpe1gb',
+  'spec-ctrl',
+  'ssbd',
+  'stibp',
+  'virt-ssbd',
 ];
 
 /** A flag of each x86-64 level from 2 to 4. Operating systems require a level, so it counts more than other flags. */

@@ -53,7 +53,8 @@ function trialOptions(hvparams: Params, accel: Accel): readonly string[] {
   const extra = extraOptions(str(hvparams, 'kvm_extra')).findLast(({ name }) => name === '-cpu')?.value;
   const cpu = extra ?? cpuOption(hvparams, accel);
   return [
-    ...['-machine', str(hvparams, 'machine_version', 'pc')],
+    '-machine',
+    str(hvparams, 'machine_version', 'pc'),
     ...acceleratorOption(accel),
     ...(cpu === '' ? [] : ['-cpu', cpu]),
   ];

@@ -101,11 +101,24 @@ async function copyWindow(copy: Copy, disk: BlankDisk, offset: number, size: num
   const window = `driver=raw,offset=${offset},size=${size}`;
   const server = `file.server.type=inet,file.server.host=${escaped(endpoint.host)},file.server.port=${endpoint.disks_port}`;
   const argv = [
-    ...['qemu-img', 'convert', '--object', key, '-n', '--target-is-zero', '-S', '64k', '-W'],
+    'qemu-img',
+    'convert',
+    '--object',
+    key,
+    '-n',
+    '--target-is-zero',
+    '-S',
+    '64k',
+    '-W',
     // The guest writes past the page cache, which could therefore hold old data.
-    ...['--force-share', '-T', 'none', '-t', 'writethrough'],
+    '--force-share',
+    '-T',
+    'none',
+    '-t',
+    'writethrough',
     ...(mib_s > 0 ? ['-r', `${mib_s}M`] : []),
-    ...['--image-opts', '--target-image-opts'],
+    '--image-opts',
+    '--target-image-opts',
     `${window},file.driver=host_device,file.filename=${escaped(disk.path)}`,
     `${window},file.driver=nbd,${server},file.export=${disk.name},file.tls-creds=key`,
   ];

@@ -37,8 +37,18 @@ const ended_statuses: ReadonlySet<string | undefined> = new Set([
 ]);
 const known_statuses: ReadonlySet<string | undefined> = new Set([
   ...ended_statuses,
-  ...['setup', 'active', 'pre-switchover', 'device', 'wait-unplug', 'cancelling', 'failing'],
-  ...['postcopy-device', 'postcopy-active', 'postcopy-paused', 'postcopy-recover-setup', 'postcopy-recover'],
+  'setup',
+  'active',
+  'pre-switchover',
+  'device',
+  'wait-unplug',
+  'cancelling',
+  'failing',
+  'postcopy-device',
+  'postcopy-active',
+  'postcopy-paused',
+  'postcopy-recover-setup',
+  'postcopy-recover',
 ]);
 
 /** A status that a newer QEMU has added never counts as an end. */

@@ -27,12 +27,20 @@ async function replica(
   const socket = `${image}.sock`;
   await copyFile(path, image);
   await keeper.spawn({
-    ...{ name: `export/${uuid}`, tag: '', env: {}, cwd: '/', log_file: `${image}.log`, protected: false },
+    name: `export/${uuid}`,
+    tag: '',
+    env: {},
+    cwd: '/',
+    log_file: `${image}.log`,
+    protected: false,
     argv: [
       daemon!,
-      ...['--blockdev', `driver=file,node-name=disk,filename=${image}`],
-      ...['--nbd-server', `addr.type=unix,addr.path=${socket}`],
-      ...['--export', `type=nbd,id=e,node-name=disk,name=${uuid},writable=on`],
+      '--blockdev',
+      `driver=file,node-name=disk,filename=${image}`,
+      '--nbd-server',
+      `addr.type=unix,addr.path=${socket}`,
+      '--export',
+      `type=nbd,id=e,node-name=disk,name=${uuid},writable=on`,
     ],
   });
   await waitFor('the export', 20_000, async () => existsSync(socket));

@@ -38,7 +38,10 @@ async function setUp(t: TestContext): Promise<Rig> {
   const warnings: string[] = [];
   const restart = () =>
     createKvmDriver({
-      ...{ run_dir: join(dir, 'run'), keeper, network: new Map(), accel: 'tcg' },
+      run_dir: join(dir, 'run'),
+      keeper,
+      network: new Map(),
+      accel: 'tcg',
       onWarning: (text) => warnings.push(text),
     });
   return { driver: restart(), warnings, restart };

@@ -25,9 +25,13 @@ const guest = (
     ...given
   }: Partial<Omit<CpuGuest, 'held' | 'masks'>> & { held?: string; masks?: string },
 ): CpuGuest => ({
-  ...{ vcpus: 2, memory_mib: 1000, exclusive: null },
+  vcpus: 2,
+  memory_mib: 1000,
+  exclusive: null,
   ...given,
-  ...{ name, held: list(held), masks: masks.split(':').map((mask) => list(mask).filter((cpu) => cpu < 16)) },
+  name,
+  held: list(held),
+  masks: masks.split(':').map((mask) => list(mask).filter((cpu) => cpu < 16)),
 });
 
 const roomy = () => ({ total: 8000, free: 8000 });

@@ -47,7 +47,9 @@ async function host(t: TestContext) {
   const files = guestFiles(dir, name);
   const proc = async (path: string) => `/proc/${(await keeper.list())[0]!.pid}/${path}`;
   return {
-    ...{ dir, driver, files },
+    dir,
+    driver,
+    files,
     status: async () => readFile(await proc('status'), 'utf8'),
     /** The path by which the test reaches what QEMU has at `path`. */
     inside: (path: string) => proc(`root${path}`),

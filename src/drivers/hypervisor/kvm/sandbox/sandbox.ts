@@ -115,8 +115,22 @@ export async function prepareSandbox(
   const steps = [...first.steps, ...own.before, ['bind', files.directory, own.to], ...rest.steps];
   return [
     // As a slave, the namespace follows the host's later mounts, and keeps no file system busy that the host unmounts.
-    ...[unshare, '--mount', '--propagation', 'slave', '/bin/sh', '-c', launch_script, 'sandbox'],
-    ...[root, pidFile(files), ...steps.flat(), '--', String(uid), String(gid), groups.join(','), files.jail],
+    unshare,
+    '--mount',
+    '--propagation',
+    'slave',
+    '/bin/sh',
+    '-c',
+    launch_script,
+    'sandbox',
+    root,
+    pidFile(files),
+    ...steps.flat(),
+    '--',
+    String(uid),
+    String(gid),
+    groups.join(','),
+    files.jail,
   ];
 }
 

@@ -14,7 +14,10 @@ const step = (waited_s, { is_urgent = false, justifies_restart = true, ...rest }
   nextStep(
     {
       cut_off: { reason: '', is_urgent, justifies_restart },
-      ...{ waited_ms: 1000 * waited_s, may_migrate: true, may_fail_over: true, jobs: [] },
+      waited_ms: 1000 * waited_s,
+      may_migrate: true,
+      may_fail_over: true,
+      jobs: [],
       ...rest,
     },
     10_000,

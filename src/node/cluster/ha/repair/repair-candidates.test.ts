@@ -51,7 +51,8 @@ function drawn(seed: number) {
     const word = { boot: 1, by: 'somebody', time: 1, text: '' };
     const troubles: readonly Partial<Node>[] = [
       ...([{ health: 'lost' }, { health: 'returning' }, { returns: 'drained' }, { boot: 2 }] as const),
-      ...[{ offline: true, word }, { ailing: { since: 1, text: 'smoke' } }],
+      { offline: true, word },
+      { ailing: { since: 1, text: 'smoke' } },
     ];
     nodes.set(name, aNode(name, { boot: 1, ...(seldom(0.3) && pick(...troubles)) }));
   }
@@ -72,8 +73,12 @@ function drawn(seed: number) {
     const guests = owned
       .filter(() => !seldom())
       .map(({ uuid, name }) => ({
-        ...{ uuid, name, epoch: seldom() ? 0 : 1, state: seldom() ? 'shutdown' : 'running' },
-        ...{ memory_mib: 1, vcpus: 1 },
+        uuid,
+        name,
+        epoch: seldom() ? 0 : 1,
+        state: seldom() ? 'shutdown' : 'running',
+        memory_mib: 1,
+        vcpus: 1,
       }));
     const ended = owned.filter(() => seldom(0.3)).map(({ uuid }) => ({ uuid, epoch: 1 }));
     const mirrors = owned
@@ -87,7 +92,8 @@ function drawn(seed: number) {
     const copies = seldom() ? [owner.node] : [owner.node, second];
     const mirror = { nodes: copies, in_sync: seldom(0.2) ? [owner.node] : copies, epoch: 1, since: 1 };
     tables.disks.put(`d-${name}`, {
-      ...{ ...aDisk(name, name, 1), dev_type: disk_template },
+      ...aDisk(name, name, 1),
+      dev_type: disk_template,
       ...(disk_template === 'mirror' && { mirror: { ...mirror, ...(seldom(0.1) && { own_failed: true }) } }),
     });
     tables.instances.touch(uuid);
@@ -121,8 +127,17 @@ function drawn(seed: number) {
       (): Attempt => ({ job: 1, count: 1, state: pick('running', 'started', 'failed'), at_ms: at_ms() }),
     );
     const world: HaWorld = {
-      ...{ now_ms, leader_since_ms: 0, wall_s: 100_000, ha, cluster, groups: [aGroup()], heard, live },
-      ...{ nodes: [...nodes.values()], instances: tables.instances.list(), disks: tables.disks.list() },
+      now_ms,
+      leader_since_ms: 0,
+      wall_s: 100_000,
+      ha,
+      cluster,
+      groups: [aGroup()],
+      heard,
+      live,
+      nodes: [...nodes.values()],
+      instances: tables.instances.list(),
+      disks: tables.disks.list(),
       unseen: new Map(seldom() ? [[`u-${pick(...names)}`, true]] : []),
       busy: new Set(some(() => true).keys()),
       failures: failuresOf(attempts),

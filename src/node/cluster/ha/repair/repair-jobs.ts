@@ -119,7 +119,10 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
     const job = await submit(instance, repairOp(state, action), reason, count);
     if (job === null) return;
     attempts.set(instance, {
-      ...{ job, count, state: 'running', at_ms: env.now_ms() },
+      job,
+      count,
+      state: 'running',
+      at_ms: env.now_ms(),
       ...(action.type === 'start' && { is_in_place: true }),
       ...(goes_elsewhere ? { left: node } : before?.left !== undefined && { left: before.left }),
     });

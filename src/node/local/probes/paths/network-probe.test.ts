@@ -19,7 +19,10 @@ function host(listen = '/ip4/0.0.0.0/tcp/1820'): (seen: Partial<PeerNetworks>) =
   return async (seen) => {
     const networks = { primary: true, secondary: true, has_secondary_worked: false, ...seen };
     const probe = createNetworkProbe({
-      ...{ env: createTestEnv(), node_uuid: 'u-n1', options: { listen: [listen] }, drivers: { paths: {} } },
+      env: createTestEnv(),
+      node_uuid: 'u-n1',
+      options: { listen: [listen] },
+      drivers: { paths: {} },
       state: sceneState({ nodes: [1, 2, 3].map(nodeOf) }),
       mesh: { isStanding: () => true, networksTo: () => networks, testNetworks: () => undefined },
       records: {

@@ -51,7 +51,9 @@ async function twoNodes(t: TestContext, changes: Partial<Node> = {}, instances: 
   };
   const [probe] = ['u-n1', 'u-n2'].map((node_uuid) =>
     createPortProbe({
-      ...{ state, node_uuid, env: createTestEnv() },
+      state,
+      node_uuid,
+      env: createTestEnv(),
       drivers: { paths: { ports }, keeper: { list: async () => [] } },
       mesh: {
         isUp: () => true,

@@ -21,12 +21,10 @@ function probeOf(template, count, changes = {}) {
     return { exists: host.has(uuid), path: uuid };
   }
   const probe = startProbe({
-    ...{
-      state,
-      node_uuid: 'u-n2',
-      mesh: { handle: () => undefined },
-      measures: { requireProgram: async () => '' },
-    },
+    state,
+    node_uuid: 'u-n2',
+    mesh: { handle: () => undefined },
+    measures: { requireProgram: async () => '' },
     drivers: {
       hypervisors: new Map([['fake', { capabilities, validate: () => undefined }]]),
       storage: new Map([[template, { capabilities, info }]]),

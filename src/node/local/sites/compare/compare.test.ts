@@ -15,8 +15,14 @@ const none: Needs = { networks: [], groups: [], projects: [], schedules: [] };
 const needs = (version: number): Needs => ({
   networks: [
     {
-      ...{ name: 'office', network: '10.1.0.0/24', gateway: '10.1.0.1', network6: null, gateway6: null },
-      ...{ overlay: true, reserved: [], services: { firewall: ['base'], mtu: 1_400 + version } },
+      name: 'office',
+      network: '10.1.0.0/24',
+      gateway: '10.1.0.1',
+      network6: null,
+      gateway6: null,
+      overlay: true,
+      reserved: [],
+      services: { firewall: ['base'], mtu: 1_400 + version },
     },
   ],
   groups: [
@@ -27,8 +33,15 @@ const needs = (version: number): Needs => ({
   projects: [{ name: 'shop', quota: version === 1 ? { vcpus: 4 } : { memory: 64 }, networks: ['office'] }],
   schedules: [
     {
-      ...{ name: 'nightly', target: 'nas', cron: '0 2 * * *', timezone: 'UTC', tags: [], groups: [] },
-      ...{ keep: { last: version, daily: 0, weekly: 0, monthly: 0 }, parallel: 1, paused: false },
+      name: 'nightly',
+      target: 'nas',
+      cron: '0 2 * * *',
+      timezone: 'UTC',
+      tags: [],
+      groups: [],
+      keep: { last: version, daily: 0, weekly: 0, monthly: 0 },
+      parallel: 1,
+      paused: false,
     },
   ],
 });

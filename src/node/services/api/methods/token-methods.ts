@@ -84,7 +84,10 @@ export const token_methods = {
         .list('tokens')
         .filter((token) => token.used_by === '' && isValidNow(state, 'join-token', token, env.wall_s()));
       const tokens = open.map(({ id, expires, group, master_capable, vm_capable }) => ({
-        ...{ id, expires, master_capable, vm_capable },
+        id,
+        expires,
+        master_capable,
+        vm_capable,
         group: state.get('groups', group)?.name ?? group,
       }));
       return { tokens };

@@ -85,7 +85,9 @@ export const user_methods = {
         .filter((session) => isValidNow(member.state, 'session', session, member.env.wall_s()));
       const sessions_of = Map.groupBy(open, ({ user }) => user);
       const users = member.state.list('users').map(({ name, uuid, rights, totp }) => ({
-        ...{ name, uuid, rights },
+        name,
+        uuid,
+        rights,
         totp: totp !== null,
         sessions: sessions_of.get(name)?.length ?? 0,
       }));

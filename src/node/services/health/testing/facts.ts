@@ -32,7 +32,11 @@ export function factsOf(scene: Scene = {}): Facts {
   });
   const state = sceneState({ cluster, nodes, instances, disks, jobs });
   return {
-    ...{ cluster, wall_s: now_s, held: '', certificates: new Map(), shared_directory: null },
+    cluster,
+    wall_s: now_s,
+    held: '',
+    certificates: new Map(),
+    shared_directory: null,
     state,
     jobs: instanceJobs(state),
     self: nodes.find(({ name }) => name === self)!,

@@ -3,15 +3,30 @@ import { good, type Status, status_codes, worstOf } from './report.ts';
 
 const failed_states = ['StandAlone', 'Disconnecting', 'TearDown'];
 const reconnecting_states = [
-  ...['Unconnected', 'Timeout', 'BrokenPipe', 'NetworkFailure'],
-  ...['ProtocolError', 'WFConnection', 'WFReportParams'],
+  'Unconnected',
+  'Timeout',
+  'BrokenPipe',
+  'NetworkFailure',
+  'ProtocolError',
+  'WFConnection',
+  'WFReportParams',
 ];
 
 /** By their abbreviation in /proc/drbd. */
 const indicators: Readonly<Record<string, string>> = {
-  ...{ ns: 'networkSend', nr: 'networkReceive', dw: 'diskWrite', dr: 'diskRead', al: 'activityLog' },
-  ...{ bm: 'bitMap', lo: 'localCount', pe: 'pending', ua: 'unacknowledged', ap: 'applicationPending' },
-  ...{ ep: 'epochs', wo: 'writeOrder', oos: 'outOfSync' },
+  ns: 'networkSend',
+  nr: 'networkReceive',
+  dw: 'diskWrite',
+  dr: 'diskRead',
+  al: 'activityLog',
+  bm: 'bitMap',
+  lo: 'localCount',
+  pe: 'pending',
+  ua: 'unacknowledged',
+  ap: 'applicationPending',
+  ep: 'epochs',
+  wo: 'writeOrder',
+  oos: 'outOfSync',
 };
 
 /** Fields that the text lacks are undefined, and so are left out of the JSON. */
@@ -41,8 +56,12 @@ function syncStatus(block: string): object | undefined {
   if (percentage === undefined || speed === undefined) return undefined;
   const number = (text: string): number => Number(text.replaceAll(',', ''));
   return {
-    ...{ percentage: Number(percentage), progress, progressUnit: unit === 'K' ? 'KiloByte' : 'MegaByte' },
-    ...{ timeToFinish: finish.padStart(8, '0'), speed: number(speed), speedUnit: 'KiloByte/Second' },
+    percentage: Number(percentage),
+    progress,
+    progressUnit: unit === 'K' ? 'KiloByte' : 'MegaByte',
+    timeToFinish: finish.padStart(8, '0'),
+    speed: number(speed),
+    speedUnit: 'KiloByte/Second',
     ...(want && { want: number(want) }),
   };
 }
@@ -64,12 +83,15 @@ export function drbdReport(text: string, instanceOf: (minor: number) => string |
     const [, localRole, remoteRole, localState, remoteState, replicationProtocol, ioFlags] =
       / ro:(\w+)\/(\w+) ds:(\w+)\/(\w+) (.) (\S+)/.exec(block) ?? [];
     const details = localRole !== undefined && {
-      ...{ localRole, remoteRole, localState, remoteState, replicationProtocol, ioFlags },
-      ...{
-        perfIndicators: perfIndicators(block),
-        syncStatus: syncStatus(block),
-        instance: instanceOf(minor),
-      },
+      localRole,
+      remoteRole,
+      localState,
+      remoteState,
+      replicationProtocol,
+      ioFlags,
+      perfIndicators: perfIndicators(block),
+      syncStatus: syncStatus(block),
+      instance: instanceOf(minor),
     };
     return [{ minor, connectionState, ...details }];
   });

@@ -24,8 +24,15 @@ export function instanceReport(all: readonly ObservedInstance[]): object {
   const instances = all.map((observed) => {
     const { name, uuid, admin_state, mtime } = observed.instance;
     return {
-      ...{ name, uuid, mtime, adminState: admin_state, actualState: observed.state },
-      ...{ uptime: null, state_reason: [], status: statusOf(observed), usage: observed.usage },
+      name,
+      uuid,
+      mtime,
+      adminState: admin_state,
+      actualState: observed.state,
+      uptime: null,
+      state_reason: [],
+      status: statusOf(observed),
+      usage: observed.usage,
     };
   });
   return { instances, status: worstOf(instances.map(({ status }) => status)) };

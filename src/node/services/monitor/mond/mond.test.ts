@@ -91,7 +91,11 @@ srcversion: 059B1B470318F053F5077D5
   });
   assert.partialDeepStrictEqual(deviceInfos[0], { localState: 'Consistent', instance: null });
   assert.partialDeepStrictEqual(deviceInfos[1], {
-    ...{ minor: 10, remoteRole: 'Primary', replicationProtocol: 'C', ioFlags: 'r-----', instance: 'web1' },
+    minor: 10,
+    remoteRole: 'Primary',
+    replicationProtocol: 'C',
+    ioFlags: 'r-----',
+    instance: 'web1',
     perfIndicators: { networkReceive: 1924, pending: 35, writeOrder: 'f', outOfSync: 14_464 },
     syncStatus: {
       percentage: 40,

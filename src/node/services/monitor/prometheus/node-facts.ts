@@ -12,7 +12,11 @@ const confirm_timeout_ms = 1_000;
 function raftFacts({ replica, mesh }: Member): HostFacts['raft'] {
   const { id, role, leader, term, commit, applied, configuration } = replica.status();
   return {
-    ...{ term, commit, applied, is_leader: role === 'leader', has_leader: leader !== 0 },
+    term,
+    commit,
+    applied,
+    is_leader: role === 'leader',
+    has_leader: leader !== 0,
     voters: configuration.voters.length,
     reachable_voters: configuration.voters.filter((voter) => voter === id || mesh.isUp(voter)).length,
   };

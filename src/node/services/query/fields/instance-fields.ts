@@ -326,7 +326,9 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'Disks that hold UEFI variables or the TPM: role, name, uuid, path and in_use of each',
     ({ instance, all_disks }) =>
       stateDisks(all_disks).map(({ role, name, uuid, dev_type, logical_id }) => ({
-        ...{ role, name, uuid },
+        role,
+        name,
+        uuid,
         path: volumePath(dev_type, logical_id, instance.primary_node),
         in_use: rolesInUse(instance.hvparams).includes(role!),
       })),

@@ -20,8 +20,12 @@ import { projectField } from './project-fields.ts';
 
 /** Ganeti's summaries of these name no object, and clients compare them whole. */
 const unnamed: ReadonlySet<string> = new Set([
-  ...['OP_TAGS_SET', 'OP_TAGS_DEL', 'OP_INSTANCE_RENAME', 'OP_GROUP_RENAME'],
-  ...['OP_CLUSTER_VERIFY', 'OP_CLUSTER_VERIFY_DISKS'],
+  'OP_TAGS_SET',
+  'OP_TAGS_DEL',
+  'OP_INSTANCE_RENAME',
+  'OP_GROUP_RENAME',
+  'OP_CLUSTER_VERIFY',
+  'OP_CLUSTER_VERIFY_DISKS',
 ]);
 
 const summaryOf = (input: OpInput): string =>

@@ -10,8 +10,16 @@ export type MethodName = keyof ApiMethods;
 
 /** Access rules and routes tell their methods who is calling with these parameters, so no client may set them. */
 export const reserved_params: readonly string[] = [
-  ...['reader', 'readable', 'projects', 'own_only', 'as_member', 'filter_redacted'],
-  ...['owner', 'maker', 'not_after', 'is_remote'],
+  'reader',
+  'readable',
+  'projects',
+  'own_only',
+  'as_member',
+  'filter_redacted',
+  'owner',
+  'maker',
+  'not_after',
+  'is_remote',
 ];
 
 /** They transfer files, and have routes of their own. */

@@ -15,11 +15,17 @@ const ganeti = { version: ganeti_version, config_version: 3_000_000, os_api: 20 
 
 /** What is the same in every cluster: Ganeti has a setting for it, Skein has not. */
 const fixed = {
-  ...{ drbd_usermode_helper: null, drbd_helper: null },
-  ...{ gluster_storage_dir: '', maintain_node_health: false },
-  ...{ default_iallocator: 'hail', default_iallocator_params: {}, prealloc_wipe_disks: false },
+  drbd_usermode_helper: null,
+  drbd_helper: null,
+  gluster_storage_dir: '',
+  maintain_node_health: false,
+  default_iallocator: 'hail',
+  default_iallocator_params: {},
+  prealloc_wipe_disks: false,
   compression_tools: [],
-  ...{ modify_ssh_setup: false, ssh_key_type: 'rsa', ssh_key_bits: 2048 },
+  modify_ssh_setup: false,
+  ssh_key_type: 'rsa',
+  ssh_key_bits: 2048,
 };
 
 /** @param master name of the node that leads */

@@ -24,7 +24,11 @@ const instance = having({
   start: orNull(having({ time, job: whole, error: text_or_null })),
 });
 const failover = having({
-  ...{ id: whole, node: text, node_uuid: text, boot: whole, last_heartbeat: orNull(time) },
+  id: whole,
+  node: text,
+  node_uuid: text,
+  boot: whole,
+  last_heartbeat: orNull(time),
   events: listOf(
     having({ time, kind: { enum: ['lost', 'fenced', 'rebooted', 'returning', 'member'] }, text }),
   ),

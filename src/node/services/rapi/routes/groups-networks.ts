@@ -26,7 +26,10 @@ const dry_body: More = { ...dry, body: true };
 export const group_resources: readonly Resource[] = [
   ...listing('/2/groups', 'group', 'name'),
   submits('POST', '/2/groups', {
-    ...{ opcode: 'OP_GROUP_ADD', about: 'Creates a node group', query: ['dry-run'], body: true },
+    opcode: 'OP_GROUP_ADD',
+    about: 'Creates a node group',
+    query: ['dry-run'],
+    body: true,
     renamed: { name: 'group_name' },
     fixed: () => ({}),
   }),
@@ -51,7 +54,10 @@ export const group_resources: readonly Resource[] = [
 export const network_resources: readonly Resource[] = [
   ...listing('/2/networks', 'network', 'name'),
   submits('POST', '/2/networks', {
-    ...{ opcode: 'OP_NETWORK_ADD', about: 'Creates a network', query: ['dry-run'], body: true },
+    opcode: 'OP_NETWORK_ADD',
+    about: 'Creates a network',
+    query: ['dry-run'],
+    body: true,
     renamed: { name: 'network_name' },
     fixed: () => ({}),
   }),

@@ -20,8 +20,12 @@ export function drainSteps(
   refused: string | null,
 ): Omit<Plan, 'op'> {
   const steps = moves.map(({ instance, to, how, warning }) => ({
-    ...{ kind: move_kinds[how], instance: instance.name, node: node.name, to: to.name },
-    ...{ batch: 1, note: warning },
+    kind: move_kinds[how],
+    instance: instance.name,
+    node: node.name,
+    to: to.name,
+    batch: 1,
+    note: warning,
   }));
   const unmovable = stuck.map(({ instance, reason }) => ({ instance: instance.name, reason }));
   const drain = { kind: 'drain', instance: null, node: node.name, to: null, batch: 1, note: null } as const;
@@ -38,7 +42,10 @@ export function balanceSteps({ groups }: BalancePlan, out_of_sync: readonly stri
     moves.map(
       ({ instance, from, to, mib, down_s }): PlanStep => ({
         kind: mib > 0 ? 'migrate' : down_s > 0 ? 'failover' : 'reassign',
-        ...{ instance: instance.name, node: from.name, to: to.name, batch: 1 },
+        instance: instance.name,
+        node: from.name,
+        to: to.name,
+        batch: 1,
         note: out_of_sync.includes(instance.uuid) ? resync_note : null,
       }),
     ),

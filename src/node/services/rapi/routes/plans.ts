@@ -13,8 +13,12 @@ const result = () =>
   having({
     steps: listOf(
       having({
-        ...{ kind: text, instance: text_or_null, node: text, to: text_or_null },
-        ...{ batch: { type: 'integer' }, note: text_or_null },
+        kind: text,
+        instance: text_or_null,
+        node: text,
+        to: text_or_null,
+        batch: { type: 'integer' },
+        note: text_or_null,
       }),
     ),
     stuck: listOf(having({ instance: text, reason: text })),
@@ -123,13 +127,19 @@ const hold = (method: 'PUT' | 'DELETE', about: string): Resource => ({
 
 export const plan_resources: readonly Resource[] = [
   get('/skein/v1/plans/drain', 'Plans the drain of a node, without running it', drain, {
-    ...{ access: 'read', query: ['node', 'to', 'allow_restart', 'local_disks'], result },
+    access: 'read',
+    query: ['node', 'to', 'allow_restart', 'local_disks'],
+    result,
   }),
   get('/skein/v1/plans/balance', 'Plans the moves that balance the cluster, without running them', balance, {
-    ...{ access: 'read', query: ['group', 'max_moves', 'allow_restart'], result },
+    access: 'read',
+    query: ['group', 'max_moves', 'allow_restart'],
+    result,
   }),
   get('/skein/v1/plans/maintenance', 'Plans a rolling reboot, without running it', maintenance, {
-    ...{ access: 'read', query: ['nodes', 'group', 'parallel', 'offline'], result },
+    access: 'read',
+    query: ['nodes', 'group', 'parallel', 'offline'],
+    result,
   }),
   hold('PUT', 'Pauses a rolling reboot after its current step'),
   hold('DELETE', 'Resumes a paused rolling reboot'),

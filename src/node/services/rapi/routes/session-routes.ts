@@ -47,7 +47,10 @@ function describe(
   stale_ms: number | null,
 ): z.infer<typeof session_answer> {
   return {
-    ...{ name, kind, rights, stale_ms },
+    name,
+    kind,
+    rights,
+    stale_ms,
     projects: [...(roles ?? [])].map(([name, role]) => ({ name, role })),
     csrf_token: login && csrfTokenOf(login.secret),
     cluster_name: state.get('cluster', cluster_key)?.cluster_name ?? '',

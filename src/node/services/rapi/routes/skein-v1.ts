@@ -21,8 +21,13 @@ const cluster_event: Schemas<ClusterEvent> = {
   text,
 };
 const progress: Schemas<Extract<JobEvent, { type: 'progress' }>> = {
-  ...{ type: { const: 'progress' }, op: { type: 'integer' }, step: text, text },
-  ...{ done: amount, total: amount, eta_s: amount },
+  type: { const: 'progress' },
+  op: { type: 'integer' },
+  step: text,
+  text,
+  done: amount,
+  total: amount,
+  eta_s: amount,
 };
 const job_event: Schemas<Extract<JobEvent, { type: 'job' }>> = {
   type: { const: 'job' },

@@ -5,12 +5,21 @@ import { get, type Resource } from '../resource.ts';
 const text_or_null = { type: ['string', 'null'] };
 const number_or_null = { type: ['number', 'null'] };
 const pool = having({
-  ...{ type: text, location: text, node: text_or_null },
-  ...{ total_mib: number_or_null, free_mib: number_or_null, problem: text_or_null },
+  type: text,
+  location: text,
+  node: text_or_null,
+  total_mib: number_or_null,
+  free_mib: number_or_null,
+  problem: text_or_null,
 });
 const target = having({
-  ...{ name: text, kind: text, location: text, node: text_or_null },
-  ...{ instances: { type: 'integer' }, failing: { type: 'integer' }, last_success: number_or_null },
+  name: text,
+  kind: text,
+  location: text,
+  node: text_or_null,
+  instances: { type: 'integer' },
+  failing: { type: 'integer' },
+  last_success: number_or_null,
 });
 
 export const storage_resource: Resource = get(

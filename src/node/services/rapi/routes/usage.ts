@@ -45,7 +45,9 @@ function history(kind: 'node' | 'instance', series: readonly string[]): Resource
       query: ['seconds'],
       result: () =>
         having({
-          ...{ step_s: number, time: listOf(number), unreachable: listOf(text) },
+          step_s: number,
+          time: listOf(number),
+          unreachable: listOf(text),
           series: having(each(series, listOf(figure))),
         }),
     },

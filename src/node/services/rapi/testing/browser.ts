@@ -36,13 +36,13 @@ export class Browser {
     const [method, path] = line.split(' ');
     const text = JSON.stringify(body) ?? '';
     const headers = {
-      ...{
-        cookie: this.cookie,
-        'x-csrf-token': this.csrf_token,
-        origin: this.url,
-        'sec-fetch-site': 'same-origin',
-      },
-      ...{ 'content-type': 'application/json', 'content-length': Buffer.byteLength(text), ...more },
+      cookie: this.cookie,
+      'x-csrf-token': this.csrf_token,
+      origin: this.url,
+      'sec-fetch-site': 'same-origin',
+      'content-type': 'application/json',
+      'content-length': Buffer.byteLength(text),
+      ...more,
     };
     const request = this.url.startsWith('https:') ? tlsRequest : plainRequest;
     // A lab's CA is its own.

@@ -68,7 +68,10 @@ export async function sessionServer(t: TestContext, openConsole?: () => Promise<
   const limits = new LoginLimits();
   const users = async () => parseUsers(world.users_file).users;
   const sessions = new Sessions({
-    ...{ env, state, users, propose },
+    env,
+    state,
+    users,
+    propose,
     seal: async (text) => `sealed ${text}`,
     unseal: (sealed) => sealed.slice('sealed '.length),
     noteLogin: async (event) => limits.note(event, env.now_ms()),
@@ -78,7 +81,11 @@ export async function sessionServer(t: TestContext, openConsole?: () => Promise<
     },
   });
   const server = await startRapiServer({ host: '127.0.0.1', port: 0 }, null, {
-    ...{ env, users, sessions, require_authentication: false, ...(openConsole && { openConsole }) },
+    env,
+    users,
+    sessions,
+    require_authentication: false,
+    ...(openConsole && { openConsole }),
     cluster: createClusterApi(methods, '0', env),
     audit: async (event) => void world.audited.push(event),
     state: async () => (await sessions.deps.read(false)).state,

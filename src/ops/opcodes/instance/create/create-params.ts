@@ -175,7 +175,10 @@ export function parseCreate(input: OpInput): CreateParams {
     throw wrongInput(`the disk template diskless allows no disks, but the request has ${disks.length}`);
   const imports = mode === 'import';
   const sender = senderOf(mode, {
-    ...{ source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout },
+    source_handshake,
+    source_instance_name,
+    source_x509_ca,
+    source_shutdown_timeout,
     compress: compress && !imports,
   });
   const src = src_node_uuid ?? src_node;

@@ -8,8 +8,16 @@ import { lead, runOp } from '../../../testing/harness.ts';
 
 const osparams = { 'os-image': '/srv/raw' };
 const add = (more: object): OpInput => ({
-  ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'new', mode: 'create', pnode: 'n1', start: false },
-  ...{ disk_template: 'file', disks: [{ size: 128 }], nics: [], os_type: 'plain', ...more },
+  OP_ID: 'OP_INSTANCE_CREATE',
+  instance_name: 'new',
+  mode: 'create',
+  pnode: 'n1',
+  start: false,
+  disk_template: 'file',
+  disks: [{ size: 128 }],
+  nics: [],
+  os_type: 'plain',
+  ...more,
 });
 const copy = { instance_name: 'web', new_name: 'new', pnode: 'n1' };
 const clone = { OP_ID: 'OP_INSTANCE_CLONE', ...copy, start: false };

@@ -34,8 +34,13 @@ test('the guest lets go of a disk before the log takes it, which is before it is
   const world = led();
   await modify(world, { disks: [add, ['remove', 0, {}]] });
   assert.deepEqual(verbs(world), [
-    ...['instance.may-plug', 'node.check', 'disk.make', 'disk.discard', 'instance.unplug'],
-    ...['disk.discard', 'instance.plug'],
+    'instance.may-plug',
+    'node.check',
+    'disk.make',
+    'disk.discard',
+    'instance.unplug',
+    'disk.discard',
+    'instance.plug',
   ]);
   const node = world.nodes.get(node_uuid(1))!;
   assert.deepEqual([[...node.plugged], [...node.disks]], [web(world).disks, web(world).disks]);

@@ -47,7 +47,8 @@ export async function planResize(
   const has_exclusive = 'it has exclusive CPUs or memory';
   const wish = (total: number, refusal: string | null) => ({ total, refusal });
   const args = {
-    ...{ instance: before.uuid, epoch },
+    instance: before.uuid,
+    epoch,
     ...(cpus && { vcpus: wish(vcpus, exclusive ? has_exclusive : no_capacity) }),
     ...(memory && { memory: wish(maxmem, exclusive || exclusive_memory ? has_exclusive : no_capacity) }),
   };

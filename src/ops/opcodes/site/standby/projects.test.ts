@@ -96,14 +96,16 @@ async function runAs(w: FakeWorld, project: string, op: OpInput): Promise<string
 }
 
 const create = (instance_name: string, more: object = {}): OpInput => ({
-  ...{
-    OP_ID: 'OP_INSTANCE_CREATE',
-    mode: 'create',
-    disk_template: 'sharedfile',
-    no_install: true,
-    start: false,
-  },
-  ...{ instance_name, project: 'blog', disks: [{ size: 8 }], nics: [], ...more },
+  OP_ID: 'OP_INSTANCE_CREATE',
+  mode: 'create',
+  disk_template: 'sharedfile',
+  no_install: true,
+  start: false,
+  instance_name,
+  project: 'blog',
+  disks: [{ size: 8 }],
+  nics: [],
+  ...more,
 });
 const addGroup = (w: FakeWorld, firewall_name: string, more: object = {}): Promise<unknown> =>
   runOp(w, { OP_ID: 'OP_FIREWALL_ADD', firewall_name, ...more });
