@@ -1,4 +1,7 @@
-/** Full and incremental backups of a running guest, and a restore, beside `qemu-img convert` on the same file system. */
+/**
+ * Full and incremental backups of a running guest, and a restore, beside `qemu-img convert` on the same file
+ * system.
+ */
 import { execFileSync } from 'node:child_process';
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -52,7 +55,9 @@ export async function changeOnePercent(node: LabNode): Promise<void> {
   }
 }
 
-/** Drops files from the page cache. Otherwise one program would read from memory, and the other from the disk. */
+/**
+ * Drops files from the page cache. Otherwise one program would read from memory, and the other from the disk.
+ */
 function uncache(...paths: string[]): void {
   for (const path of paths) execFileSync('dd', [`if=${path}`, 'iflag=nocache', 'count=0', 'status=none']);
 }
@@ -75,7 +80,10 @@ async function peakMib(node: LabNode, work: () => Promise<unknown>): Promise<num
   return peak_kib / 1024;
 }
 
-/** The disk has random data, so compression only costs time here. Resolves to the time of an encrypted backup in ms. */
+/**
+ * The disk has random data, so compression only costs time here. Resolves to the time of an encrypted backup
+ * in ms.
+ */
 async function measureEncrypted(
   context: BenchContext,
   { dir }: Lab,

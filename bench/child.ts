@@ -1,6 +1,6 @@
 /**
- * Programs that a benchmark starts: in a namespace or not, known by the process itself, ended with the benchmark
- * whatever happens. Never signals anything by name.
+ * Programs that a benchmark starts: in a namespace or not, known by the process itself, ended with the
+ * benchmark whatever happens. Never signals anything by name.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Time for measurements: one clock for all processes of this machine, so that moments of several can be compared. */
+/**
+ * Time for measurements: one clock for all processes of this machine, so that moments of several can be
+ * compared.
+ */
 import { readFileSync } from 'node:fs';
 
 /** Monotonic, in milliseconds; the same for every process of this machine. */

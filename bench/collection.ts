@@ -1,6 +1,7 @@
 /**
- * The CPU time that collecting the figures of 50 guests costs. The agent's sampler and history run in this process,
- * against real QEMU processes with two vCPUs and a disk each. Those are paused, and what they use without queries is subtracted.
+ * The CPU time that collecting the figures of 50 guests costs. The agent's sampler and history run in this
+ * process, against real QEMU processes with two vCPUs and a disk each. Those are paused, and what they use
+ * without queries is subtracted.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';

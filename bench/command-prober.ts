@@ -1,6 +1,6 @@
 /**
- * When does a command commit again? A job that does nothing is submitted to each of some nodes every 10 ms, over one
- * connection a node, without waiting for earlier ones.
+ * When does a command commit again? A job that does nothing is submitted to each of some nodes every 10 ms,
+ * over one connection a node, without waiting for earlier ones.
  */
 import type { LabNode } from '../cli/lab/lab.ts';
 import { type ApiClient, connectApi } from '../src/node/services/api/api-client.ts';
@@ -8,7 +8,10 @@ import { nowMs, until } from './clock.ts';
 import { submitNoop } from './skein-lab.ts';
 
 const every_ms = 10;
-/** Of a connection; an agent takes 64 calls at a time. Those that wait are as good: each was sent after the fault. */
+/**
+ * Of a connection; an agent takes 64 calls at a time. Those that wait are as good: each was sent after the
+ * fault.
+ */
 const most_waiting = 60;
 
 export interface CommandProber {

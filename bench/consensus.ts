@@ -1,9 +1,10 @@
 /**
- * Consensus alone: three replicas as processes, without agents, beside three members of etcd with the settings they
- * come with; same disk, loopback, the same clients in turn. Values of 256 bytes; reads are linearizable. The clients ask
- * the leader, all over one connection. Not the same on both sides, and told with the figures: etcd also keeps its state,
- * with its history, in a file, ours is a map in memory here; our members encrypt what they say to each other, etcd's
- * do not; our clients speak a binary protocol of this benchmark, etcd's its native gRPC.
+ * Consensus alone: three replicas as processes, without agents, beside three members of etcd with the
+ * settings they come with; same disk, loopback, the same clients in turn. Values of 256 bytes; reads are
+ * linearizable. The clients ask the leader, all over one connection. Not the same on both sides, and told
+ * with the figures: etcd also keeps its state, with its history, in a file, ours is a map in memory here; our
+ * members encrypt what they say to each other, etcd's do not; our clients speak a binary protocol of this
+ * benchmark, etcd's its native gRPC.
  */
 import {
   closeSync,
@@ -70,7 +71,9 @@ function syncTimes(context: BenchContext, dir: string): void {
   times.emit('512 bytes appended and synced, one process; for context');
 }
 
-/** Runs the clients; every line of theirs is handed on as it comes. Rejects unless they end as they should. */
+/**
+ * Runs the clients; every line of theirs is handed on as it comes. Rejects unless they end as they should.
+ */
 async function runLoad(
   context: BenchContext,
   dir: string,

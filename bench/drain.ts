@@ -1,6 +1,7 @@
 /**
- * A node is emptied while its guests run (`skein node evacuate`). They write records (test/long/record-guest.ts): none may
- * begin anew, none may lose one; each is silent from its last record here to its first there.
+ * A node is emptied while its guests run (`skein node evacuate`). They write records
+ * (test/long/record-guest.ts): none may begin anew, none may lose one; each is silent from its last record
+ * here to its first there.
  */
 import type { Lab } from '../cli/lab/lab.ts';
 import { cliOk, rowOf } from '../test/cluster/support.ts';

@@ -1,7 +1,7 @@
 /**
- * Puts to etcd members, asked for over gRPC as its own clients do (HTTP/2, protobuf): every 10 ms one to each member,
- * independent of each other; or one after the other. Runs as a process of its own in the client's namespace. Prints
- * `sent_ms done_ms address` for every put that succeeded.
+ * Puts to etcd members, asked for over gRPC as its own clients do (HTTP/2, protobuf): every 10 ms one to each
+ * member, independent of each other; or one after the other. Runs as a process of its own in the client's
+ * namespace. Prints `sent_ms done_ms address` for every put that succeeded.
  *
  *   node bench/etcd-put.ts interval|sequence ADDRESS…
  */

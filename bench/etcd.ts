@@ -1,4 +1,6 @@
-/** etcd beside Skein: three members with its default settings (1 s election timeout, heartbeat each 100 ms). */
+/**
+ * etcd beside Skein: three members with its default settings (1 s election timeout, heartbeat each 100 ms).
+ */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import process from 'node:process';

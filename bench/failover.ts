@@ -1,6 +1,7 @@
 /**
- * Trials of one fault on a lab's leader: how long until a command commits through a survivor, and until a client finds
- * another node at the master IP. A command is sent every 10 ms from the fault on, and the address is asked every 5 ms.
+ * Trials of one fault on a lab's leader: how long until a command commits through a survivor, and until a
+ * client finds another node at the master IP. A command is sent every 10 ms from the fault on, and the
+ * address is asked every 5 ms.
  */
 import type { Lab } from '../cli/lab/lab.ts';
 import { nowMs, sleep } from './clock.ts';
@@ -12,7 +13,10 @@ import { archiveEnded, type Settled, settled } from './skein-lab.ts';
 
 const who_port = 1821;
 const limit_ms = 30_000;
-/** For an election timeout after its start, an agent assumes that an earlier leader may still hold the master IP. */
+/**
+ * For an election timeout after its start, an agent assumes that an earlier leader may still hold the master
+ * IP.
+ */
 const steady_ms = 2_000;
 
 export interface FailoverMedians {

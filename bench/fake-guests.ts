@@ -1,7 +1,7 @@
 /**
- * Gives a lab thousands of running, HA-managed fake instances. A job for each would take all replicas on one machine many
- * minutes, so the instances are entered in a few large entries and their guests are started by the fake driver directly.
- * The lab's agents must have been started with `SKEIN_TEST=1`.
+ * Gives a lab thousands of running, HA-managed fake instances. A job for each would take all replicas on one
+ * machine many minutes, so the instances are entered in a few large entries and their guests are started by
+ * the fake driver directly. The lab's agents must have been started with `SKEIN_TEST=1`.
  */
 import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -131,7 +131,8 @@ export async function addRunningInstances(lab: Lab, leader: LabNode, count: numb
   await runJob(leader, { OP_ID: 'OP_TAGS_SET', ...pause });
   await untilApplied();
   await addInstances(leader, count);
-  // Jobs would have made each replica hash and store these instances long ago. Otherwise all do so at the same moment, later.
+  // Jobs would have made each replica hash and store these instances long ago. Otherwise all do so at the
+  // same moment, later.
   for (const node of lab.nodes) await node.call('test.flush', {}, { timeout_ms });
   await startGuests(lab, leader);
   await until(`${count} running instances`, timeout_ms, 1_000, async () =>

@@ -1,4 +1,7 @@
-/** Fills a lab's configuration up to the size of a large cluster: nodes that nobody is behind, and guests that are down. */
+/**
+ * Fills a lab's configuration up to the size of a large cluster: nodes that nobody is behind, and guests that
+ * are down.
+ */
 import { createHash, randomUUID } from 'node:crypto';
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
@@ -56,7 +59,10 @@ async function joining(host: Host, group: string): Promise<readonly Command[]> {
   ];
 }
 
-/** The first joins as any host does, and then says of the others what their joining would: a member is trusted. */
+/**
+ * The first joins as any host does, and then says of the others what their joining would: a member is
+ * trusted.
+ */
 async function addNodes(leader: LabNode, [first, ...others]: readonly Host[]): Promise<void> {
   if (!first) return;
   const wanted = { expires_s: 600, master_capable: false, vm_capable: true };

@@ -1,6 +1,6 @@
 /**
- * A real Ganeti beside Skein, on this machine at the same time: the same commands, jobs, and memory. Ganeti has one node,
- * with nobody to tell; Skein three, two of which must have on disk what is promised.
+ * A real Ganeti beside Skein, on this machine at the same time: the same commands, jobs, and memory. Ganeti
+ * has one node, with nobody to tell; Skein three, two of which must have on disk what is promised.
  */
 import { readFileSync } from 'node:fs';
 import type { Lab, LabNode } from '../cli/lab/lab.ts';

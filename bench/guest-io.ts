@@ -1,5 +1,6 @@
 /**
- * Disk I/O of a guest, beside the same QEMU started by hand on a disk of the same kind. The two take turns in one run.
+ * Disk I/O of a guest, beside the same QEMU started by hand on a disk of the same kind. The two take turns in
+ * one run.
  *
  *   node bench/guest-io.ts [--trials N]
  *     measures rbd in a lab with its own Ceph.

@@ -1,4 +1,7 @@
-/** The headline table: the goals for scale and failover, one to a row, with the peer's figure from the same benchmark. Pure. */
+/**
+ * The headline table: the goals for scale and failover, one to a row, with the peer's figure from the same
+ * benchmark. Pure.
+ */
 import type { Measurement } from './figure.ts';
 import { aligned, digits, goalText, verdict } from './report.ts';
 import { median } from './stats.ts';
@@ -79,7 +82,9 @@ const lab_up = /^scale\/lab up, (\d+) nodes$/;
 export const valueText = ({ values, unit }: Pick<Measurement, 'values' | 'unit'>): string =>
   `${digits(median(values))}${unit === 'count' ? '' : ` ${unit}`}`;
 
-/** The lines of the table. Of two measurements with one name, the later counts. A row that lacks one says so. */
+/**
+ * The lines of the table. Of two measurements with one name, the later counts. A row that lacks one says so.
+ */
 export function headlineTable(measurements: readonly Measurement[]): readonly string[] {
   const last_lab = measurements.findLastIndex(({ name }) => lab_up.test(name));
   // A figure that does not name its size is of the lab that came up before it.

@@ -1,4 +1,6 @@
-/** What a node costs that has nothing to do: the memory and processor time of all its processes, by its role. */
+/**
+ * What a node costs that has nothing to do: the memory and processor time of all its processes, by its role.
+ */
 import type { Lab } from '../cli/lab/lab.ts';
 import { sleep } from './clock.ts';
 import type { BenchContext, Figure, Goal } from './figure.ts';
@@ -18,7 +20,10 @@ export interface IdleGoals {
   readonly pss_mib: number | null;
 }
 
-/** Measures all nodes of a lab at rest, and reports the leader, the other voters and the non-voters under `prefix`. */
+/**
+ * Measures all nodes of a lab at rest, and reports the leader, the other voters and the non-voters under
+ * `prefix`.
+ */
 export async function reportIdle(
   context: Pick<BenchContext, 'emit'>,
   prefix: string,

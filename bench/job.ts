@@ -1,4 +1,7 @@
-/** A job that does nothing, from its submission to its end as the caller sees it; one at a time, and a hundred at once. */
+/**
+ * A job that does nothing, from its submission to its end as the caller sees it; one at a time, and a hundred
+ * at once.
+ */
 import { randomUUID } from 'node:crypto';
 import type { LabNode } from '../cli/lab/lab.ts';
 import { type ApiClient, connectApi } from '../src/node/services/api/api-client.ts';
@@ -24,7 +27,10 @@ export async function oneJob(client: ApiClient): Promise<number> {
   return nowMs() - begun_ms;
 }
 
-/** For {@link together} at once. One connection takes no more than 64 calls at a time: the watching is shared out. */
+/**
+ * For {@link together} at once. One connection takes no more than 64 calls at a time: the watching is shared
+ * out.
+ */
 export async function jobsTogether(clients: readonly ApiClient[]): Promise<number> {
   const [client] = clients;
   if (!client) throw new Error('no connection');

@@ -1,6 +1,6 @@
 /**
- * keepalived beside Skein: three VRRP routers with its default settings (an advertisement a second), and a responder
- * behind the address that says on which node it runs.
+ * keepalived beside Skein: three VRRP routers with its default settings (an advertisement a second), and a
+ * responder behind the address that says on which node it runs.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -58,7 +58,9 @@ class Routers {
     this.running.set(node.name, child);
   }
 
-  /** Parent and VRRP child, as if the daemon had crashed: stopped first, so that neither sees the other die. */
+  /**
+   * Parent and VRRP child, as if the daemon had crashed: stopped first, so that neither sees the other die.
+   */
   async crash(name: string): Promise<void> {
     const parent = this.running.get(name);
     if (!parent) throw new Error(`keepalived does not run on ${name}`);

@@ -1,4 +1,7 @@
-/** How long `skein instance list` takes on a node that does not lead, with a hundred instances: all of it, as typed. */
+/**
+ * How long `skein instance list` takes on a node that does not lead, with a hundred instances: all of it, as
+ * typed.
+ */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Creates and removes a `plain` instance with Skein and with Debian's Ganeti, in turn, on one User-Mode Linux host. */
+/**
+ * Creates and removes a `plain` instance with Skein and with Debian's Ganeti, in turn, on one User-Mode Linux
+ * host.
+ */
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

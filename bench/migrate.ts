@@ -1,8 +1,9 @@
 /**
  * A guest of 256 MiB on mirrored disks goes to its second copy and back while it writes records and memory
- * (test/long/record-guest.ts): for how long it stands still, for how long its disks have one copy only, and that no record is
- * lost. What is judged is seen from outside: the longest time between two records, which has the 55 ms of any two in it.
- * Where QEMU emulates the guest it stands still while all its memory is sent, so that is done without a limit of bandwidth.
+ * (test/long/record-guest.ts): for how long it stands still, for how long its disks have one copy only, and
+ * that no record is lost. What is judged is seen from outside: the longest time between two records, which
+ * has the 55 ms of any two in it. Where QEMU emulates the guest it stands still while all its memory is sent,
+ * so that is done without a limit of bandwidth.
  */
 import type { Lab } from '../cli/lab/lab.ts';
 import { cliOk, rowOf, submitAndWait } from '../test/cluster/support.ts';

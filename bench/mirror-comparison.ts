@@ -1,4 +1,7 @@
-/** The comparison of a whole mirrored disk after a crash, at the default `resync-rate`, beside reading and hashing its file. */
+/**
+ * The comparison of a whole mirrored disk after a crash, at the default `resync-rate`, beside reading and
+ * hashing its file.
+ */
 import { createHash } from 'node:crypto';
 import { createReadStream, readFileSync } from 'node:fs';
 import { ticks_per_s } from '../src/drivers/host/host-counters.ts';

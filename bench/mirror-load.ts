@@ -1,7 +1,7 @@
 /**
  * Writes under load, on mirrored disks beside disks with one copy. The gates, exports and mirror jobs are the
- * product's. Each guest is replaced by `qemu-img bench` and QEMU's block layer in a qemu-storage-daemon, because ten
- * emulated guests would measure only the emulator.
+ * product's. Each guest is replaced by `qemu-img bench` and QEMU's block layer in a qemu-storage-daemon,
+ * because ten emulated guests would measure only the emulator.
  */
 
 import { execFile } from 'node:child_process';

@@ -1,7 +1,8 @@
 /**
- * Durable writes of 4 KiB, one after the other, in a real guest: on a disk that is mirrored between two hosts, beside the
- * same guest's disk that is not. In turn, in one run, and in both ways that make a write durable: the guest asks for it
- * (`O_DSYNC`: a write and a flush), or its disk has no cache (`disk_cache=writethrough`: one request).
+ * Durable writes of 4 KiB, one after the other, in a real guest: on a disk that is mirrored between two
+ * hosts, beside the same guest's disk that is not. In turn, in one run, and in both ways that make a write
+ * durable: the guest asks for it (`O_DSYNC`: a write and a flush), or its disk has no cache
+ * (`disk_cache=writethrough`: one request).
  */
 
 import { execFileSync } from 'node:child_process';

@@ -1,4 +1,6 @@
-/** TCP throughput of a guest with a rate limit, beside the same guest without one, on a User-Mode Linux host. */
+/**
+ * TCP throughput of a guest with a rate limit, beside the same guest without one, on a User-Mode Linux host.
+ */
 
 import { guest, NetworkLab, switches } from '../test/hosts/support/network-lab.ts';
 import type { BenchContext, Figure } from './figure.ts';

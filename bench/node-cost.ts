@@ -1,4 +1,7 @@
-/** What the processes of lab nodes cost: memory, with shared pages split between their users, and processor time. */
+/**
+ * What the processes of lab nodes cost: memory, with shared pages split between their users, and processor
+ * time.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { hostProcesses, processesOfHosts } from '../cli/lab/host.ts';
 import type { LabNode } from '../cli/lab/lab.ts';
@@ -19,7 +22,10 @@ export function pssMib(pid: number): number {
   return Number(match[1]) / 1024;
 }
 
-/** The time that the present threads of a process have run. The scheduler counts nanoseconds, unlike `/proc/PID/stat`. */
+/**
+ * The time that the present threads of a process have run. The scheduler counts nanoseconds, unlike
+ * `/proc/PID/stat`.
+ */
 export function cpuMs(pid: number): number {
   const nanoseconds = readdirSync(`/proc/${pid}/task`).map(
     (thread) =>

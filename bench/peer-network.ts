@@ -1,6 +1,6 @@
 /**
- * The lab's network without the lab: the same namespaces, bridges and cables for what Skein is compared with, so that
- * only the daemons differ.
+ * The lab's network without the lab: the same namespaces, bridges and cables for what Skein is compared with,
+ * so that only the daemons differ.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';

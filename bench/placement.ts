@@ -1,10 +1,11 @@
 /**
- * The placement tools beside Ganeti's: the same clusters, the same command lines, whole processes as users start them
- * (ours by links to `bin/skein`, from the bundle), in CPU seconds; in turn, so that a busy moment hits both.
+ * The placement tools beside Ganeti's: the same clusters, the same command lines, whole processes as users
+ * start them (ours by links to `bin/skein`, from the bundle), in CPU seconds; in turn, so that a busy moment
+ * hits both.
  *
- * A process that starts Node pays for that each time, so two figures are given of balancing: whole processes, and what
- * a move costs. Ganeti's own needs minutes where there are many nodes: there it makes one move, and ours goes to the end
- * as well. `--quick` leaves out the largest of its runs.
+ * A process that starts Node pays for that each time, so two figures are given of balancing: whole processes,
+ * and what a move costs. Ganeti's own needs minutes where there are many nodes: there it makes one move, and
+ * ours goes to the end as well. `--quick` leaves out the largest of its runs.
  */
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,7 +26,9 @@ interface Case {
   readonly name: string;
   readonly program: 'hbal' | 'hroller' | 'hail';
   readonly args: readonly string[];
-  /** A run of Ganeti's takes: a second or some (as often as ours), tens (at most three times), minutes (once). */
+  /**
+   * A run of Ganeti's takes: a second or some (as often as ours), tens (at most three times), minutes (once).
+   */
   readonly peer: 'quick' | 'slow' | 'minutes' | 'none';
   /** How many times less CPU than Ganeti's. */
   readonly ratio: Goal | null;

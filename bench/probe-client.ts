@@ -1,6 +1,7 @@
 /**
- * A client that wants to know who answers at an address: a fresh TCP connection every 5 ms, each on its own. Runs as a
- * process of its own, inside the client's namespace. Prints `sent_ms answered_ms name` for every answer.
+ * A client that wants to know who answers at an address: a fresh TCP connection every 5 ms, each on its own.
+ * Runs as a process of its own, inside the client's namespace. Prints `sent_ms answered_ms name` for every
+ * answer.
  *
  *   node bench/probe-client.ts ADDRESS PORT
  */

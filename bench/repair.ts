@@ -1,8 +1,9 @@
 /**
- * How long a guest is away: its process dies on a host that is well; its host dies, with nothing but its lease to tell, or
- * with an out-of-band program that says it has no power; its host's agents hang, and the keeper signs its release. The guest writes
- * records (test/long/record-guest.ts): away is from the fault to the first word of the next copy, and no record may be lost.
- * Each figure has a lab of its own, and mostly waits: they can be run side by side.
+ * How long a guest is away: its process dies on a host that is well; its host dies, with nothing but its
+ * lease to tell, or with an out-of-band program that says it has no power; its host's agents hang, and the
+ * keeper signs its release. The guest writes records (test/long/record-guest.ts): away is from the fault to
+ * the first word of the next copy, and no record may be lost. Each figure has a lab of its own, and mostly
+ * waits: they can be run side by side.
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -46,7 +47,10 @@ function judge(recorder: Recorder): void {
   if (breaches.length > 0) throw new Error(breaches.join('; '));
 }
 
-/** Waits until all hosts are up and another one would take the guest: one that was lost does after its minute of calm. */
+/**
+ * Waits until all hosts are up and another one would take the guest: one that was lost does after its minute
+ * of calm.
+ */
 async function ready(lab: Lab): Promise<{ readonly leader: string; readonly home: string }> {
   const via = await leaderOf(lab);
   const { node: home } = await runsOnce(lab, via, guest);
@@ -62,7 +66,10 @@ async function ready(lab: Lab): Promise<{ readonly leader: string; readonly home
   return { leader: (await settled(lab, limit_ms)).leader.name, home };
 }
 
-/** Like {@link ready}, and moves the leadership to the guest's host or away from it. null leaves it where it is. */
+/**
+ * Like {@link ready}, and moves the leadership to the guest's host or away from it. null leaves it where it
+ * is.
+ */
 async function arranged(lab: Lab, home_leads: boolean | null): ReturnType<typeof ready> {
   const found = await ready(lab);
   if (home_leads === null || home_leads === (found.leader === found.home)) return found;
@@ -70,7 +77,9 @@ async function arranged(lab: Lab, home_leads: boolean | null): ReturnType<typeof
   return ready(lab);
 }
 
-/** What the cluster has written down of the last start: milliseconds from the fault, by this machine's clock. */
+/**
+ * What the cluster has written down of the last start: milliseconds from the fault, by this machine's clock.
+ */
 async function timeline(lab: Lab, via: string, fault_wall_ms: number): Promise<string> {
   const jobs = await rows(lab, via, 'job');
   const job = jobs.findLast((row) => JSON.stringify(row.summary).includes(guest));
@@ -85,7 +94,10 @@ async function timeline(lab: Lab, via: string, fault_wall_ms: number): Promise<s
 interface Case {
   readonly name: string;
   readonly summary: string;
-  /** Five where hosts are lost, so that one is ready while others are not calm yet. One is silent at a time: no storm. */
+  /**
+   * Five where hosts are lost, so that one is ready while others are not calm yet. One is silent at a time:
+   * no storm.
+   */
   readonly nodes: 3 | 5;
   readonly goal_ms: number;
   /** Absent: the default HA timing. */
@@ -163,7 +175,10 @@ async function startAnew(lab: Lab, via: string, { begun }: Watched): Promise<voi
   await until('the guest to be back', limit_ms, 5, () => (begun.at_ms > down_ms ? true : null));
 }
 
-/** Each that the keeper starts, until the guest is elsewhere. Without its monitor, the guest cannot be drained and held. */
+/**
+ * Each that the keeper starts, until the guest is elsewhere. Without its monitor, the guest cannot be drained
+ * and held.
+ */
 async function hangAgents(lab: Lab, home: string, isBack: () => boolean): Promise<void> {
   rmSync(join(lab.node(home).run_dir, 'kvm', guest, 'qmp.sock'));
   await until('the next copy', limit_ms, 100, () => {

@@ -1,6 +1,7 @@
 /**
- * Some of the replicas of bench/replicas.ts, in one process: consensus alone over loopback TCP, as in the mesh one
- * connection between the leader and each member; the others share one for each pair of processes. Logs and states are in memory: what is measured is what a leader computes and sends, not disks.
+ * Some of the replicas of bench/replicas.ts, in one process: consensus alone over loopback TCP, as in the
+ * mesh one connection between the leader and each member; the others share one for each pair of processes.
+ * Logs and states are in memory: what is measured is what a leader computes and sends, not disks.
  */
 import { connect, createServer, type Socket } from 'node:net';
 import process from 'node:process';

@@ -1,6 +1,6 @@
 /**
- * 200 replicas in eight processes, five of them voters, the leader alone in one: what it computes and sends while idle and
- * at 100 commands a second, with and without relays.
+ * 200 replicas in eight processes, five of them voters, the leader alone in one: what it computes and sends
+ * while idle and at 100 commands a second, with and without relays.
  *
  *   node bench/replicas.ts [--members N] [--seconds N]
  */

@@ -1,4 +1,7 @@
-/** What is sent to a second copy that was out of reach for ten seconds, beside what the guest wrote (test/long/apart.ts). */
+/**
+ * What is sent to a second copy that was out of reach for ten seconds, beside what the guest wrote
+ * (test/long/apart.ts).
+ */
 import type { Lab } from '../cli/lab/lab.ts';
 import { addRecordGuest, old_data_mib, recorderOf } from '../test/long/add-record-guest.ts';
 import { apart, most_excess_bytes } from '../test/long/apart.ts';

@@ -1,6 +1,6 @@
 /**
- * Measures what Skein promises, beside others where there are others. `npm run bench -- --help`.
- * Everything is measured on this machine, in labs and namespaces of its own that are gone afterwards; installs nothing.
+ * Measures what Skein promises, beside others where there are others. `npm run bench -- --help`. Everything
+ * is measured on this machine, in labs and namespaces of its own that are gone afterwards; installs nothing.
  */
 
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';

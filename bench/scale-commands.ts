@@ -1,4 +1,6 @@
-/** How long commands take in a large lab, as an administrator types them, including the start of the process. */
+/**
+ * How long commands take in a large lab, as an administrator types them, including the start of the process.
+ */
 import { join } from 'node:path';
 import process from 'node:process';
 import { untilMachineIsCalm } from '../cli/lab/each.ts';

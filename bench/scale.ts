@@ -1,7 +1,7 @@
 /**
- * A large cluster of real agents with running fake instances: what it costs at rest, how fast it answers, and how it
- * recovers from power failures. All hosts share the processors of this machine, so work that real hosts would do in
- * parallel adds up here.
+ * A large cluster of real agents with running fake instances: what it costs at rest, how fast it answers, and
+ * how it recovers from power failures. All hosts share the processors of this machine, so work that real
+ * hosts would do in parallel adds up here.
  */
 import { readFileSync } from 'node:fs';
 import process from 'node:process';
@@ -46,7 +46,9 @@ interface Incidents {
   readonly failed_repairs: number;
 }
 
-/** Counted from the logs of all hosts, since the lab began. The first leader of a cluster is not an election. */
+/**
+ * Counted from the logs of all hosts, since the lab began. The first leader of a cluster is not an election.
+ */
 function incidentsOf(lab: Lab): Incidents {
   const lines = lab.nodes.flatMap((node) => readFileSync(logFile(node), 'utf8').split('\n'));
   const terms = new Set(lines.flatMap((line) => /"role":"leader".*"term":(\d+)/.exec(line)?.[1] ?? []));

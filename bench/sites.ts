@@ -1,4 +1,7 @@
-/** Replication over a link of 100 Mbit/s with 50 ms of delay in each direction, beside a plain TCP copy over that link. */
+/**
+ * Replication over a link of 100 Mbit/s with 50 ms of delay in each direction, beside a plain TCP copy over
+ * that link.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -85,7 +88,10 @@ async function measureSwitches(context: BenchContext, sites: TwoSites): Promise<
   times.emit('the whole command, for an idle guest that is stopped at once');
 }
 
-/** The link leaves out zeros, so the guest first fills the memory that it writes with random data from its disk. */
+/**
+ * The link leaves out zeros, so the guest first fills the memory that it writes with random data from its
+ * disk.
+ */
 function randomGuest(size_mib: number): Buffer {
   const sector = changingGuest(size_mib);
   // In place of the first three bytes: jmp 0x7d00

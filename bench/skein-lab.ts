@@ -56,7 +56,10 @@ export interface Settled {
   readonly status: ReadonlyMap<string, AgentStatus>;
 }
 
-/** All answer, agree on leader and term, see each other, have applied the same; the leader holds the master IP. */
+/**
+ * All answer, agree on leader and term, see each other, have applied the same; the leader holds the master
+ * IP.
+ */
 async function settledNow(lab: Lab): Promise<Settled | null> {
   const all = await Promise.all(lab.nodes.map(async (node) => ({ node, status: await statusOf(node) })));
   const status = new Map<string, AgentStatus>();
@@ -77,7 +80,10 @@ async function settledNow(lab: Lab): Promise<Settled | null> {
   return { leader, followers: lab.nodes.filter((node) => node !== leader), status };
 }
 
-/** Waits until the cluster is whole and has a voter on every node. Looks three times, so that it also stays so. */
+/**
+ * Waits until the cluster is whole and has a voter on every node. Looks three times, so that it also stays
+ * so.
+ */
 export async function settled(lab: Lab, timeout_ms = 60_000): Promise<Settled> {
   let good = 0;
   let before = '';

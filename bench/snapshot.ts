@@ -10,7 +10,10 @@ import { settled, withLab } from './skein-lab.ts';
 
 const goal = { kind: 'below', value: 200 } as const;
 
-/** The longest time between two lines of the console while `act` runs. The undisturbed guest writes one every 55 ms. */
+/**
+ * The longest time between two lines of the console while `act` runs. The undisturbed guest writes one every
+ * 55 ms.
+ */
 async function longestGap(console_log: string, act: () => Promise<unknown>): Promise<number> {
   let [size, since_ms, longest_ms] = [statSync(console_log).size, performance.now(), 0];
   const timer = setInterval(() => {

@@ -1,4 +1,7 @@
-/** The web interface in Chromium, with a large cluster: the size of the first load, and how fast the instance list is. */
+/**
+ * The web interface in Chromium, with a large cluster: the size of the first load, and how fast the instance
+ * list is.
+ */
 import { randomUUID } from 'node:crypto';
 import type { Browser, Page } from 'playwright-core';
 import type { LabNode } from '../cli/lab/lab.ts';
@@ -13,7 +16,10 @@ const large = { nodes: 200, instances: 4_000 };
 const sizeOf = ({ quick }: BenchContext) => (quick ? { nodes: 6, instances: 300 } : large);
 const user = { name: 'bench', password: randomUUID(), rights: ['admin'] };
 
-/** A script that resolves with the browser's wall clock at the first frame after the condition has become true. */
+/**
+ * A script that resolves with the browser's wall clock at the first frame after the condition has become
+ * true.
+ */
 const timeWhen = (condition: string) => `new Promise((resolve) => {
   const check = () => (${condition}) && requestAnimationFrame(() => resolve(Date.now()));
   new MutationObserver(check).observe(document, { subtree: true, childList: true, characterData: true });

@@ -338,7 +338,10 @@ function commandOf(program: Command, typed: readonly string[]): Command {
   return found;
 }
 
-/** Runs `argv` (without node and script). Resolves with the exit status; never rejects for anything but a defect. */
+/**
+ * Runs `argv` (without node and script). Resolves with the exit status; never rejects for anything but a
+ * defect.
+ */
 export async function runCommandLine(argv: readonly string[], raw: Terminal): Promise<number> {
   const terminal = escaping(raw);
   let program = createProgram(terminal);

@@ -1,6 +1,7 @@
 /**
- * Command lines of known words in any order, with anything for values: each ends with a status of the table and, unless that is
- * success, with words; from the same seed every time. What is no error of a known kind is a defect, and rejects.
+ * Command lines of known words in any order, with anything for values: each ends with a status of the table
+ * and, unless that is success, with words; from the same seed every time. What is no error of a known kind is
+ * a defect, and rejects.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';

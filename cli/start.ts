@@ -1,8 +1,9 @@
 /**
- * What bin/skein starts: finds the program that has what was typed, and code for it that V8 compiled before. To compile it
- * again would take longer than most commands do. Node's own cache (NODE_COMPILE_CACHE) has only functions that are compiled
- * while a file is loaded; here are all that the same command used last time, in a file for each command, in the same directory.
- * Built as CommonJS, whose `require` and `__dirname` it hands on.
+ * What bin/skein starts: finds the program that has what was typed, and code for it that V8 compiled before.
+ * To compile it again would take longer than most commands do. Node's own cache (NODE_COMPILE_CACHE) has only
+ * functions that are compiled while a file is loaded; here are all that the same command used last time, in a
+ * file for each command, in the same directory. Built as CommonJS, whose `require` and `__dirname` it hands
+ * on.
  */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -53,7 +54,8 @@ function run(bundle: string, compiled: string): void {
 const names_agent = process.argv[2] === '--remote' || process.argv[2] === '--socket';
 const [noun = '', command = ''] = process.argv.slice(names_agent ? 4 : 2);
 const directory = process.env['NODE_COMPILE_CACHE'];
-// This choice only affects speed: the smaller bundle hands over to the whole one for the groups that it lacks.
+// This choice only affects speed: the smaller bundle hands over to the whole one for the groups that it
+// lacks.
 if (directory && nouns.test(noun) && /^[a-z][a-z-]*$/.test(command))
   run(join(__dirname, 'skein-often.cjs'), join(directory, `${noun}-${command}`));
 else require(join(__dirname, 'skein-whole.cjs'));

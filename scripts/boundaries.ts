@@ -1,6 +1,7 @@
 /**
- * The walls of the house (docs/architecture.md): which folder may import which, and where clock, chance and I/O may
- * appear. Reads source text only; strings and comments are blanked first, so that a word in a message is no offence.
+ * The walls of the house (docs/architecture.md): which folder may import which, and where clock, chance and
+ * I/O may appear. Reads source text only; strings and comments are blanked first, so that a word in a message
+ * is no offence.
  */
 
 export interface Violation {
@@ -373,8 +374,8 @@ function resolved(path: string, specifier: string): string {
 }
 
 /**
- * The source with the insides of comments, strings, templates and regular expressions replaced by spaces, every
- * offset and line kept. Code inside a template's `${}` stays visible.
+ * The source with the insides of comments, strings, templates and regular expressions replaced by spaces,
+ * every offset and line kept. Code inside a template's `${}` stays visible.
  */
 export function blanked(source: string): string {
   const out = source.split('');

@@ -1,4 +1,7 @@
-/** Compiles the disk gate's fast path against the headers of the Node that Skein runs on. Skein also works without it. */
+/**
+ * Compiles the disk gate's fast path against the headers of the Node that Skein runs on. Skein also works
+ * without it.
+ */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,7 @@
-/** Lays the Terraform provider out as a filesystem mirror in dist/terraform. A copy of that directory works anywhere. */
+/**
+ * Lays the Terraform provider out as a filesystem mirror in dist/terraform. A copy of that directory works
+ * anywhere.
+ */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { putWhole } from './put-whole.mjs';

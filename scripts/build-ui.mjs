@@ -1,6 +1,7 @@
 /**
  * Bundles the web interface (ui/) and the manual into dist/ui. `node scripts/build-ui.mjs` builds only those.
- * The names of assets contain a hash of their content, so browsers may cache them for ever. Only their gzip form is stored.
+ * The names of assets contain a hash of their content, so browsers may cache them for ever. Only their gzip
+ * form is stored.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -40,7 +41,10 @@ function licences(inputs) {
   );
 }
 
-/** The chunks that an output file imports statically. The page preloads them, which saves a round trip for each level. */
+/**
+ * The chunks that an output file imports statically. The page preloads them, which saves a round trip for
+ * each level.
+ */
 function staticImports(outputs, file) {
   const direct = outputs[file].imports
     .filter(({ kind }) => kind === 'import-statement')
@@ -63,7 +67,10 @@ const bundling = {
 
 const url = (file) => `/ui/assets/${basename(file)}`;
 
-/** Adds the bundle of `entry` to `files`. Returns the paths of its script and its style sheet, and esbuild's metafile. */
+/**
+ * Adds the bundle of `entry` to `files`. Returns the paths of its script and its style sheet, and esbuild's
+ * metafile.
+ */
 async function bundle(esbuild, files, entry, options) {
   const { outputFiles, metafile } = await esbuild.build({ ...bundling, ...options, entryPoints: [entry] });
   const [script, { cssBundle }] = Object.entries(metafile.outputs).find(
@@ -76,7 +83,10 @@ async function bundle(esbuild, files, entry, options) {
   return { script, style: cssBundle, ...metafile };
 }
 
-/** All files below /ui/, by their names. The assets come first, so that no page is written before what it loads. */
+/**
+ * All files below /ui/, by their names. The assets come first, so that no page is written before what it
+ * loads.
+ */
 export async function uiFiles(esbuild) {
   // These are loaded late, so that build.mjs can report missing libraries itself.
   const { buildManual } = await import('./manual/site.mjs');
@@ -107,7 +117,10 @@ export async function uiFiles(esbuild) {
   return files;
 }
 
-/** Removes what earlier builds have left below `dir`. The temporary files of a concurrent build do not end in .gz. */
+/**
+ * Removes what earlier builds have left below `dir`. The temporary files of a concurrent build do not end in
+ * .gz.
+ */
 function removeOthers(files, dir) {
   for (const entry of readdirSync(join(out, dir), { withFileTypes: true })) {
     const name = `${dir}/${entry.name}`;

@@ -1,6 +1,7 @@
 /**
- * The version of a build. A release has the version in package.json. Between releases that is the next version with `-dev`,
- * and a build adds the time of its commit, so that each sorts after the builds before it and before the release.
+ * The version of a build. A release has the version in package.json. Between releases that is the next
+ * version with `-dev`, and a build adds the time of its commit, so that each sorts after the builds before it
+ * and before the release.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';

@@ -1,8 +1,8 @@
 /**
- * Bundles what the launchers in bin/ run, into dist/: the `skein` command, the agent and its keeper. Runs on the
- * system's own Node too (18 and later), because npm's `prepare` does. Same sources, same bytes; each file appears
- * whole or not at all, so builds may run side by side with each other and with tests.
- * Fails when anything cannot be built, or when a program can load something that its package lacks.
+ * Bundles what the launchers in bin/ run, into dist/: the `skein` command, the agent and its keeper. Runs on
+ * the system's own Node too (18 and later), because npm's `prepare` does. Same sources, same bytes; each file
+ * appears whole or not at all, so builds may run side by side with each other and with tests. Fails when
+ * anything cannot be built, or when a program can load something that its package lacks.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
@@ -24,8 +24,8 @@ const external = ['level', 'classic-level', 'msgpackr'];
 /** The client package has no node_modules. msgpackr works without its native part. */
 const client_external = ['msgpackr-extract'];
 /**
- * Lets CommonJS code run in a file that Node takes for an ES module. `import` would evaluate every export of Node's own
- * modules, and so load parts of Node that are never used, such as its HTTP client.
+ * Lets CommonJS code run in a file that Node takes for an ES module. `import` would evaluate every export of
+ * Node's own modules, and so load parts of Node that are never used, such as its HTTP client.
  */
 const module_banner =
   "const __skeinUrl=import.meta.url,require=process.getBuiltinModule('node:module').createRequire(__skeinUrl);";
@@ -39,7 +39,10 @@ const cjs = {
   banner: { js: "const __skeinUrl=require('node:url').pathToFileURL(__filename).href;" },
 };
 
-/** Commander could run commands that are programs of their own. There are none, and what it would start them with takes 2 ms to load. */
+/**
+ * Commander could run commands that are programs of their own. There are none, and what it would start them
+ * with takes 2 ms to load.
+ */
 const commander_alone = {
   name: 'commander-alone',
   setup({ onResolve, onLoad }) {
@@ -65,8 +68,9 @@ const rare_groups = [
 ].map((name) => `./${name}.ts`);
 
 /**
- * In place of a rare group, the whole program starts and takes over, and the import never ends. That is safe only for the
- * table of groups, which is loaded before a command has done anything. So all other imports stay in the bundle.
+ * In place of a rare group, the whole program starts and takes over, and the import never ends. That is safe
+ * only for the table of groups, which is loaded before a command has done anything. So all other imports stay
+ * in the bundle.
  */
 const without_rare_groups = {
   name: 'without-rare-groups',
@@ -153,7 +157,8 @@ const bundles = [
     entry: 'terraform/main.ts',
     out: 'provider.cjs',
     ...cjs,
-    // It must run without node_modules. msgpackr works without its native part, and only gRPC's diagnostics need the loader.
+    // It must run without node_modules. msgpackr works without its native part, and only gRPC's diagnostics
+    // need the loader.
     external: ['msgpackr-extract', '@grpc/proto-loader'],
     put: (_path, contents) => putProvider(root, contents),
   },
@@ -187,8 +192,8 @@ async function loadEsbuild() {
 }
 
 /**
- * Node keeps a bundle's source in memory, and a single wide character doubles its size. esbuild leaves such characters
- * in comments and regular expressions.
+ * Node keeps a bundle's source in memory, and a single wide character doubles its size. esbuild leaves such
+ * characters in comments and regular expressions.
  */
 function asciiOnly(source) {
   return source.replace(

@@ -1,4 +1,7 @@
-/** Compiles the guest of `skein cluster burnin` into a TypeScript module. It needs Debian 12's gcc and binutils for x86. */
+/**
+ * Compiles the guest of `skein cluster burnin` into a TypeScript module. It needs Debian 12's gcc and
+ * binutils for x86.
+ */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,7 @@
 /**
- * `npm run check`: format, lint, types, the import rules, the test plan, and whether the generated reference is current.
- * It runs all checks, reports every problem, and exits with 1 if there is one.
+ * `npm run check`: format, lint, types, the import rules, the width of comments, the test plan, and whether
+ * the generated reference is current. It runs all checks, reports every problem, and exits with 1 if there is
+ * one.
  */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -8,6 +9,7 @@ import { join } from 'node:path';
 import { plan } from '../test/plan.ts';
 import { checkBoundaries, type Violation } from './boundaries.ts';
 import { lengthProblems, planProblems, scheduledMinutes } from './ci/check-plan.ts';
+import { checkCommentWidth } from './comment-width.ts';
 import { checkTemplateNames } from './template-names.ts';
 
 const root = join(import.meta.dirname, '..');
@@ -31,19 +33,33 @@ function boundaries(): boolean {
   const violations: Violation[] = [];
   let files = 0;
   for (const folder of source_folders) {
-    for (const file of typescriptFiles(folder)) {
+    for (const file of filesIn(folder, /\.ts$/)) {
       const source = readFileSync(join(root, file), 'utf8');
       violations.push(...checkBoundaries(file, source), ...checkTemplateNames(file, source));
       files += 1;
     }
   }
+  return report('Boundaries', files, violations);
+}
+
+/** Applies a check of the text to every source file, including those of the web interface. */
+function checkEveryFile(
+  title: string,
+  check: (path: string, source: string) => readonly Violation[],
+): boolean {
+  const files = [...source_folders, 'ui'].flatMap((folder) => filesIn(folder, /\.(tsx?|mjs)$/));
+  const violations = files.flatMap((file) => check(file, readFileSync(join(root, file), 'utf8')));
+  return report(title, files.length, violations);
+}
+
+function report(title: string, files: number, violations: readonly Violation[]): boolean {
   for (const { file, line, message } of violations) console.error(`${file}:${line}: ${message}`);
-  console.log(`Boundaries: ${files} files, ${violations.length} violations.`);
+  console.log(`${title}: ${files} files, ${violations.length} violations.`);
   return violations.length === 0;
 }
 
 async function testPlan(): Promise<boolean> {
-  const files = source_folders.flatMap(typescriptFiles).filter((file) => file.endsWith('.test.ts'));
+  const files = source_folders.flatMap((folder) => filesIn(folder, /\.test\.ts$/));
   const minutes = await scheduledMinutes(plan);
   const problems = [...planProblems(plan, files), ...lengthProblems(minutes)];
   for (const problem of problems) console.error(problem);
@@ -53,7 +69,7 @@ async function testPlan(): Promise<boolean> {
   return problems.length === 0;
 }
 
-function typescriptFiles(folder: string): readonly string[] {
+function filesIn(folder: string, pattern: RegExp): readonly string[] {
   let names: string[];
   try {
     names = readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' });
@@ -63,7 +79,7 @@ function typescriptFiles(folder: string): readonly string[] {
     throw error;
   }
   return names
-    .filter((name) => name.endsWith('.ts') && !name.includes('node_modules'))
+    .filter((name) => pattern.test(name) && !name.includes('node_modules'))
     .map((name) => `${folder}/${name}`)
     .sort();
 }
@@ -73,6 +89,7 @@ const outcomes: readonly (readonly [string, boolean])[] = [
   ['types', tool('types', 'tsc', ['-p', '.'])],
   ['types of the web interface', tool('types of the web interface', 'tsc', ['-p', 'ui'])],
   ['boundaries', boundaries()],
+  ['comment width', checkEveryFile('Comment width', checkCommentWidth)],
   ['test plan', await testPlan()],
   ['reference', tool('reference', 'node', ['scripts/docs/generate.ts', '--check'])],
 ];

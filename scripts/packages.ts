@@ -1,5 +1,6 @@
 /**
- * Which Debian packages this host lacks (scripts/debian-packages.txt says why each is needed), and installing them.
+ * Which Debian packages this host lacks (scripts/debian-packages.txt says why each is needed), and installing
+ * them.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';

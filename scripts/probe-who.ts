@@ -1,6 +1,7 @@
 /**
- * Asks an address who answers there, over a fresh connection each time, and prints each answer as a JSON line:
- * `{at, name}` (wall clock, ms). Runs in the lab's client namespace. `node probe-who.ts ADDRESS PORT EVERY_MS`.
+ * Asks an address who answers there, over a fresh connection each time, and prints each answer as a JSON
+ * line: `{at, name}` (wall clock, ms). Runs in the lab's client namespace.
+ * `node probe-who.ts ADDRESS PORT EVERY_MS`.
  */
 import { connect } from 'node:net';
 

@@ -1,6 +1,7 @@
 /**
- * The main job: a lab of three nodes, a guest made from a node that does not lead, the leader's agent killed, the
- * guest's host cut off; and a timeline of it all with the measured times. Leaves the lab up. `--down` removes it.
+ * The main job: a lab of three nodes, a guest made from a node that does not lead, the leader's agent killed,
+ * the guest's host cut off; and a timeline of it all with the measured times. Leaves the lab up. `--down`
+ * removes it.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -129,8 +130,8 @@ interface Console {
 }
 
 /**
- * An agent that has just started may not be connected to the guest's host yet, and a guest that has just begun may not have
- * its console yet: tried again for a while.
+ * An agent that has just started may not be connected to the guest's host yet, and a guest that has just
+ * begun may not have its console yet: tried again for a while.
  */
 async function followConsole(node: LabNode, instance: string): Promise<Console> {
   let last = '';
@@ -335,7 +336,10 @@ ${login}
 `);
 }
 
-/** Most waits that end in vain do so because others keep the processors: said, so that nobody looks for a fault. */
+/**
+ * Most waits that end in vain do so because others keep the processors: said, so that nobody looks for a
+ * fault.
+ */
 function busy(): string {
   const [load = 0] = loadavg();
   const processors = availableParallelism();

@@ -6,13 +6,17 @@ import { plan } from '../test/plan.ts';
 const root = join(import.meta.dirname, '..');
 
 export interface Suite {
-  /** Patterns, in the order in which files begin: the slowest first, so that both processors finish together. */
+  /**
+   * Patterns, in the order in which files begin: the slowest first, so that both processors finish together.
+   */
   readonly files: readonly string[];
   readonly concurrency: number;
   readonly timeout_ms: number;
 }
 
-/** A file belongs to the first suite here that matches it. Most tests of real agents wait, so two run at once. */
+/**
+ * A file belongs to the first suite here that matches it. Most tests of real agents wait, so two run at once.
+ */
 export const suites: Readonly<Record<string, Suite>> = {
   slow: {
     files: [

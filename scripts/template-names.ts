@@ -1,6 +1,7 @@
 /**
- * Refuses the name of a disk template in product code. Code that compares names silently does the wrong thing for the
- * next template; code that asks src/config/disk-templates.ts does not. Names inside messages are not checked.
+ * Refuses the name of a disk template in product code. Code that compares names silently does the wrong thing
+ * for the next template; code that asks src/config/disk-templates.ts does not. Names inside messages are not
+ * checked.
  */
 import { policy_template_names } from '../src/config/disk-templates.ts';
 import { blanked, type Violation } from './boundaries.ts';

@@ -1,10 +1,11 @@
 /**
- * Runs suites of tests (docs/internals/testing.md): `node scripts/test.ts [--no-skips] [SUITE…] [FILE…]`, by default the quick
- * suite `unit`. It prints each file's duration, and ends with the first failures and one line of counts over all of them.
- * With `--no-skips` or CI=true, a skipped test counts as failed, unless test/expected-skips.ts lists it.
+ * Runs suites of tests (docs/internals/testing.md): `node scripts/test.ts [--no-skips] [SUITE…]
+ * [FILE…]`, by default the quick suite `unit`. It prints each file's duration, and ends with the first
+ * failures and one line of counts over all of them. With `--no-skips` or CI=true, a skipped test counts as
+ * failed, unless test/expected-skips.ts lists it.
  *
- * Random cases are drawn from SKEIN_TEST_SEED. Unless it is set, it comes from what is committed in src, so every change
- * of the code gets other cases, and the same code gets the same cases everywhere.
+ * Random cases are drawn from SKEIN_TEST_SEED. Unless it is set, it comes from what is committed in src, so
+ * every change of the code gets other cases, and the same code gets the same cases everywhere.
  */
 import { spawnSync } from 'node:child_process';
 import { relative, resolve } from 'node:path';
@@ -46,7 +47,9 @@ interface Counts {
   skipped: number;
 }
 
-/** The runner prints a failure with its suite, which may be thousands of lines before the end of the output. */
+/**
+ * The runner prints a failure with its suite, which may be thousands of lines before the end of the output.
+ */
 const failures: string[] = [];
 
 /** SIGTERM also ends the running files, and the report is still printed. */

@@ -1,5 +1,6 @@
 /**
- * The cluster simulator's command line: whole agents in one process and virtual time, one seed after the other.
+ * The cluster simulator's command line: whole agents in one process and virtual time, one seed after the
+ * other.
  *
  *   node sim/run-cluster.ts [--seed S] [--seeds N] [--budget SECONDS] [--nodes N|N-M] [--minutes M] [--protection-changes] [--postcopy] [--drbd] [--trace]
  *   node sim/run-cluster.ts --seed S --history FILE     what its clients saw of registers (docs/internals/testing.md)

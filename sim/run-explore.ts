@@ -1,6 +1,6 @@
 /**
- * Explores the Raft core: every order of deliveries, losses, timeouts, crashes and requests within bounds, breadth first,
- * with the properties of Raft looked at in every state. `node sim/run-explore.ts --help`.
+ * Explores the Raft core: every order of deliveries, losses, timeouts, crashes and requests within bounds,
+ * breadth first, with the properties of Raft looked at in every state. `node sim/run-explore.ts --help`.
  * Exits with 1 when a breach was found or a merge of states was wrong.
  */
 import { readFileSync } from 'node:fs';

@@ -1,5 +1,6 @@
 /**
- * The mutation score: each wrong variant of the source (sim/mutants) against the simulator that must notice it.
+ * The mutation score: each wrong variant of the source (sim/mutants) against the simulator that must notice
+ * it.
  *
  *     node sim/run-mutants.ts                                 all of them, up to 200 seeds each
  *     node sim/run-mutants.ts --mutant NAME --mutant NAME     some of them
@@ -7,10 +8,11 @@
  *     node sim/run-mutants.ts --base 7 --seeds 50 --budget 60 the seeds, how many at most (`--from`: but the first), and seconds a mutant at most
  *     node sim/run-mutants.ts --no-control                    without the real code on the seeds that killed a mutant
  *
- * One child process a mutant, one at a time; the child puts the patched text in place when it loads the module, nothing
- * on disk is changed. A kill counts only if the real code gets through the same seed; where it does not, the mutant goes
- * on with the next. Afterwards the real code must get through every seed that was used up to a kill. Ends with status
- * 1 when a mutant survives that must not, when the real code fails, or when a patch does not apply.
+ * One child process a mutant, one at a time; the child puts the patched text in place when it loads the
+ * module, nothing on disk is changed. A kill counts only if the real code gets through the same seed; where
+ * it does not, the mutant goes on with the next. Afterwards the real code must get through every seed that
+ * was used up to a kill. Ends with status 1 when a mutant survives that must not, when the real code fails,
+ * or when a patch does not apply.
  */
 import { spawn } from 'node:child_process';
 import { registerHooks } from 'node:module';

@@ -1,10 +1,12 @@
 /**
- * A large cluster of whole agents loses a rack, and must converge (docs/internals/mesh.md). It is too slow for CI.
+ * A large cluster of whole agents loses a rack, and must converge (docs/internals/mesh.md). It is too slow
+ * for CI.
  *
  *   node sim/run-rack.ts [--nodes 1000] [--rack 40] [--guests 10] [--seed 1] [--trace]
  *
- * The rack holds the leader and a run of consecutive members, so some hosts lose their relay and their neighbours at once.
- * The guests are spread over the rack. All oracles of sim/cluster apply. It ends with status 1 if one of them fails.
+ * The rack holds the leader and a run of consecutive members, so some hosts lose their relay and their
+ * neighbours at once. The guests are spread over the rack. All oracles of sim/cluster apply. It ends with
+ * status 1 if one of them fails.
  */
 import { parseArgs } from 'node:util';
 import type { ReplicaLimits } from '../src/consensus/index.ts';
@@ -23,7 +25,10 @@ const look_every_ms = 500;
 const phase_limit_ms = 300_000;
 const voters = 7;
 const register_batch = 4;
-/** The voters keep a short log, so that new hosts load a snapshot. To replay every join on every host would take most of the run. */
+/**
+ * The voters keep a short log, so that new hosts load a snapshot. To replay every join on every host would
+ * take most of the run.
+ */
 const raft_limits = { compaction: { every_entries: 128, keep_entries: 64 } };
 
 const { values } = parseArgs({

@@ -9,9 +9,9 @@
  *
  *     node sim/run-raft.ts --seed 0x1234 --history FILE          what its clients saw of registers (docs/internals/testing.md)
  *
- * Prints what was run, how fast, which faults were delivered and which rare states were reached, with their rates. One
- * run of a hundred (`--twice-every`) is made twice, and must be the same. A breach of a promise ends it with status 1 and the line that
- * replays it; `--keep-going` runs on and prints all of them.
+ * Prints what was run, how fast, which faults were delivered and which rare states were reached, with their
+ * rates. One run of a hundred (`--twice-every`) is made twice, and must be the same. A breach of a promise
+ * ends it with status 1 and the line that replays it; `--keep-going` runs on and prints all of them.
  */
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';

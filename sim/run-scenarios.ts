@@ -3,8 +3,8 @@
  *
  *   node sim/run-scenarios.ts [--rewrite] [--trace] [NAME…]
  *
- * NAME is a folder of sim/scenarios, or a path. `--rewrite` puts down the logs as they are now; nothing is put down for
- * a scenario whose rules or expectations are broken. Ends with status 1 when one failed.
+ * NAME is a folder of sim/scenarios, or a path. `--rewrite` puts down the logs as they are now; nothing is
+ * put down for a scenario whose rules or expectations are broken. Ends with status 1 when one failed.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';

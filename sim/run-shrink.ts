@@ -4,8 +4,8 @@
  *   node sim/run-shrink.ts --seed S [--nodes N] [--minutes M] [--protection-changes] [--postcopy] [--drbd]
  *     [--shape FILE|-] [--budget T] [--out FOLDER]
  *
- * The options are those of the line that replays the seed. `--budget` is real time (default 10m); the best so far is
- * written when it is over. Ends with status 1 when the seed breaks no rule.
+ * The options are those of the line that replays the seed. `--budget` is real time (default 10m); the best so
+ * far is written when it is over. Ends with status 1 when the seed breaks no rule.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 /**
- * Seed after seed in child processes until the budget is used up, a rule is broken, or somebody says stop. The account
- * is written after each seed; at a stop the seeds under way are left for the next run. Every way out prints the summary.
+ * Seed after seed in child processes until the budget is used up, a rule is broken, or somebody says stop.
+ * The account is written after each seed; at a stop the seeds under way are left for the next run. Every way
+ * out prints the summary.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
@@ -39,8 +40,9 @@ export interface SwarmRun {
 
 const child_path = fileURLToPath(new URL('./run-swarm-child.ts', import.meta.url));
 /**
- * Most of what a run makes is garbage at once: with room for it from the beginning, far less time is spent on collecting it.
- * Refusals are errors, made by the thousand, and nobody reads where; a replay (`run-cluster.ts`) does say where.
+ * Most of what a run makes is garbage at once: with room for it from the beginning, far less time is spent on
+ * collecting it. Refusals are errors, made by the thousand, and nobody reads where; a replay
+ * (`run-cluster.ts`) does say where.
  */
 const child_options = [
   '--max-semi-space-size=64',
@@ -50,8 +52,8 @@ const child_options = [
 ];
 
 /**
- * Some 35 MB of each simulated hour stay in a process, which would not last a night. (Node keeps an `AbortSignal.any` with a
- * listener, and so its world: the calls of a killed agent never end.)
+ * Some 35 MB of each simulated hour stay in a process, which would not last a night. (Node keeps an
+ * `AbortSignal.any` with a listener, and so its world: the calls of a killed agent never end.)
  */
 const seeds_per_child = 20;
 

@@ -1,7 +1,7 @@
 /**
- * A child of a swarm run: takes one seed after the other from its parent and answers with what came of each. It ends
- * when its parent lets go of it. A rejection that an agent left
- * unhandled is a breach of the seed that runs.
+ * A child of a swarm run: takes one seed after the other from its parent and answers with what came of each.
+ * It ends when its parent lets go of it. A rejection that an agent left unhandled is a breach of the seed
+ * that runs.
  */
 import { runSeed } from './cluster/runs/run-seed.ts';
 import { formatSeed } from './kit/seed.ts';

@@ -1,4 +1,7 @@
-/** A seed that broke a rule shrinks itself: `run-shrink.ts`, in a process in which nothing is left of the broken run. */
+/**
+ * A seed that broke a rule shrinks itself: `run-shrink.ts`, in a process in which nothing is left of the
+ * broken run.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -7,7 +10,10 @@ import type { SwarmSettings } from './swarm/state.ts';
 
 const program = fileURLToPath(new URL('./run-shrink.ts', import.meta.url));
 
-/** Leaves the scenario folder `seed-…` in the working directory, after about `budget_s` at most; talks on standard error. */
+/**
+ * Leaves the scenario folder `seed-…` in the working directory, after about `budget_s` at most; talks on
+ * standard error.
+ */
 export async function shrinkSeed(seed: number, settings: SwarmSettings, budget_s: number): Promise<void> {
   if (budget_s === 0) return;
   const { minutes, nodes, protection_changes, shape } = settings;

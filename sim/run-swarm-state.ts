@@ -1,6 +1,6 @@
 /**
- * What a long swarm run has done so far, in one small file, so that it goes on where it was stopped. The file is
- * replaced as a whole after every seed: at most the seeds under way are lost, and those are run again.
+ * What a long swarm run has done so far, in one small file, so that it goes on where it was stopped. The file
+ * is replaced as a whole after every seed: at most the seeds under way are lost, and those are run again.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';

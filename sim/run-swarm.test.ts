@@ -1,4 +1,7 @@
-/** The long run as people start it: it keeps its account, goes on from it, and ends in order when it is told to. */
+/**
+ * The long run as people start it: it keeps its account, goes on from it, and ends in order when it is told
+ * to.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

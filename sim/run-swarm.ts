@@ -6,8 +6,8 @@
  *   node sim/run-swarm.ts --budget 2h | --forever [--resume FILE] [--jobs J] [--keep-going] …
  *       seed after seed in J processes, until the time is over or somebody stops it
  *
- * Ends with status 1, and the line that replays it, when a rule is broken, after that seed was shrunk to a scenario for
- * `--shrink TIME`; with 2 when the arguments are wrong.
+ * Ends with status 1, and the line that replays it, when a rule is broken, after that seed was shrunk to a
+ * scenario for `--shrink TIME`; with 2 when the arguments are wrong.
  */
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';

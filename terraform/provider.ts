@@ -1,4 +1,7 @@
-/** Answers Terraform's calls: decodes each request, runs a step of the life cycle, and reports errors as diagnostics. */
+/**
+ * Answers Terraform's calls: decodes each request, runs a step of the life cycle, and reports errors as
+ * diagnostics.
+ */
 
 import type { Context, Session } from './cluster/session.ts';
 import { applyChange } from './lifecycle/apply.ts';

@@ -1,6 +1,6 @@
 /**
- * What CI knows about each test file outside of the quick suite (docs/internals/testing.md). `npm run check` refuses a
- * file without a row, and `npm test -- SUITE FILE` prints the seconds for a new one.
+ * What CI knows about each test file outside of the quick suite (docs/internals/testing.md). `npm run check`
+ * refuses a file without a row, and `npm test -- SUITE FILE` prints the seconds for a new one.
  */
 
 export interface CondaProgram {
@@ -60,7 +60,9 @@ export const needs = {
   xfs: { packages: ['xfsprogs'], seconds: 5 },
 } as const satisfies Record<string, Need>;
 
-/** The paths of each subject, as glob patterns. A pattern that matches a directory covers everything in it. */
+/**
+ * The paths of each subject, as glob patterns. A pattern that matches a directory covers everything in it.
+ */
 export const subjects = {
   acme: ['{src,cli}/**/*acme*', 'src/node/services/rapi/tls'],
   alerts: ['src/node/services/alerts', 'src/drivers/notify', 'cli/commands/alert'],
@@ -143,7 +145,10 @@ export type NeedName = keyof typeof needs;
 export interface Row {
   /** Its duration on two cores. It is an estimate unless the row has `cpu_seconds`. */
   readonly seconds: number;
-  /** The CPU time of all its processes. Only `npm run test:plan -- --update-plan` writes it, together with `seconds`. */
+  /**
+   * The CPU time of all its processes. Only `npm run test:plan -- --update-plan` writes it, together with
+   * `seconds`.
+   */
   readonly cpu_seconds?: number;
   /** A change to one of these subjects selects the file. So does a change to the file or to its support. */
   readonly covers: readonly (keyof typeof subjects)[];
@@ -172,7 +177,10 @@ export interface EstimatedLoad {
   readonly heavy?: true;
 }
 
-/** The cores that a file without `cpu_seconds` is assumed to use. None of these is measured. The first match counts. */
+/**
+ * The cores that a file without `cpu_seconds` is assumed to use. None of these is measured. The first match
+ * counts.
+ */
 export const estimated_loads: readonly EstimatedLoad[] = [
   // Whole systems, which are emulated or run in containers.
   { cores: 1.3, need: 'kernel' },

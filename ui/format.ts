@@ -54,6 +54,9 @@ export function ago(unix_s: Figure): string {
 export const plural = (count: number, noun: string): string =>
   `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
 
-/** Makes a sentence of a message from the API, which has no capital and no full stop. A name at its start is kept as it is. */
+/**
+ * Makes a sentence of a message from the API, which has no capital and no full stop. A name at its start is
+ * kept as it is.
+ */
 export const sentence = (text: string): string =>
   `${text.replace(/^(it|its|line|the|no|node|nothing) /, (word) => word.charAt(0).toUpperCase() + word.slice(1))}.`;

@@ -3,7 +3,10 @@
 export interface StoreClient {
   /** Resolves when the store says that it is committed. */
   put(key: string, value: Uint8Array): Promise<void>;
-  /** Linearizable. Resolves to the number of bytes of the answer, the value among them; rejects when there is none. */
+  /**
+   * Linearizable. Resolves to the number of bytes of the answer, the value among them; rejects when there is
+   * none.
+   */
   get(key: string): Promise<number>;
   close(): void;
 }

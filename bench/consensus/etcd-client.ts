@@ -1,7 +1,7 @@
 /**
- * Client of etcd over its native gRPC: just enough of HTTP/2 (RFC 9113) and HPACK (RFC 7541) for unary calls over one
- * connection, written for little overhead. Node's own HTTP/2 client takes several times the processor time a request,
- * which on a small machine would be taken from etcd and make the comparison unfair.
+ * Client of etcd over its native gRPC: just enough of HTTP/2 (RFC 9113) and HPACK (RFC 7541) for unary calls
+ * over one connection, written for little overhead. Node's own HTTP/2 client takes several times the
+ * processor time a request, which on a small machine would be taken from etcd and make the comparison unfair.
  */
 import { Buffer } from 'node:buffer';
 import { connect, type Socket } from 'node:net';
@@ -93,7 +93,10 @@ export class EtcdClient implements StoreClient {
     });
   }
 
-  /** The first request puts what stays the same into the server's table; later ones name it by its place there. */
+  /**
+   * The first request puts what stays the same into the server's table; later ones name it by its place
+   * there.
+   */
   #headers(path: string, first: boolean): Buffer {
     const method_and_scheme = Buffer.from([0x83, 0x86]);
     const literal_path = Buffer.concat([Buffer.from([0x04]), text(path)]);

@@ -1,6 +1,6 @@
 /**
- * What a client and a replica of this benchmark say to each other over TCP: frames of a length, the request's number, a
- * code and a body. Requests are answered in any order. Pure: bytes in, frames out.
+ * What a client and a replica of this benchmark say to each other over TCP: frames of a length, the request's
+ * number, a code and a body. Requests are answered in any order. Pure: bytes in, frames out.
  */
 import { Buffer } from 'node:buffer';
 

@@ -1,6 +1,7 @@
 /**
- * The clients, all in one process that measures both stores in turn, so that neither has the better minute: each
- * client waits for its answer before it asks again. One connection a store. Prints one line of JSON a measurement.
+ * The clients, all in one process that measures both stores in turn, so that neither has the better minute:
+ * each client waits for its answer before it asks again. One connection a store. Prints one line of JSON a
+ * measurement.
  *
  *   node bench/consensus/load.ts SPEC.json
  */

@@ -18,7 +18,9 @@ const settle_ms = 30_000;
 const host = '127.0.0.1';
 
 export interface Members {
-  /** The leader, as soon as there is one that answers. Rejects when a member has ended or none leads in time. */
+  /**
+   * The leader, as soon as there is one that answers. Rejects when a member has ended or none leads in time.
+   */
   leader(): Promise<Target>;
   close(): Promise<void>;
 }

@@ -1,7 +1,7 @@
 /**
- * One replica of the benchmark as a process: the consensus of the agent with its real log store and mesh, without an
- * agent; the state is a map in memory. Serves puts and linearizable reads over TCP. It must never be started twice on
- * the same folder: its state is gone when it ends, and its log says otherwise.
+ * One replica of the benchmark as a process: the consensus of the agent with its real log store and mesh,
+ * without an agent; the state is a map in memory. Serves puts and linearizable reads over TCP. It must never
+ * be started twice on the same folder: its state is gone when it ends, and its log says otherwise.
  *
  *   node bench/consensus/replica.ts SPEC.json
  */
@@ -37,7 +37,9 @@ export interface ReplicaSpec {
 }
 
 const read_timeout_ms = 10_000;
-/** A member that lags because the machine is busy is to catch up from the log: there are no snapshots here. */
+/**
+ * A member that lags because the machine is busy is to catch up from the log: there are no snapshots here.
+ */
 const compaction = { keep_entries: 50_000 };
 
 class MapMachine implements StateMachine {

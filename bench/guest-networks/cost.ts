@@ -1,4 +1,7 @@
-/** What a host with 40 guests spends while the cluster has 4,000 instances in 100 groups, all in one private network. */
+/**
+ * What a host with 40 guests spends while the cluster has 4,000 instances in 100 groups, all in one private
+ * network.
+ */
 import { readFileSync } from 'node:fs';
 import { accept, now } from '../../src/config/testing/fixtures.ts';
 import { emitRatio, measureSeries } from '../measure.ts';
@@ -7,7 +10,10 @@ import { BenchHost, createUnderlay, parent, trials } from './host.ts';
 const [local_guests, instances, groups] = [40, 4_000, 100];
 const tick_ms = 10;
 
-/** The CPU time of this process and of the programs that it has run. The kernel reports the latter in whole ticks. */
+/**
+ * The CPU time of this process and of the programs that it has run. The kernel reports the latter in whole
+ * ticks.
+ */
 function cpuMs(): number {
   const [user = 0, system = 0] = readFileSync('/proc/self/stat', 'utf8')
     .split(') ')[1]!

@@ -48,7 +48,10 @@ async function startGuests(lab: Lab): Promise<void> {
     );
 }
 
-/** Each run of `ping` is a new connection for the filter. Unlike ttyS0, /dev/console stays open after a logout. */
+/**
+ * Each run of `ping` is a new connection for the filter. Unlike ttyS0, /dev/console stays open after a
+ * logout.
+ */
 async function restartPings(lab: Lab): Promise<void> {
   await Promise.all(
     guests.map(({ name, peer }) => {
@@ -90,7 +93,10 @@ async function measureRules(context: BenchContext, lab: Lab): Promise<void> {
   series.emit('from the start of the command until pings pass on both hosts');
 }
 
-/** A paused guest sends nothing, so the pings that it loses show how much later than the guest its traffic resumes. */
+/**
+ * A paused guest sends nothing, so the pings that it loses show how much later than the guest its traffic
+ * resumes.
+ */
 async function measureMoves(context: BenchContext, lab: Lab): Promise<void> {
   const series = measureSeries(context, 'guest-networks/traffic resumes after a migrated guest', 'ms', {
     kind: 'below',

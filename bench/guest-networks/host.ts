@@ -1,4 +1,6 @@
-/** A host with the real filters and tunnels, but without an agent. A veth pair stands for each guest's tap. */
+/**
+ * A host with the real filters and tunnels, but without an agent. A veth pair stands for each guest's tap.
+ */
 import assert from 'node:assert/strict';
 import type { Nic } from '../../src/config/model.ts';
 import { accept, instanceAdd, now, stateWith, three_nodes } from '../../src/config/testing/fixtures.ts';

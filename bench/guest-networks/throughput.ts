@@ -1,4 +1,7 @@
-/** One TCP stream between two guests. They are namespaces, so no hypervisor hides the cost of the path between them. */
+/**
+ * One TCP stream between two guests. They are namespaces, so no hypervisor hides the cost of the path between
+ * them.
+ */
 import { host_network } from '../../src/drivers/network/namespace.ts';
 import { until } from '../clock.ts';
 import { emitRatio, measureSeries } from '../measure.ts';

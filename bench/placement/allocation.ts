@@ -24,8 +24,8 @@ export function allocationTimes(cluster: PlacementCluster, warm: number, trials:
 }
 
 /**
- * A whole question as an agent's placement thread answers it, the table built anew: one node for an instance whose disks
- * every node reaches, so that the loss of any node can still be made up for.
+ * A whole question as an agent's placement thread answers it, the table built anew: one node for an instance
+ * whose disks every node reaches, so that the loss of any node can still be made up for.
  * @param apart every so many-th instance must not share its node with about twenty others
  */
 export function questionTimes(

@@ -1,6 +1,6 @@
 /**
- * How far `hbal --search` gets beyond the greedy solution, on clusters of every kind: scores, moves, and GiB of copies.
- * Exit status 1 if it is not better on four of five of them at least.
+ * How far `hbal --search` gets beyond the greedy solution, on clusters of every kind: scores, moves, and GiB
+ * of copies. Exit status 1 if it is not better on four of five of them at least.
  *
  *     node bench/placement/beyond-greedy.ts [SECONDS [NODESxINSTANCES …]]     # 8 s; 20x200 40x400
  */

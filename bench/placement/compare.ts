@@ -1,6 +1,6 @@
 /**
- * Whether our hbal ends at a score as low as Ganeti's or lower, and sends no more for it: on clusters of every kind, to
- * the end of both. Exit status 1 if there is one where it does not.
+ * Whether our hbal ends at a score as low as Ganeti's or lower, and sends no more for it: on clusters of
+ * every kind, to the end of both. Exit status 1 if there is one where it does not.
  *
  *     node bench/placement/compare.ts [NODESxINSTANCES …]     # 10x100 20x200 40x400; Ganeti's needs minutes for 40x400
  */

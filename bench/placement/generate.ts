@@ -1,9 +1,9 @@
 /**
  * Clusters to measure and to compare with: the same for the same request, on every machine.
  *
- * They are lopsided on purpose (the first nodes hold more), but sound: nothing is overfull, no node fails N+1 at the
- * start unless so much was asked for that there is no other way. Used by the benchmarks, by the comparison with Ganeti's
- * htools, and by the property tests of `src/placement`.
+ * They are lopsided on purpose (the first nodes hold more), but sound: nothing is overfull, no node fails N+1
+ * at the start unless so much was asked for that there is no other way. Used by the benchmarks, by the
+ * comparison with Ganeti's htools, and by the property tests of `src/placement`.
  *
  *     node bench/placement/generate.ts '{"nodes":80,"instances":800}' > FILE     # in Ganeti's text format
  */
@@ -190,7 +190,10 @@ function generateInstance(
   };
 }
 
-/** One with room, rather an early one; the secondary in the group of the primary. The roomiest if chance finds none. */
+/**
+ * One with room, rather an early one; the secondary in the group of the primary. The roomiest if chance finds
+ * none.
+ */
 function choose(
   random: () => number,
   nodes: readonly PlacementNode[],

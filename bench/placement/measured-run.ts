@@ -1,6 +1,7 @@
 /**
- * A program run to its end, with what the kernel counted of it: CPU seconds in user and system mode, and the most memory
- * that it had. Node reports that of itself only, so a few lines of Python start the program and wait for it (`wait4`).
+ * A program run to its end, with what the kernel counted of it: CPU seconds in user and system mode, and the
+ * most memory that it had. Node reports that of itself only, so a few lines of Python start the program and
+ * wait for it (`wait4`).
  */
 import { spawnSync } from 'node:child_process';
 import { nowMs } from '../clock.ts';

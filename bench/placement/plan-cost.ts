@@ -1,4 +1,7 @@
-/** What a plan that hbal printed comes to, ours or Ganeti's: the score that it ends at, and what is sent for it. Pure. */
+/**
+ * What a plan that hbal printed comes to, ours or Ganeti's: the score that it ends at, and what is sent for
+ * it. Pure.
+ */
 import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
 
 export interface PlanCost {

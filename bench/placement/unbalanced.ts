@@ -1,6 +1,6 @@
 /**
- * Clusters out of balance, of every kind that hbal can meet, of one size. A thing that is to be so of generated clusters
- * is tried on these.
+ * Clusters out of balance, of every kind that hbal can meet, of one size. A thing that is to be so of
+ * generated clusters is tried on these.
  */
 import type { ClusterRequest } from './generate.ts';
 

@@ -20,7 +20,10 @@ async function measurePair(
   return Promise.all([begun, runner.measure(benchmark, second)]);
 }
 
-/** Runs each benchmark once. Short runs are noisy, so those with a flagged figure are then repeated while time remains. */
+/**
+ * Runs each benchmark once. Short runs are noisy, so those with a flagged figure are then repeated while time
+ * remains.
+ */
 export async function alternate(
   benchmarks: readonly Benchmark[],
   runner: Runner,

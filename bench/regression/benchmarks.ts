@@ -1,4 +1,7 @@
-/** The short forms of the headline benchmarks. Each version runs its own code for them, which starts its own agents. */
+/**
+ * The short forms of the headline benchmarks. Each version runs its own code for them, which starts its own
+ * agents.
+ */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Figure } from '../figure.ts';
@@ -42,7 +45,10 @@ export async function loadFigure(root: string, { name, file }: Benchmark): Promi
   return figure;
 }
 
-/** Ends the benchmark as soon as it has given its headline figures, because its peers and later phases take most of its time. */
+/**
+ * Ends the benchmark as soon as it has given its headline figures, because its peers and later phases take
+ * most of its time.
+ */
 export async function measureHeadline(
   figure: Pick<Figure, 'run'>,
   benchmark: Benchmark,

@@ -1,4 +1,6 @@
-/** `npm run bench:regression`: flags the headline figures that have become worse since the previous release. */
+/**
+ * `npm run bench:regression`: flags the headline figures that have become worse since the previous release.
+ */
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

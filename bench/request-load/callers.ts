@@ -1,4 +1,7 @@
-/** Clients that send one request and discard the answer as it arrives, so that they need little memory themselves. */
+/**
+ * Clients that send one request and discard the answer as it arrives, so that they need little memory
+ * themselves.
+ */
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -74,7 +77,8 @@ export async function sendRequest(
 ): Promise<Outcome> {
   const outcome = await sendOnce(target, caller, line, body, signal);
   if (outcome.code !== 'broken' || body === undefined) return outcome;
-  // A server that refuses a caller closes the connection without reading the body, and its answer may then be lost.
+  // A server that refuses a caller closes the connection without reading the body, and its answer may then be
+  // lost.
   const without_body = await sendOnce(target, caller, line, undefined, signal);
   return early_refusals.includes(without_body.code) ? without_body : outcome;
 }

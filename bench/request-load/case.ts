@@ -23,7 +23,10 @@ export interface Turn {
   readonly leader: string;
   /** A recent job of the history. */
   readonly job: number;
-  /** The port of a server of the load itself on 127.0.0.1, which closes every connection. Cases contact nothing else. */
+  /**
+   * The port of a server of the load itself on 127.0.0.1, which closes every connection. Cases contact
+   * nothing else.
+   */
   readonly port: number;
   /** A directory of the lab. */
   readonly dir: string;
@@ -36,8 +39,8 @@ export interface Traits {
   /** Tells the cases of one method or route apart. */
   readonly label?: string;
   /**
-   * One caller at least must get one of these outcomes, so that a case cannot pass because of a mistake in its
-   * parameters. The default is `ok`.
+   * One caller at least must get one of these outcomes, so that a case cannot pass because of a mistake in
+   * its parameters. The default is `ok`.
    */
   readonly expect?: readonly string[];
   /** How many of these requests each caller sends at once. */

@@ -1,4 +1,7 @@
-/** How much the costliest requests delay leases and an administrator's `instance list`, beside the same cluster at rest. */
+/**
+ * How much the costliest requests delay leases and an administrator's `instance list`, beside the same
+ * cluster at rest.
+ */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { labProgram } from '../../cli/lab/host.ts';

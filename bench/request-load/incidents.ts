@@ -21,7 +21,10 @@ async function factsOf(lab: Lab): Promise<readonly string[]> {
   return Promise.all(all);
 }
 
-/** The returned function lists the elections, restarts, lost leases and paused or killed guests since this call. */
+/**
+ * The returned function lists the elections, restarts, lost leases and paused or killed guests since this
+ * call.
+ */
 export async function watchIncidents(lab: Lab): Promise<() => Promise<readonly string[]>> {
   const before = await factsOf(lab);
   const linesOf = () => lab.nodes.map((node) => readFileSync(logFile(node), 'utf8').split('\n'));

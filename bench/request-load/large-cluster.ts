@@ -1,4 +1,7 @@
-/** Fills a lab with instances, a job history and callers. It uses a few large log entries, because jobs would take many minutes. */
+/**
+ * Fills a lab with instances, a job history and callers. It uses a few large log entries, because jobs would
+ * take many minutes.
+ */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

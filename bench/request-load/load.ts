@@ -1,4 +1,7 @@
-/** Sends the cases to the leader of a lab, each from all callers at once, and then the costliest ones all together. */
+/**
+ * Sends the cases to the leader of a lab, each from all callers at once, and then the costliest ones all
+ * together.
+ */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -100,7 +103,8 @@ export class Load {
 
   /**
    * Sends every case. A cluster with projects has no anonymous readers, so these come first.
-   * @param mix runs while the history is still full. It gets a function that sends the mix until its signal is aborted.
+   * @param mix runs while the history is still full. It gets a function that sends the mix until its signal
+   * is aborted.
    */
   async run(mix: (send: (signal: AbortSignal) => Promise<void>) => Promise<void>): Promise<void> {
     await this.#refill();
@@ -169,7 +173,9 @@ export class Load {
     this.#note({ title: titleOf(each), expect, outcomes, from_ms, to_ms: Date.now() });
   }
 
-  /** Each remote caller keeps several requests open, and begins at another place in the list. Root stays free. */
+  /**
+   * Each remote caller keeps several requests open, and begins at another place in the list. Root stays free.
+   */
   async #sendMix(callers: readonly Caller[], cases: readonly Case[], signal: AbortSignal): Promise<void> {
     const mixed = cases.filter((each) => each.mixed);
     const lanes = callers.filter(({ remote }) => remote).flatMap((caller) => times(4, () => caller));
@@ -180,7 +186,8 @@ export class Load {
         for (let at = lane * 7; !signal.aborted && mixed.length > 0; at++) {
           const outcome = await this.#send(mixed[at % mixed.length]!, caller, signal);
           outcomes.push(outcome);
-          // Callers that are refused at once would otherwise use up the processors that the agents share with them.
+          // Callers that are refused at once would otherwise use up the processors that the agents share with
+          // them.
           if (outcome.code !== 'ok') await sleep(100);
         }
       }),

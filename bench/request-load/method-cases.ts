@@ -1,6 +1,7 @@
 /**
- * The costliest permitted requests of each API method. They are sent in this order, so a case can use what an earlier
- * one has created. A method that would stop an agent or change the leader gets a request that it refuses.
+ * The costliest permitted requests of each API method. They are sent in this order, so a case can use what an
+ * earlier one has created. A method that would stop an agent or change the leader gets a request that it
+ * refuses.
  */
 import { join } from 'node:path';
 import type { ApiMethods } from '../../src/node/services/api/api-types.ts';

@@ -1,6 +1,6 @@
 /**
- * The costliest permitted requests of each route of the remote API, in the order in which they are sent. A job that would
- * stop or move a guest is a dry run, or names an instance that does not run.
+ * The costliest permitted requests of each route of the remote API, in the order in which they are sent. A
+ * job that would stop or move a guest is a dry run, or names an instance that does not run.
  */
 import { join } from 'node:path';
 import { query_kinds } from '../../src/node/services/query/fields/index.ts';

@@ -1,4 +1,7 @@
-/** Disconnects a node that has only test guests, and checks that the cluster brings them back with all their data. */
+/**
+ * Disconnects a node that has only test guests, and checks that the cluster brings them back with all their
+ * data.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasDisks, isLocal, isReplicated } from '../../src/config/disk-templates.ts';
 import type { OpInput } from '../../src/config/model.ts';
@@ -44,7 +47,10 @@ export async function confirmFailover(run: Run, routes: readonly Route[], node: 
   await confirm(session, loss, settings.force === true);
 }
 
-/** Notes each record that the guest reports until its console breaks. Resolves with the time of its last answer. */
+/**
+ * Notes each record that the guest reports until its console breaks. Resolves with the time of its last
+ * answer.
+ */
 async function watchUntilSilent(guest: TestGuest, signal: AbortSignal): Promise<number> {
   let answered_ms = performance.now();
   await guest

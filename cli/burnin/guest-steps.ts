@@ -26,7 +26,10 @@ function rateOf(
   });
 }
 
-/** The result of a migration is null, as in Ganeti, so only its log has the time for which the guest was paused. */
+/**
+ * The result of a migration is null, as in Ganeti, so only its log has the time for which the guest was
+ * paused.
+ */
 export function downtimeOf({ ops }: Job): Figures {
   const log = ops.flatMap((op) => op.log.map(([, , , text]) => String(text))).join('\n');
   const parts = [...log.matchAll(/(?:; downtime|, plus) ([\d.]+) (m?s)\b/g)];
@@ -62,7 +65,9 @@ async function restartElsewhere(guest: TestGuest, id: string): Promise<Figures> 
   return { failover_ms: Math.round(performance.now() - begun_ms) };
 }
 
-/** The guest writes further records afterwards, so that a rollback or a restore that does nothing is noticed. */
+/**
+ * The guest writes further records afterwards, so that a rollback or a restore that does nothing is noticed.
+ */
 async function capture(guest: TestGuest, op: OpInput): Promise<Moment> {
   const earliest = (await guest.needSameBoot()).record;
   await guest.run.job(op);
@@ -202,7 +207,10 @@ function stepsOf(guest: TestGuest): readonly Step[] {
   ];
 }
 
-/** The data is checked after each step. A guest takes no step after a failed one, whose effect on it is unknown. */
+/**
+ * The data is checked after each step. A guest takes no step after a failed one, whose effect on it is
+ * unknown.
+ */
 export async function testRoute(run: Run, route: Route): Promise<void> {
   const guest = new TestGuest(run, route);
   const subject = route.template;

@@ -1,6 +1,6 @@
 /**
- * Tests whether guests on different hosts reach each other. The guests exchange Ethernet frames without IP, so they need
- * no address, and cannot disturb a production network.
+ * Tests whether guests on different hosts reach each other. The guests exchange Ethernet frames without IP,
+ * so they need no address, and cannot disturb a production network.
  */
 import { burninName } from '../../src/config/burnin/names.ts';
 import { hasDisks } from '../../src/config/disk-templates.ts';
@@ -88,7 +88,10 @@ async function testPair(run: Run, route: Route, link: Link): Promise<void> {
   await Promise.all([here.remove(), there.remove()]);
 }
 
-/** Returns a task for each link and each pair of neighboring nodes. Call it after the disk templates were tested. */
+/**
+ * Returns a task for each link and each pair of neighboring nodes. Call it after the disk templates were
+ * tested.
+ */
 export async function networkTasks(
   run: Run,
   site: Site,

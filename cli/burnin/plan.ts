@@ -1,6 +1,7 @@
 /**
- * Chooses the guests of a burn-in. The nodes of each group form a ring. Each node gets one guest of each disk template,
- * which visits the next node, so every node is once the source and once the target of each kind of move. Pure.
+ * Chooses the guests of a burn-in. The nodes of each group form a ring. Each node gets one guest of each disk
+ * template, which visits the next node, so every node is once the source and once the target of each kind of
+ * move. Pure.
  */
 import {
   fromGanetiTemplate,

@@ -92,7 +92,9 @@ export class Run {
     return outcome.error === null;
   }
 
-  /** Each use gets its own connection, because a retry closes the connection under all calls that share it. */
+  /**
+   * Each use gets its own connection, because a retry closes the connection under all calls that share it.
+   */
   async withSession<T>(use: (session: Session) => Promise<T>, signal: AbortSignal = this.signal): Promise<T> {
     signal.throwIfAborted();
     const { terminal, globals, called } = this.session;

@@ -45,7 +45,10 @@ export interface Settings extends BurninOptions {
 
 export const guest_hypervisor = 'kvm';
 
-/** The test guest needs these, whatever the cluster's defaults are. It inherits all others, such as those of migration. */
+/**
+ * The test guest needs these, whatever the cluster's defaults are. It inherits all others, such as those of
+ * migration.
+ */
 const needed_hvparams = {
   boot_order: 'disk',
   kernel_path: '',

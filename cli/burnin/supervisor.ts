@@ -59,7 +59,9 @@ async function refuseCondition(run: Run, bad: RegExp): Promise<void> {
 
 export const needAllHosts = (run: Run): Promise<void> => refuseCondition(run, /^(suspect|lost)/);
 
-/** Resolves when guests may be created. From then on, the run fails if the job is canceled or a host is lost. */
+/**
+ * Resolves when guests may be created. From then on, the run fails if the job is canceled or a host is lost.
+ */
 export function awaitSupervisor(run: Run, id: number): Promise<void> {
   const ready = Promise.withResolvers<void>();
   const view = new JobReader(run, ({ cancel_requested, ops }) => {
@@ -89,7 +91,8 @@ export async function endSupervisor(run: Run, id: number): Promise<void> {
     for (const [, , kind, text] of ops[0]!.log) if (kind === 'warning') leave(text);
   });
   try {
-    // The job may have ended already. If the request is lost, the job ends when it notices that the command is idle.
+    // The job may have ended already. If the request is lost, the job ends when it notices that the command
+    // is idle.
     await run
       .withSession((session) => session.callAgain('job.cancel', { job: id }), waiting.signal)
       .catch(() => null);

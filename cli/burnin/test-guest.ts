@@ -83,7 +83,8 @@ export class TestGuest {
       ignore_ipolicy: true,
       name_check: false,
       ip_check: false,
-      // The balancer leaves it alone, no capacity is reserved for it, and a repair starts all other guests first.
+      // The balancer leaves it alone, no capacity is reserved for it, and a repair starts all other guests
+      // first.
       beparams: {
         minmem: memory_mib,
         maxmem: memory_mib,
@@ -132,7 +133,10 @@ export class TestGuest {
     );
   }
 
-  /** Checks that it runs where it should, that its whole disk is intact and has every record, and that it still writes. */
+  /**
+   * Checks that it runs where it should, that its whole disk is intact and has every record, and that it
+   * still writes.
+   */
   async verify(): Promise<void> {
     await this.needRunning();
     if (!this.has_disk) return;

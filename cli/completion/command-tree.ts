@@ -6,7 +6,9 @@ export interface CommandWords {
   readonly path: string;
   readonly subcommands: readonly string[];
   readonly options: readonly string[];
-  /** What a positional argument names: `instance`, `node`, `network`, `job`, `os`, `labnode`, `file` or ''. */
+  /**
+   * What a positional argument names: `instance`, `node`, `network`, `job`, `os`, `labnode`, `file` or ''.
+   */
   readonly argument: string;
   /** Options with a value, and what it names. */
   readonly values: readonly { readonly option: string; readonly kind: string }[];
@@ -74,7 +76,10 @@ function describe(command: Command, path: string): CommandWords[] {
   ];
 }
 
-/** Every command of the program, aliases as commands of their own; and those of Ganeti's programs, `gnt-instance list`. */
+/**
+ * Every command of the program, aliases as commands of their own; and those of Ganeti's programs,
+ * `gnt-instance list`.
+ */
 export function commandTree(programs: readonly Command[]): readonly CommandWords[] {
   return programs.flatMap((program) => describe(program, program.name() === 'skein' ? '' : program.name()));
 }

@@ -1,6 +1,7 @@
 /**
- * `skein __complete KIND`: the names of a kind, one a line, for shell completion. Quick or nothing: a shell that waits
- * for completion is worse than one that does not complete, and an error message has no place in it.
+ * `skein __complete KIND`: the names of a kind, one a line, for shell completion. Quick or nothing: a shell
+ * that waits for completion is worse than one that does not complete, and an error message has no place in
+ * it.
  */
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { isPlainWord, oneLine } from '../../src/text/escape.ts';

@@ -1,6 +1,6 @@
 /**
- * `skein completion bash|zsh|fish`: a completion script made from the tree of commands. Words are in the script; names
- * of instances, nodes and so on are asked for when they are needed.
+ * `skein completion bash|zsh|fish`: a completion script made from the tree of commands. Words are in the
+ * script; names of instances, nodes and so on are asked for when they are needed.
  */
 
 import type { Command } from 'commander';

@@ -25,7 +25,9 @@ const additions: Partial<Record<GanetiNoun, (noun: Command, wrap: Wrap) => void>
 const has = (program: Command, name: string): boolean =>
   program.commands.some((command) => command.name() === name || command.aliases().includes(name));
 
-/** Adds what is made by `make`, but for commands that the program has already: Skein's are the better ones. */
+/**
+ * Adds what is made by `make`, but for commands that the program has already: Skein's are the better ones.
+ */
 function addLacking(program: Command, make: (noun: Command) => void): void {
   const made = new Command().copyInheritedSettings(program);
   made.createCommand = program.createCommand;

@@ -1,6 +1,7 @@
 /**
- * `gnt-cluster epo`: hosts go down in order and are switched off; with --on they are switched on, and start what was stopped by
- * themselves. Never so many at once that the rest could not take the command that switches them on again.
+ * `gnt-cluster epo`: hosts go down in order and are switched off; with --on they are switched on, and start
+ * what was stopped by themselves. Never so many at once that the rest could not take the command that
+ * switches them on again.
  */
 import type { Command } from 'commander';
 import { type PowerOptions, powerCommand } from '../commands/node/node-power.ts';

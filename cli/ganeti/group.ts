@@ -1,4 +1,7 @@
-/** `gnt-group evacuate`: every instance of a node group into another, each by a job of its own, while it runs if it can. */
+/**
+ * `gnt-group evacuate`: every instance of a node group into another, each by a job of its own, while it runs
+ * if it can.
+ */
 import type { Command } from 'commander';
 import { collect } from '../options/collect.ts';
 import type { ExitStatus } from '../runtime/exit-status.ts';

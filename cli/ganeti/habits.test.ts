@@ -1,4 +1,7 @@
-/** What commands do to several nodes, and when they ask: the comparison with a Ganeti of one node sees neither. */
+/**
+ * What commands do to several nodes, and when they ask: the comparison with a Ganeti of one node sees
+ * neither.
+ */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';

@@ -1,4 +1,7 @@
-/** Standard output of commands that need several nodes, which the comparison with a Ganeti of one node cannot see. */
+/**
+ * Standard output of commands that need several nodes, which the comparison with a Ganeti of one node cannot
+ * see.
+ */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { type FakeAgent, fakeJob, runCli, startFakeAgent } from '../testing/fake-agent.ts';

@@ -1,4 +1,7 @@
-/** What Ganeti's programs print on standard output around the jobs of a command. Scripts look for these lines. Pure. */
+/**
+ * What Ganeti's programs print on standard output around the jobs of a command. Scripts look for these lines.
+ * Pure.
+ */
 import type { Job, OpInput } from '../../src/config/model.ts';
 
 export interface JobLines {

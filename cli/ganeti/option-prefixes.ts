@@ -1,4 +1,6 @@
-/** Ganeti's programs take any unambiguous prefix of a long option, as Python's optparse does: `--no-header`. */
+/**
+ * Ganeti's programs take any unambiguous prefix of a long option, as Python's optparse does: `--no-header`.
+ */
 import type { Command, Option } from 'commander';
 import { usageError } from '../runtime/exit-status.ts';
 

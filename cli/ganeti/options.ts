@@ -1,6 +1,6 @@
 /**
- * Options of Ganeti that Skein's commands do not have. Each is handed to the job's opcode as the parameter that Ganeti makes
- * of it: the opcode takes it, or says why not, as it does for any other client.
+ * Options of Ganeti that Skein's commands do not have. Each is handed to the job's opcode as the parameter
+ * that Ganeti makes of it: the opcode takes it, or says why not, as it does for any other client.
  */
 
 import { type Command, Option } from 'commander';

@@ -1,6 +1,7 @@
 /**
- * `gnt-instance`, `gnt-node` and so on: Ganeti's programs, by links of these names to `bin/skein`. Each is the commands of
- * `skein instance`, `skein node`, … under its own name, and beside them what Ganeti has and Skein calls otherwise.
+ * `gnt-instance`, `gnt-node` and so on: Ganeti's programs, by links of these names to `bin/skein`. Each is
+ * the commands of `skein instance`, `skein node`, … under its own name, and beside them what Ganeti has and
+ * Skein calls otherwise.
  */
 import { type Command, Option } from 'commander';
 import { ganeti_version } from '../../src/node/base/api/api-data.ts';

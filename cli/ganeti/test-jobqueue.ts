@@ -1,4 +1,7 @@
-/** `gnt-debug test-jobqueue`: whether the queue of a real cluster does what is promised of it. Changes nothing but the queue. */
+/**
+ * `gnt-debug test-jobqueue`: whether the queue of a real cluster does what is promised of it. Changes nothing
+ * but the queue.
+ */
 import type { Job, OpInput, OpStatus } from '../../src/config/model.ts';
 import type { ApiMethods } from '../../src/node/services/api/api-types.ts';
 import { type ExitStatus, exit_status } from '../runtime/exit-status.ts';

@@ -1,6 +1,6 @@
 /**
- * What an htool has of a running cluster: the agent of its host, behind the few things that are asked of it. Whoever
- * starts the htool hands it in ({@link World.openAgent}); nothing here knows sockets.
+ * What an htool has of a running cluster: the agent of its host, behind the few things that are asked of it.
+ * Whoever starts the htool hands it in ({@link World.openAgent}); nothing here knows sockets.
  */
 import type { OpInput } from '../../src/config/model.ts';
 import type { PlacementCluster } from '../../src/placement/model/cluster.ts';

@@ -1,4 +1,7 @@
-/** `hbal -X`: which jobs, in which sets, and how it ends. What is printed was compared with Ganeti 3.0.2's, over LUXI. */
+/**
+ * `hbal -X`: which jobs, in which sets, and how it ends. What is printed was compared with Ganeti 3.0.2's,
+ * over LUXI.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
@@ -151,7 +154,8 @@ describe('hbal -L -X', () => {
     const cluster = mirrored('running');
     const { submitted, status, err } = await run({ cluster }, '-X');
     assert.deepEqual([status, err], [0, '']);
-    // Played from where they are, the ops lead each instance over copies that are there, and never to one that is not waited for.
+    // Played from where they are, the ops lead each instance over copies that are there, and never to one
+    // that is not waited for.
     const copies = new Map(cluster.instances.map(({ name }) => [name, ['a', 'b']]));
     let replaced = 0;
     for (const { ops } of submitted.flat()) {

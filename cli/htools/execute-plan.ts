@@ -1,10 +1,10 @@
 /**
- * `hbal -X`: carries a plan out, by jobs of the cluster that it was made for. A set of jobs is submitted at once, and the
- * next one only when all jobs of it have ended well. Interrupted (SIGINT) it ends after the set that runs; at SIGTERM, or
- * interrupted again, at once, and the jobs go on.
+ * `hbal -X`: carries a plan out, by jobs of the cluster that it was made for. A set of jobs is submitted at
+ * once, and the next one only when all jobs of it have ended well. Interrupted (SIGINT) it ends after the set
+ * that runs; at SIGTERM, or interrupted again, at once, and the jobs go on.
  *
- * Never: a first job when any move of the plan has none. The jobs and what is printed are Ganeti's: what runs is migrated;
- * what is down, or cannot be migrated, fails over.
+ * Never: a first job when any move of the plan has none. The jobs and what is printed are Ganeti's: what runs
+ * is migrated; what is down, or cannot be migrated, fails over.
  */
 import type { OpInput } from '../../src/config/model.ts';
 import type { Step } from '../../src/placement/balance/balance.ts';
@@ -86,7 +86,10 @@ export async function executePlan(
   }
 }
 
-/** A job for a move: its steps in Ganeti's order. A copy that is made is waited for before anything else is done. */
+/**
+ * A job for a move: its steps in Ganeti's order. A copy that is made is waited for before anything else is
+ * done.
+ */
 function planned(step: Step, { instances, nodes }: PlacementCluster): Planned {
   const { name, uuid, status } = instances[step.instance]!;
   const named = { instance_name: name, instance_uuid: uuid };

@@ -1,8 +1,8 @@
 /**
- * Command lines as the htools take them: options before, between and after arguments, short ones in bundles, long ones
- * by any beginning that fits only one. Messages and exit codes are the htools' own: 2 for what is no option, 1 for a
- * value that makes no sense. Every program says what its options do to its settings; `--version`, `--help` and
- * `--help-completion` come with it.
+ * Command lines as the htools take them: options before, between and after arguments, short ones in bundles,
+ * long ones by any beginning that fits only one. Messages and exit codes are the htools' own: 2 for what is
+ * no option, 1 for a value that makes no sense. Every program says what its options do to its settings;
+ * `--version`, `--help` and `--help-completion` come with it.
  */
 
 /** What a value is not; the text is for the operator. */

@@ -1,6 +1,6 @@
 /**
- * hail as a program of its own: Ganeti's masterd starts it for each instance, many times a minute, and half of its time is
- * Node's own start. Whatever it does not need is not even read.
+ * hail as a program of its own: Ganeti's masterd starts it for each instance, many times a minute, and half
+ * of its time is Node's own start. Whatever it does not need is not even read.
  */
 import { hail } from './hail.ts';
 import { runProgram } from './program.ts';

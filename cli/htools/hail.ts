@@ -1,6 +1,6 @@
 /**
- * hail: reads an IAllocator request and prints the answer. The exit status is 0 also where nothing was found: the answer
- * says so; 1 where the request or the cluster makes no sense.
+ * hail: reads an IAllocator request and prints the answer. The exit status is 0 also where nothing was found:
+ * the answer says so; 1 where the request or the cluster makes no sense.
  */
 import { goesByLostAllocations, runAllocator } from '../../src/placement/allocate/allocator.ts';
 import { formatAnswer } from '../../src/placement/formats/iallocator-answer.ts';

@@ -137,8 +137,8 @@ function simulate(options: CommonOptions, loaded: Loaded, table: Table, group: n
 }
 
 /**
- * Titles and values side by side, as far as there are values: where no group has nodes, the verdict goes with the first
- * title, as in the htools.
+ * Titles and values side by side, as far as there are values: where no group has nodes, the verdict goes with
+ * the first title, as in the htools.
  * @param needed whether the cluster needed balancing when it was read; that is what both phases show
  */
 function show(

@@ -29,8 +29,8 @@ function run(words: string, shape: SmallCluster = usual): Promise<Said> {
 }
 
 describe('hroller', () => {
-  // As Ganeti's prints them, but that it finds three groups for the full evacuation, and with --node-tags=x takes b,
-  // which it was not asked for, for no place to go to.
+  // As Ganeti's prints them, but that it finds three groups for the full evacuation, and with --node-tags=x
+  // takes b, which it was not asked for, for no place to go to.
   const outputs: readonly (readonly [string, readonly string[]])[] = [
     ['', ["'Node Reboot Groups'", 'b', 'c,d,a']],
     ['--no-headers', ['b', 'c,d,a']],

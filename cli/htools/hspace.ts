@@ -1,6 +1,6 @@
 /**
- * hspace: how many more instances a cluster holds, for people or (`--machine-readable`) as a shell fragment of HTS_ keys
- * whose last one is HTS_OK; without it the figures are not to be relied on.
+ * hspace: how many more instances a cluster holds, for people or (`--machine-readable`) as a shell fragment
+ * of HTS_ keys whose last one is HTS_OK; without it the figures are not to be relied on.
  */
 import type { InstanceSize } from '../../src/placement/capacity/capacity.ts';
 import {

@@ -1,7 +1,7 @@
 /**
- * The cluster that a command line names: from a file (`-t`), a remote API (`-m`), an agent of a Skein cluster (`-L`), an
- * allocator's request (`-I`) or a description (`--simulate`); with what was measured of instances (`-U`, `--mond`); as a table with the nodes that are
- * to count as offline (`-O`) and the limits asked for.
+ * The cluster that a command line names: from a file (`-t`), a remote API (`-m`), an agent of a Skein cluster
+ * (`-L`), an allocator's request (`-I`) or a description (`--simulate`); with what was measured of instances
+ * (`-U`, `--mond`); as a table with the nodes that are to count as offline (`-O`) and the limits asked for.
  */
 
 import { InputError } from '../../src/placement/formats/input-error.ts';
@@ -202,7 +202,10 @@ function fixedInstances(options: CommonOptions, cluster: PlacementCluster): Read
   );
 }
 
-/** Skein's own rules, of which clusters of others have none; warns of tags that nobody knows. Throws {@link Failure}. */
+/**
+ * Skein's own rules, of which clusters of others have none; warns of tags that nobody knows. Throws
+ * {@link Failure}.
+ */
 export function rulesOf(world: World, cluster: PlacementCluster): PlacementRules | null {
   const read = readRules(cluster);
   if ('errors' in read) throw new Failure(read.errors.map(({ text }) => text).join('\n'));

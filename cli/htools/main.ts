@@ -1,6 +1,6 @@
 /**
- * The htools under one roof: `node main.ts hbal …`, or under a name of their own (a link to this file, or the variable
- * HTOOLS, as with Ganeti's). `skein htools` is the other door (cli/commands/ganeti/htools.ts).
+ * The htools under one roof: `node main.ts hbal …`, or under a name of their own (a link to this file, or the
+ * variable HTOOLS, as with Ganeti's). `skein htools` is the other door (cli/commands/ganeti/htools.ts).
  */
 import { basename } from 'node:path';
 import { programs } from './programs.ts';

@@ -1,6 +1,7 @@
 /**
- * The options that several htools have in common, with Ganeti's names, texts and defaults. A program lists those that it
- * has, in the order of its help ({@link optionsOf}); one that needs more extends {@link CommonOptions} and adds its own.
+ * The options that several htools have in common, with Ganeti's names, texts and defaults. A program lists
+ * those that it has, in the order of its help ({@link optionsOf}); one that needs more extends
+ * {@link CommonOptions} and adds its own.
  */
 import { BadValue, type OptionSpec } from './getopt.ts';
 

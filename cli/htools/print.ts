@@ -1,5 +1,6 @@
 /**
- * The tables that several htools print: nodes, instances, metrics; and warnings. All byte for byte as Ganeti's.
+ * The tables that several htools print: nodes, instances, metrics; and warnings. All byte for byte as
+ * Ganeti's.
  */
 import type { Step } from '../../src/placement/balance/balance.ts';
 import { fixed, shortestDecimal } from '../../src/placement/formats/decimal.ts';
@@ -30,7 +31,9 @@ import {
 } from '../../src/placement/model/table.ts';
 import type { World } from './program.ts';
 
-/** Aligned columns, numbers to the right; each line begins with `prefix` and a blank, and ends with a newline. */
+/**
+ * Aligned columns, numbers to the right; each line begins with `prefix` and a blank, and ends with a newline.
+ */
 export function formatTable(
   prefix: string,
   header: readonly string[],
@@ -352,7 +355,10 @@ export function keyLines(prefix: string, pairs: readonly KeyValue[]): string {
     .join('');
 }
 
-/** Into a file of its own, if saving was asked for. @param when told in the message, e.g. `before balancing` */
+/**
+ * Into a file of its own, if saving was asked for.
+ * @param when told in the message, e.g. `before balancing`
+ */
 export function saveCluster(
   world: World,
   save: string | null,

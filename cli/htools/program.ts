@@ -1,6 +1,6 @@
 /**
- * How an htool starts and ends: its command line, its exit status (0 well, 1 failed, 2 command line), and the world that
- * it may touch, handed in so that tests can do without one.
+ * How an htool starts and ends: its command line, its exit status (0 well, 1 failed, 2 command line), and the
+ * world that it may touch, handed in so that tests can do without one.
  */
 import { version } from '../../src/node/base/host/version.ts';
 import type { Agent } from './agent.ts';
@@ -15,7 +15,10 @@ export interface World {
   writeFile(path: string, text: string): void;
   /** The body of a successful answer; otherwise throws with the reason. */
   get(url: string): Promise<string>;
-  /** The agent of this host, or the one at a socket; rejects, as all that it is asked does, with an `AgentError`. */
+  /**
+   * The agent of this host, or the one at a socket; rejects, as all that it is asked does, with an
+   * `AgentError`.
+   */
   openAgent(socket: string | null): Promise<Agent>;
   /** Calls `handler` at a signal instead of ending; returns what takes it back. */
   onSignal(signal: 'SIGINT' | 'SIGTERM', handler: () => void): () => void;

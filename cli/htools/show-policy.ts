@@ -1,4 +1,6 @@
-/** An instance policy in the words of the program that the htools are written in: what `-v -v` prints of it. */
+/**
+ * An instance policy in the words of the program that the htools are written in: what `-v -v` prints of it.
+ */
 
 import { shortestDecimal } from '../../src/placement/formats/decimal.ts';
 import type { DiskTemplate, InstancePolicy, Spec } from '../../src/placement/model/cluster.ts';

@@ -32,7 +32,10 @@ export const real_world: World = {
   now_ms: () => performance.now(),
 };
 
-/** As the htools do, takes any certificate: clusters sign their own. A user and a password may be in the address. */
+/**
+ * As the htools do, takes any certificate: clusters sign their own. A user and a password may be in the
+ * address.
+ */
 async function get(url: string): Promise<string> {
   const { protocol, username, password } = new URL(url);
   // Loaded when it is needed: most runs read a file.

@@ -1,6 +1,6 @@
 /**
- * Ends a lab and removes every trace: processes, mounts, control groups, namespaces, files. Works on what it finds, not
- * only on what was recorded: after an interrupted `up`, after a reboot, and twice.
+ * Ends a lab and removes every trace: processes, mounts, control groups, namespaces, files. Works on what it
+ * finds, not only on what was recorded: after an interrupted `up`, after a reboot, and twice.
  */
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -34,7 +34,10 @@ function mountsBelow(dir: string): readonly string[] {
     .reverse();
 }
 
-/** An installation that was killed may have left its target mounted: deleting through a mount would go too far. */
+/**
+ * An installation that was killed may have left its target mounted: deleting through a mount would go too
+ * far.
+ */
 export async function unmountBelow(dir: string): Promise<void> {
   for (const path of mountsBelow(dir)) await runTool(['umount', '--lazy', path]);
   const left = mountsBelow(dir);

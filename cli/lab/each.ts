@@ -3,7 +3,10 @@ import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 
-/** Runs `act` for every item, `width` at a time. After a failure it begins no more, and rejects once the others have ended. */
+/**
+ * Runs `act` for every item, `width` at a time. After a failure it begins no more, and rejects once the
+ * others have ended.
+ */
 export async function forEachLimited<T>(
   items: readonly T[],
   width: number,
@@ -42,7 +45,9 @@ function readLoad(): Load {
   };
 }
 
-/** Waits until the processors have time to spare, or only a few programs keep them busy, or the time is up. */
+/**
+ * Waits until the processors have time to spare, or only a few programs keep them busy, or the time is up.
+ */
 export async function untilMachineIsCalm(timeout_ms: number): Promise<void> {
   let recent: readonly Load[] = [];
   for (const deadline = Date.now() + timeout_ms; Date.now() < deadline; await setTimeout(sample_every_ms)) {

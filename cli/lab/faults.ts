@@ -1,6 +1,6 @@
 /**
- * Hurting a host of a lab: power, cable, freeze. Each act is recorded first, so that `up` and `down` know of it, and
- * can be repeated.
+ * Hurting a host of a lab: power, cable, freeze. Each act is recorded first, so that `up` and `down` know of
+ * it, and can be repeated.
  */
 
 import { rmSync } from 'node:fs';
@@ -22,7 +22,9 @@ import { fillOwnDisks, freeOwnDisks } from './own-disks.ts';
 import { isAlive } from './proc.ts';
 import { type Cut, loadState, machineBootId, newBootId, saveState } from './record.ts';
 
-/** Power off: the cable first, so that no dying process says goodbye; then every process of the host, at once. */
+/**
+ * Power off: the cable first, so that no dying process says goodbye; then every process of the host, at once.
+ */
 export function labPowerOff(lab: Lab, name: string): Promise<void> {
   return labPowerOffAll(lab, [name]);
 }

@@ -1,6 +1,6 @@
 /**
- * One host of a lab as a set of processes: started like on a real host (bin/skeind), found, frozen and killed from
- * outside. Only processes that belong to the host are ever signalled.
+ * One host of a lab as a set of processes: started like on a real host (bin/skeind), found, frozen and killed
+ * from outside. Only processes that belong to the host are ever signalled.
  */
 import { spawn } from 'node:child_process';
 import {
@@ -56,7 +56,10 @@ export function packageRoot(): string {
   return dir;
 }
 
-/** A program for the lab's hosts. Tests name an installation, so that a host cannot use the sources of a checkout. */
+/**
+ * A program for the lab's hosts. Tests name an installation, so that a host cannot use the sources of a
+ * checkout.
+ */
 export function labProgram(name: 'skein' | 'skeind'): string {
   return join(process.env['SKEIN_TEST_INSTALLATION'] ?? packageRoot(), 'bin', name);
 }
@@ -122,7 +125,10 @@ function makeRunDir(path: string): void {
   }
 }
 
-/** Starts keeper and agent; resolves with the keeper once it is running. `daemon`: bin/skeind, or a stand-in in tests. */
+/**
+ * Starts keeper and agent; resolves with the keeper once it is running. `daemon`: bin/skeind, or a stand-in
+ * in tests.
+ */
 export async function startHost(node: NodeLayout, daemon: readonly string[]): Promise<ProcessId> {
   ensureMachineId(node);
   const own_dirs = [node.data_dir, node.log_dir, ...(node.disk_dir ? [node.disk_dir] : [])];
@@ -171,7 +177,8 @@ export async function startHost(node: NodeLayout, daemon: readonly string[]): Pr
 
 /**
  * Waits until the host's agent answers on its socket.
- * @param favored it gets precedence on the processors from its start, because all other hosts may be dialling it
+ * @param favored it gets precedence on the processors from its start, because all other hosts may be dialling
+ * it
  */
 export async function waitForAgent(
   node: NodeLayout,
@@ -209,8 +216,8 @@ function childrenOf({ pid }: ProcessId): readonly number[] {
 }
 
 /**
- * Gives an agent precedence on the processors, if this user may. Where Linux schedules sessions as groups, the priority
- * of the group counts and not that of the process.
+ * Gives an agent precedence on the processors, if this user may. Where Linux schedules sessions as groups,
+ * the priority of the group counts and not that of the process.
  */
 export function favorAgent(pid: number): void {
   try {
@@ -222,7 +229,10 @@ export function favorAgent(pid: number): void {
   }
 }
 
-/** Lets the kernel's threads and the voters run before this process's session. Hundreds of sessions would crowd them out. */
+/**
+ * Lets the kernel's threads and the voters run before this process's session. Hundreds of sessions would
+ * crowd them out.
+ */
 export function deferSession(pid: number): void {
   try {
     writeFileSync(`/proc/${pid}/autogroup`, String(low_priority));
@@ -325,7 +335,10 @@ export function continueHost(node: NodeLayout): number {
   return all.length;
 }
 
-/** Control groups that the keeper made, once nothing runs in them. They stay busy while the kernel buries the dead. */
+/**
+ * Control groups that the keeper made, once nothing runs in them. They stay busy while the kernel buries the
+ * dead.
+ */
 export async function removeGroups(node: NodeLayout): Promise<void> {
   for (const base of cgroupDirs(node)) {
     if (!existsSync(base)) continue;

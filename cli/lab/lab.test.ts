@@ -270,7 +270,8 @@ test('namespaces: hosts reach each other; cut, one-way cut, heal, power; nothing
     await labHeal(lab, 'n1');
     assert.ok(ping(client, n1.address));
 
-    // A process that was started in the namespace by anyone, an address and an interface: all gone after a power cut.
+    // A process that was started in the namespace by anyone, an address and an interface: all gone after a
+    // power cut.
     spawnSync('nsenter', [
       `--net=/run/netns/${n1.namespace}`,
       '--',

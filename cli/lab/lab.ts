@@ -1,6 +1,7 @@
 /**
  * A lab: a cluster of several agents on this one machine, to try and to hurt. As root each host is a network
- * namespace; otherwise a loopback address. The library form of `skein lab`, for tests, benchmarks and demonstrations.
+ * namespace; otherwise a loopback address. The library form of `skein lab`, for tests, benchmarks and
+ * demonstrations.
  */
 
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
@@ -60,7 +61,10 @@ export interface LabOptions {
   readonly namespaces?: boolean;
   /** Instead of bin/skeind (tests). */
   readonly daemon?: readonly string[];
-  /** Gives each agent its address with `--listen`. That is the default for another `daemon`, which may be a release that needs it. */
+  /**
+   * Gives each agent its address with `--listen`. That is the default for another `daemon`, which may be a
+   * release that needs it.
+   */
   readonly own_address_only?: boolean;
   readonly log?: LabLog;
 }
@@ -210,7 +214,10 @@ const most_voters = 5;
 /** Such a lab can saturate the processors by itself. */
 const isLarge = (record: Pick<LabRecord, 'nodes'>): boolean => record.nodes.length > 32;
 const most_hosts_with_health_program = 64;
-/** Hosts that start at a time. With more, those that already run would get too little CPU time to keep their leases. */
+/**
+ * Hosts that start at a time. With more, those that already run would get too little CPU time to keep their
+ * leases.
+ */
 const starts_at_once = 8;
 const joins_in_turn = 8;
 const longest_rest_ms = 60_000;
@@ -218,7 +225,10 @@ const longest_rest_ms = 60_000;
 const longest_rest_after_start_ms = 15_000;
 /** As many as a node admits at a time. */
 const most_joins_at_once = 4;
-/** Each join takes every member about 15 ms. All that work must be done well before the members' links time out. */
+/**
+ * Each join takes every member about 15 ms. All that work must be done well before the members' links time
+ * out.
+ */
 const most_join_work_per_processor = 150;
 
 function joinsAtOnce(members: number): number {
@@ -239,8 +249,8 @@ interface StartPlan {
 }
 
 /**
- * Real hosts boot side by side. In a large lab the voters wait for all others, because a leader's repairs would starve
- * the hosts that have yet to start, until it declares them lost.
+ * Real hosts boot side by side. In a large lab the voters wait for all others, because a leader's repairs
+ * would starve the hosts that have yet to start, until it declares them lost.
  */
 export function startPlan(
   record: Pick<LabRecord, 'nodes' | 'lease'>,
@@ -249,7 +259,8 @@ export function startPlan(
   if (!isLarge(record)) return { stages: [down], rests: false };
   const voters = down.filter(({ index }) => index <= most_voters);
   const others = down.filter(({ index }) => index > most_voters);
-  // The rests protect the leases of running hosts, and a cold start has none. A crowded lab always needs them.
+  // The rests protect the leases of running hosts, and a cold start has none. A crowded lab always needs
+  // them.
   const rests = down.length < record.nodes.length || crowdedLease(record) !== null;
   return { stages: [others.toReversed(), voters.toReversed()], rests };
 }
@@ -274,7 +285,8 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
     if (record.nodes.length <= most_hosts_with_health_program) writeHealthProgram(node);
     const keeper = await startHost(node, daemon);
     saveState(node, { ...state, keeper, frozen: false, machine_boot_id: boot_id });
-    // The first hosts become the voters. A leader with one share of the processors among hundreds would lose its quorum.
+    // The first hosts become the voters. A leader with one share of the processors among hundreds would lose
+    // its quorum.
     const is_favored = isLarge(record) && node.index <= most_voters;
     const { pid, in_cluster } = await waitForAgent(node, keeper, is_favored);
     if (!is_favored && crowdedLease(record)) [keeper.pid, pid].forEach(deferSession);
@@ -336,7 +348,8 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
   const timeout_ms = isLarge(lab.record) ? 240_000 : 60_000;
   async function admit(node: LabNode): Promise<void> {
     log(`${node.name} joins`);
-    // The leader records the age of a short-lived token every minute, and the state of an idle lab would then change.
+    // The leader records the age of a short-lived token every minute, and the state of an idle lab would then
+    // change.
     const { token } = await whenLed(() =>
       from.call('token.create', { expires_s: 36_000, master_capable: true, vm_capable: true }),
     );
@@ -361,8 +374,8 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
 }
 
 /**
- * Brings a lab up, or what is missing of one that is up in part (after an interrupted `up`, a reboot of the machine, a
- * dead keeper); hosts that were powered off stay off.
+ * Brings a lab up, or what is missing of one that is up in part (after an interrupted `up`, a reboot of the
+ * machine, a dead keeper); hosts that were powered off stay off.
  */
 export async function labUp(
   options: LabOptions = {},

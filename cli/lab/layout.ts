@@ -1,5 +1,6 @@
 /**
- * Names and places of a lab: all derived from its directory, so that nothing has to be remembered to find its traces.
+ * Names and places of a lab: all derived from its directory, so that nothing has to be remembered to find its
+ * traces.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, realpathSync } from 'node:fs';
@@ -56,7 +57,9 @@ export function namespaceFile(namespace: string): string {
   return `/run/netns/${namespace}`;
 }
 
-/** Host `index` (from 1) of the lab in `dir`. Without namespaces each lab has its own part of 127.77.0.0/16. */
+/**
+ * Host `index` (from 1) of the lab in `dir`. Without namespaces each lab has its own part of 127.77.0.0/16.
+ */
 export function nodeLayout(dir: string, index: number, namespaces: boolean): NodeLayout {
   const hash = labHash(dir);
   const name = `n${index}`;
@@ -102,7 +105,10 @@ export function poweroffProgram(node: Pick<NodeLayout, 'dir'>): string {
   return join(node.dir, 'poweroff-node');
 }
 
-/** What asks a host whether it is well: it is not while there is a file `ailing` beside this, whose first line says why. */
+/**
+ * What asks a host whether it is well: it is not while there is a file `ailing` beside this, whose first line
+ * says why.
+ */
 export function healthProgram(node: Pick<NodeLayout, 'dir'>): string {
   return join(node.dir, 'health');
 }

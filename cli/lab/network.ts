@@ -1,6 +1,7 @@
 /**
- * The lab's network: one namespace with a bridge for the switch, one for each host with its own bridge br0 joined to
- * the switch by a pair of veths, one for a client. Touches nothing outside namespaces of this lab's name.
+ * The lab's network: one namespace with a bridge for the switch, one for each host with its own bridge br0
+ * joined to the switch by a pair of veths, one for a client. Touches nothing outside namespaces of this lab's
+ * name.
  */
 
 import { existsSync, readdirSync } from 'node:fs';
@@ -107,7 +108,10 @@ export async function resetHostNetwork(node: NodeLayout): Promise<void> {
   await inNamespace(node.namespace, ['addr flush dev br0', ...addressLines(node)]);
 }
 
-/** The host's port on the switch. Up: resolves when both ends forward, which the kernel may put off for a second. */
+/**
+ * The host's port on the switch. Up: resolves when both ends forward, which the kernel may put off for a
+ * second.
+ */
 export async function setPort(record: LabRecord, node: NodeLayout, up: boolean): Promise<void> {
   if (node.namespace === null) return;
   const sw = switchNamespace(record);

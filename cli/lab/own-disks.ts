@@ -1,6 +1,7 @@
 /**
- * A file system of its own for what a host keeps on its disks, in memory, so that it can be full without this machine's
- * being so. It lies below the lab's directory: `down` unmounts it as whatever else is mounted there.
+ * A file system of its own for what a host keeps on its disks, in memory, so that it can be full without this
+ * machine's being so. It lies below the lab's directory: `down` unmounts it as whatever else is mounted
+ * there.
  */
 import { mkdirSync, readFileSync, statfsSync } from 'node:fs';
 import { CliError } from '../runtime/exit-status.ts';
@@ -16,7 +17,10 @@ function isMounted(dir: string): boolean {
     .some((line) => line.split(' ')[4] === dir);
 }
 
-/** Before the host's processes start: they see what is mounted by then. Its content outlives their power, not this machine's. */
+/**
+ * Before the host's processes start: they see what is mounted by then. Its content outlives their power, not
+ * this machine's.
+ */
 export async function mountOwnDisks({ disk_mib = 0 }: LabRecord, { disk_dir }: NodeLayout): Promise<void> {
   if (disk_mib === 0 || disk_dir === null || isMounted(disk_dir)) return;
   mkdirSync(disk_dir, { recursive: true, mode: 0o700 });

@@ -1,6 +1,7 @@
 /**
- * Processes as /proc shows them. A process is known by its id *and* start time; membership of a lab host by network
- * namespace, or, without namespaces, by an environment variable that every process of the host inherits.
+ * Processes as /proc shows them. A process is known by its id *and* start time; membership of a lab host by
+ * network namespace, or, without namespaces, by an environment variable that every process of the host
+ * inherits.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 
@@ -60,7 +61,10 @@ export interface Membership {
   readonly environment: string;
 }
 
-/** Living processes of a host: of its namespace, with its variable, and all descendants of these. Never this one or its parents. */
+/**
+ * Living processes of a host: of its namespace, with its variable, and all descendants of these. Never this
+ * one or its parents.
+ */
 export function processesOf(membership: Membership): readonly ProcessId[] {
   return processesOfEach([membership])[0]!;
 }

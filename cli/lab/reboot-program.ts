@@ -1,7 +1,7 @@
 /**
- * The programs that reboot a host of a lab, as an operator's would a real one: its own, which `skein maintenance run` runs on
- * the host, and Ganeti's out-of-band program, which runs on another. Both start `skein lab power` outside of the hosts,
- * since everything inside of one ends.
+ * The programs that reboot a host of a lab, as an operator's would a real one: its own, which
+ * `skein maintenance run` runs on the host, and Ganeti's out-of-band program, which runs on another. Both
+ * start `skein lab power` outside of the hosts, since everything inside of one ends.
  */
 
 import { chmodSync, readlinkSync, writeFileSync } from 'node:fs';
@@ -32,8 +32,8 @@ function exports(): readonly string[] {
 }
 
 /**
- * `oob power-status|power-on|power-off|power-cycle NODE`. A host is off once all its processes have ended; the first
- * word of its record says that it is to be.
+ * `oob power-status|power-on|power-off|power-cycle NODE`. A host is off once all its processes have ended;
+ * the first word of its record says that it is to be.
  */
 export function writeOobProgram(dir: string, namespaces: boolean): void {
   const skein = labProgram('skein');

@@ -1,6 +1,7 @@
 /**
- * What a lab has written down: `lab.json` (what it is, written before anything is made) and `nI/host.json` (in which
- * state one host is). One file a host, so that two commands for two hosts do not overwrite each other.
+ * What a lab has written down: `lab.json` (what it is, written before anything is made) and `nI/host.json`
+ * (in which state one host is). One file a host, so that two commands for two hosts do not overwrite each
+ * other.
  */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
@@ -33,7 +34,9 @@ export interface HostState {
   readonly keeper: ProcessId | null;
   readonly cut: Cut;
   readonly frozen: boolean;
-  /** The kernel's boot id when its keeper was started: after a reboot of the machine nothing of it is left. */
+  /**
+   * The kernel's boot id when its keeper was started: after a reboot of the machine nothing of it is left.
+   */
   readonly machine_boot_id: string;
 }
 

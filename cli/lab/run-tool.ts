@@ -1,4 +1,6 @@
-/** Runs a program of the system to its end: an argument list, a time limit, its standard error in the error. */
+/**
+ * Runs a program of the system to its end: an argument list, a time limit, its standard error in the error.
+ */
 
 import { spawn } from 'node:child_process';
 import { seconds } from '../../src/text/quantities.ts';

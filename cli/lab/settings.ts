@@ -1,4 +1,6 @@
-/** A lab's cluster has the settings of `skein cluster init`, except for the differences that are listed here. */
+/**
+ * A lab's cluster has the settings of `skein cluster init`, except for the differences that are listed here.
+ */
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { default_enabled_templates, isReplicated } from '../../src/config/disk-templates.ts';
@@ -30,7 +32,10 @@ const lab_bounds: SpecRange = {
   },
 };
 
-/** With more hosts than this, their routine renewals would leave the processors too little time for anything else. */
+/**
+ * With more hosts than this, their routine renewals would leave the processors too little time for anything
+ * else.
+ */
 const most_hosts_per_processor = 50;
 
 /** The lease timing of a lab that is too large for the default one on this machine. Otherwise null. */

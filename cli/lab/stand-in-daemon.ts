@@ -1,6 +1,6 @@
 /**
- * In place of bin/skeind in the lab's tests: a parent with a child ("guest"), and an API socket that answers `status`.
- * Ends, like the real one, only when it is told to.
+ * In place of bin/skeind in the lab's tests: a parent with a child ("guest"), and an API socket that answers
+ * `status`. Ends, like the real one, only when it is told to.
  */
 import { spawn } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';

@@ -1,7 +1,8 @@
 /**
- * `skein lab torture`: clients change and read registers on all nodes of a running lab while its hosts are hurt; then all
- * is healed, everything is read, and what the clients saw is judged. Signals only processes of the lab, undoes every fault it
- * began, also when interrupted, and removes the registers; on a breach they stay, to be looked at.
+ * `skein lab torture`: clients change and read registers on all nodes of a running lab while its hosts are
+ * hurt; then all is healed, everything is read, and what the clients saw is judged. Signals only processes of
+ * the lab, undoes every fault it began, also when interrupted, and removes the registers; on a breach they
+ * stay, to be looked at.
  */
 import { closeSync, openSync, writeSync } from 'node:fs';
 import type { Command } from 'commander';
@@ -74,7 +75,9 @@ function pauseUntil(signal: AbortSignal): Pause {
     });
 }
 
-/** The file of a history; written in pieces, without waiting: a disk that cannot keep up slows the clients. */
+/**
+ * The file of a history; written in pieces, without waiting: a disk that cannot keep up slows the clients.
+ */
 class HistoryFile {
   readonly #file: number;
   #text = '';
@@ -108,7 +111,10 @@ interface Run {
   readonly faults: Partial<Record<FaultKind, number>>;
 }
 
-/** Clients and faults until the time is over; then all healed, all agreed and everything read once more everywhere. */
+/**
+ * Clients and faults until the time is over; then all healed, all agreed and everything read once more
+ * everywhere.
+ */
 async function runAll(
   run: Run,
   file: HistoryFile,

@@ -1,6 +1,7 @@
 /**
- * Makes the web interface of a lab reachable from this machine. A relay runs in the client's network namespace, and
- * inherits sockets that listen on this machine's loopback address. So no route or interface is added outside the lab.
+ * Makes the web interface of a lab reachable from this machine. A relay runs in the client's network
+ * namespace, and inherits sockets that listen on this machine's loopback address. So no route or interface is
+ * added outside the lab.
  */
 
 import { spawn } from 'node:child_process';
@@ -74,7 +75,10 @@ async function startRelay(
   return { relay: { pid, start_ticks }, urls };
 }
 
-/** A new node needs a moment for its certificate. Returns false if the remote API of some node does not listen in time. */
+/**
+ * A new node needs a moment for its certificate. Returns false if the remote API of some node does not listen
+ * in time.
+ */
 export async function awaitRemoteApi({ client, nodes }: Lab): Promise<boolean> {
   const deadline = Date.now() + api_timeout_ms;
   for (const node of nodes) {

@@ -1,6 +1,6 @@
 /**
- * Ganeti's --disk and --net of `instance modify`: `add:size=1g`, `1:add,size=1g`, `0:remove`, `0:modify,mode=ro` or
- * `0:mode=ro`; for the index also -1, the last, a name or a UUID.
+ * Ganeti's --disk and --net of `instance modify`: `add:size=1g`, `1:add,size=1g`, `0:remove`,
+ * `0:modify,mode=ro` or `0:mode=ro`; for the index also -1, the last, a name or a UUID.
  */
 import { usageError } from '../runtime/exit-status.ts';
 import { type KeyValue, missingIndex, parseIdentKeyValues } from './key-values.ts';

@@ -1,4 +1,6 @@
-/** `--guest`: the hypervisor parameters that an operating system needs. Only the parameters are stored. Pure. */
+/**
+ * `--guest`: the hypervisor parameters that an operating system needs. Only the parameters are stored. Pure.
+ */
 
 import { windows_hvparams } from '../../src/config/hypervisors/windows-guest.ts';
 import type { Params } from '../../src/config/model.ts';

@@ -1,6 +1,6 @@
 /**
- * Ganeti's options for instance policies, to the `ipolicy` of an opcode and back to a command that sets the same.
- * Values are read here; whether they fit together is for the cluster to say.
+ * Ganeti's options for instance policies, to the `ipolicy` of an opcode and back to a command that sets the
+ * same. Values are read here; whether they fit together is for the cluster to say.
  */
 import type { Command } from 'commander';
 import type { Row } from '../output/fields.ts';

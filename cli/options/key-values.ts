@@ -1,6 +1,7 @@
 /**
- * Ganeti's `key=value,…` option syntax: commas separate, a backslash makes the next comma or backslash literal, a bare
- * `key` is true, `no_key` is false, `-key` is null. `ID:key=value,…` and indexed options stand on it.
+ * Ganeti's `key=value,…` option syntax: commas separate, a backslash makes the next comma or backslash
+ * literal, a bare `key` is true, `no_key` is false, `-key` is null. `ID:key=value,…` and indexed options
+ * stand on it.
  */
 import { type CliError, usageError } from '../runtime/exit-status.ts';
 
@@ -83,13 +84,18 @@ export function parseHypervisorParams(
   return { hypervisor: null, values: parseKeyValues(text, option) };
 }
 
-/** The error for a --disk or --net that does not say which device it means. @param prefix what to suggest instead */
+/**
+ * The error for a --disk or --net that does not say which device it means.
+ * @param prefix what to suggest instead
+ */
 export function missingIndex(text: string, option: string, prefix: string): CliError {
   const params = text.replace(/^[^=:]*(:|$)/, '') || 'key=value';
   return usageError(`${option}: "${text}" does not begin with an index`, `${option} ${prefix}:${params}`);
 }
 
-/** Indexed options such as --disk: sorted by index, 0, 1, 2 … without a gap, as instance creation needs them. */
+/**
+ * Indexed options such as --disk: sorted by index, 0, 1, 2 … without a gap, as instance creation needs them.
+ */
 export function parseIndexed(texts: readonly string[], option: string): readonly KeyValues[] {
   const found = new Map<number, KeyValues>();
   for (const text of texts) {

@@ -1,4 +1,6 @@
-/** Options for the parameters that scripts of OS definitions get: open, private and secret ones, as Ganeti's. */
+/**
+ * Options for the parameters that scripts of OS definitions get: open, private and secret ones, as Ganeti's.
+ */
 import type { Command } from 'commander';
 import { filledLines } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';

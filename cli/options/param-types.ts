@@ -1,6 +1,6 @@
 /**
- * Types of the parameters that options set as text: backend parameters, and those hypervisor parameters of Ganeti that
- * are no strings. `default` and null pass through: they reset a parameter to what it inherits.
+ * Types of the parameters that options set as text: backend parameters, and those hypervisor parameters of
+ * Ganeti that are no strings. `default` and null pass through: they reset a parameter to what it inherits.
  */
 import { usageError } from '../runtime/exit-status.ts';
 import {

@@ -1,4 +1,7 @@
-/** Finds the mistakes for which a guest would ignore its user data. This file and its YAML parser are loaded only when needed. */
+/**
+ * Finds the mistakes for which a guest would ignore its user data. This file and its YAML parser are loaded
+ * only when needed.
+ */
 
 import { gunzipSync } from 'node:zlib';
 import { cloud_init_params } from '../../src/config/instances/os-parameters.ts';

@@ -18,7 +18,10 @@ export function readableText(bytes: Uint8Array): string | null {
   }
 }
 
-/** cloud-init needs UTF-8 without a byte order mark, and its scripts need Unix line ends. What other programs need is not known. */
+/**
+ * cloud-init needs UTF-8 without a byte order mark, and its scripts need Unix line ends. What other programs
+ * need is not known.
+ */
 function forGuest(bytes: Buffer): Buffer {
   const start = readableText(bytes)?.trimStart();
   if (start === '') throw new TextError('it is empty');

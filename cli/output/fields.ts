@@ -24,7 +24,10 @@ export function selectFields(
     : names;
 }
 
-/** `2026-11-22 15:41:06`, in UTC so that hosts' outputs compare; takes seconds or Ganeti's [seconds, microseconds]. */
+/**
+ * `2026-11-22 15:41:06`, in UTC so that hosts' outputs compare; takes seconds or Ganeti's [seconds,
+ * microseconds].
+ */
 export function formatTime(value: unknown): string {
   const seconds = Array.isArray(value) ? Number(value[0]) + Number(value[1]) / 1e6 : Number(value);
   if (value === null || value === undefined || !Number.isFinite(seconds)) return '-';

@@ -24,7 +24,10 @@ function readable(row: Row): Record<string, unknown> {
   return shown;
 }
 
-/** Rows by name; every name must exist. `all` permits no names. `shown`: the lines of a row. `between`: those between two rows. */
+/**
+ * Rows by name; every name must exist. `all` permits no names. `shown`: the lines of a row. `between`: those
+ * between two rows.
+ */
 export async function printInfo(
   session: Session,
   resource: QueryKind,

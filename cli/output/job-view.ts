@@ -1,6 +1,6 @@
 /**
- * The live view of a job: its log lines as they come, and on a terminal one status line below them with the step, a
- * bar and the time left. Ctrl-C detaches: the job keeps running.
+ * The live view of a job: its log lines as they come, and on a terminal one status line below them with the
+ * step, a bar and the time left. Ctrl-C detaches: the job keeps running.
  */
 
 import { withNames } from '../../src/config/jobs/reason-trail.ts';
@@ -109,7 +109,10 @@ export class JobView {
 
 export type Watched = { readonly type: 'ended'; readonly job: Job } | { readonly type: 'detached' };
 
-/** Follows a job to its end, over new connections when one breaks (bounded), or until Ctrl-C. `show_log`: its log lines too. `prints_data`: never on standard output. */
+/**
+ * Follows a job to its end, over new connections when one breaks (bounded), or until Ctrl-C. `show_log`: its
+ * log lines too. `prints_data`: never on standard output.
+ */
 export async function watchJob(
   session: Session,
   id: number,
@@ -132,7 +135,10 @@ export async function watchJob(
   }
 }
 
-/** Follows a job to its end, or until somebody sets `state.detached`, over new connections when one breaks (bounded). */
+/**
+ * Follows a job to its end, or until somebody sets `state.detached`, over new connections when one breaks
+ * (bounded).
+ */
 export async function followJob(
   session: Session,
   id: number,

@@ -1,5 +1,6 @@
 /**
- * The list and list-fields commands of every resource: Ganeti's options, filters, default columns and special cells.
+ * The list and list-fields commands of every resource: Ganeti's options, filters, default columns and special
+ * cells.
  */
 import type { Command } from 'commander';
 import type { FieldDefinition, FieldKind, QueryKind } from '../../src/node/services/api/api-types.ts';

@@ -15,7 +15,10 @@ export interface TableOptions {
 /** Columns that a cell takes on a terminal; wide and combining characters of names count as one and none. */
 const widthOf = (text: string): number => [...text.replaceAll(/\p{Mn}/gu, '')].length;
 
-/** Lines of the table, without newlines. Control characters in cells become `?`: a name must not move the cursor. */
+/**
+ * Lines of the table, without newlines. Control characters in cells become `?`: a name must not move the
+ * cursor.
+ */
 export function formatTable(
   columns: readonly Column[],
   rows: readonly (readonly string[])[],

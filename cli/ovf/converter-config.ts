@@ -1,4 +1,7 @@
-/** The `config.ini` that `ovfconverter import` writes: from the descriptor, Ganeti's section in it, and the options. Pure. */
+/**
+ * The `config.ini` that `ovfconverter import` writes: from the descriptor, Ganeti's section in it, and the
+ * options. Pure.
+ */
 
 import type { Params } from '../../src/config/model.ts';
 import { type ExportConfig, type ExportNic, nicOf, setting } from '../../src/ganeti/export-config.ts';

@@ -1,4 +1,7 @@
-/** `ovfconverter`, with Ganeti's options. It converts between OVF packages and export directories, and needs no cluster. */
+/**
+ * `ovfconverter`, with Ganeti's options. It converts between OVF packages and export directories, and needs
+ * no cluster.
+ */
 
 import { basename, dirname, resolve } from 'node:path';
 import { Command, CommanderError, Option } from 'commander';

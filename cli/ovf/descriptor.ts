@@ -193,7 +193,10 @@ class Descriptor {
     };
   }
 
-  /** One for each drive, in order. The only machine of a package also gets the disks that no drive of any size names, so that none is lost. */
+  /**
+   * One for each drive, in order. The only machine of a package also gets the disks that no drive of any size
+   * names, so that none is lost.
+   */
   #disksOf(system: Element, items: readonly Item[], is_only: boolean): readonly OvfDisk[] {
     const idOf = (disk: Element) => attribute(disk, 'diskId')?.split('/').at(-1);
     const seen = new Set<Element>();
@@ -210,7 +213,8 @@ class Descriptor {
       const disk = this.#disks.find((each) => idOf(each) === resourceId(drive));
       if (disk === undefined)
         throw new OvfError(`it does not describe the disk ${JSON.stringify(drive('HostResource') ?? '')}`);
-      // A blank disk only gives a size. Two copies of a disk with contents would have the same file system IDs.
+      // A blank disk only gives a size. Two copies of a disk with contents would have the same file system
+      // IDs.
       if (seen.has(disk) && attribute(disk, 'fileRef')) return [];
       seen.add(disk);
       return this.#disk(disk, bus);

@@ -1,6 +1,6 @@
 /**
- * `skein instance export`: has the cluster export an instance to this node under a temporary name, converts that export
- * into an OVA, and removes it.
+ * `skein instance export`: has the cluster export an instance to this node under a temporary name, converts
+ * that export into an OVA, and removes it.
  */
 
 import { randomBytes } from 'node:crypto';

@@ -5,7 +5,10 @@ import { attribute, childText, descendants, type Element } from './xml.ts';
 /** The fields of a hardware item. */
 export type Item = (field: string) => string | undefined;
 
-/** `ide`, `sata`, `pvscsi`, `virtio`, `virtio-scsi`, or the descriptor's name of another controller; null if it names none. */
+/**
+ * `ide`, `sata`, `pvscsi`, `virtio`, `virtio-scsi`, or the descriptor's name of another controller; null if
+ * it names none.
+ */
 export type DiskBus = string | null;
 
 /** The values of `ResourceType`, from CIM. */

@@ -1,6 +1,6 @@
 /**
- * `skein instance import`: creates the instances of an OVF package. The disks pass through the image catalog under
- * temporary names, so they are checked like any other image and reach whichever node is chosen.
+ * `skein instance import`: creates the instances of an OVF package. The disks pass through the image catalog
+ * under temporary names, so they are checked like any other image and reach whichever node is chosen.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -109,7 +109,10 @@ function describe({ name, machine }: Planned, options: ImportOptions): readonly 
   ];
 }
 
-/** The opcode, before the sizes of the images are known. A NIC joins the cluster's network of the same name, if there is one. */
+/**
+ * The opcode, before the sizes of the images are known. A NIC joins the cluster's network of the same name,
+ * if there is one.
+ */
 function createOp({ name, machine }: Planned, networks: readonly unknown[], options: ImportOptions) {
   const disks = machine.disks.map(({ size_bytes }) => ({
     size: Math.ceil((size_bytes ?? 1) / bytes_per_mib),

@@ -32,7 +32,9 @@ function nicType(model: string | null | undefined): string | undefined {
   return known === 'virtio' ? 'paravirtual' : known;
 }
 
-/** Linux has virtio drivers. Windows lacks them, and so may a guest that is old enough to use IDE or PCnet. */
+/**
+ * Linux has virtio drivers. Windows lacks them, and so may a guest that is old enough to use IDE or PCnet.
+ */
 function usualDevices({ is_windows, disks, nics }: OvfMachine): Params {
   const model = nics[0]?.model?.toLowerCase() ?? '';
   const nic_type = is_windows || model.includes('e1000') ? 'e1000' : model.includes('pcnet') ? 'pcnet' : null;
@@ -43,7 +45,10 @@ function usualDevices({ is_windows, disks, nics }: OvfMachine): Params {
   };
 }
 
-/** An instance has one kind of disk and of NIC, so the first of each decides. Most guests can use SATA if theirs is not available. */
+/**
+ * An instance has one kind of disk and of NIC, so the first of each decides. Most guests can use SATA if
+ * theirs is not available.
+ */
 function keptDevices({ disks, nics, firmware }: OvfMachine): Params {
   const bus = disks[0]?.bus;
   const nic_type = nicType(nics[0]?.model);

@@ -1,4 +1,7 @@
-/** Converts an export directory into an OVF package: a descriptor, a SHA-256 manifest and the disks, loose or as an OVA. */
+/**
+ * Converts an export directory into an OVF package: a descriptor, a SHA-256 manifest and the disks, loose or
+ * as an OVA.
+ */
 
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';

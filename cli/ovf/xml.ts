@@ -1,4 +1,7 @@
-/** Reads XML by local names. The writers of OVF use four namespaces and any prefixes, so those say nothing reliable. */
+/**
+ * Reads XML by local names. The writers of OVF use four namespaces and any prefixes, so those say nothing
+ * reliable.
+ */
 
 import { DOMParser, type Element } from '@xmldom/xmldom';
 

@@ -12,8 +12,8 @@ export type Authority = Pick<StoredRemote, 'ca' | 'server_name'>;
 const timeout_ms = 10_000;
 const max_chain_length = 10;
 /**
- * A cluster's own CA signs only its nodes, and puts this name into all of their certificates. A client that asks for it
- * accepts any node under any address, and never gets the ACME certificate.
+ * A cluster's own CA signs only its nodes, and puts this name into all of their certificates. A client that
+ * asks for it accepts any node under any address, and never gets the ACME certificate.
  */
 const any_node = 'localhost';
 const own_subject = /^CN=Remote_API_of_/;
@@ -38,7 +38,8 @@ export async function fetchAuthority(url: URL): Promise<Authority> {
       error.name === 'AbortError' ? Promise.reject(error) : null,
     );
     if (own && own_subject.test(own.subject)) return { ca: own.toString(), server_name: any_node };
-    // Another CA also signs other servers, so each node must show a certificate for the name that the user gave.
+    // Another CA also signs other servers, so each node must show a certificate for the name that the user
+    // gave.
     const server_name = isIP(url.hostname.replace(/[[\]]/g, '')) ? undefined : url.hostname;
     return { ca: (await lastCertificate(url, server_name ?? '')).toString(), server_name };
   } catch (error) {

@@ -1,4 +1,7 @@
-/** Decides whether a command goes to a remote cluster. Every command loads this, so it imports no network code. */
+/**
+ * Decides whether a command goes to a remote cluster. Every command loads this, so it imports no network
+ * code.
+ */
 import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { usageError } from '../runtime/exit-status.ts';

@@ -1,4 +1,6 @@
-/** A client of the remote API for workstations. It moves on to the next node when one fails or has no leader. */
+/**
+ * A client of the remote API for workstations. It moves on to the next node when one fails or has no leader.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { Agent } from 'node:https';
@@ -10,7 +12,10 @@ import { credentialHeaders, originsOf, type RemoteSettings, trustOf } from './se
 import { unescapeHtml } from './unescape.ts';
 
 export class RemoteError extends Error {
-  /** The status of Skein's own refusal. It is null if no node gave an answer, so a change may or may not have been made. */
+  /**
+   * The status of Skein's own refusal. It is null if no node gave an answer, so a change may or may not have
+   * been made.
+   */
   readonly status: number | null;
   constructor(message: string, status: number | null) {
     super(message);
@@ -36,7 +41,10 @@ const connect_timeout_ms = 5_000;
 const answer_timeout_ms = 40_000;
 const retry_pause_ms = 500;
 const transient_statuses = new Set([408, 429, 502, 503, 504]);
-/** A TLS handshake costs more than most requests. An idle connection is dropped soon, because its node may have died. */
+/**
+ * A TLS handshake costs more than most requests. An idle connection is dropped soon, because its node may
+ * have died.
+ */
 const pool = new Agent({ keepAlive: true, timeout: 1_000 });
 
 function parsed(text: string): unknown {

@@ -1,4 +1,7 @@
-/** `skein inventory`: a dynamic inventory for Ansible, from the local agent or the remote API (docs/guide/ansible.md). */
+/**
+ * `skein inventory`: a dynamic inventory for Ansible, from the local agent or the remote API
+ * (docs/guide/ansible.md).
+ */
 
 import { resolve } from 'node:path';
 import { collect } from '../options/collect.ts';

@@ -34,7 +34,10 @@ export const inventory_fields: readonly (keyof InventoryRow)[] = [
 /** Ansible would run tasks that are meant for the workstation on a host with such a name. */
 export const isReservedName = (name: string): boolean => name === 'localhost' || name === '127.0.0.1';
 
-/** Ansible evaluates templates in variables, so whoever edits a description could otherwise run commands on the workstation. */
+/**
+ * Ansible evaluates templates in variables, so whoever edits a description could otherwise run commands on
+ * the workstation.
+ */
 const literal = (text: string | null): unknown =>
   text && /\{|^#jinja2:/.test(text) ? { __ansible_unsafe: text } : text;
 

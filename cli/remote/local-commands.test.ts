@@ -1,4 +1,7 @@
-/** Every command either has a case that compares its remote use with its local use, or says why it must run on a host. */
+/**
+ * Every command either has a case that compares its remote use with its local use, or says why it must run on
+ * a host.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';

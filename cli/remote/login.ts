@@ -61,9 +61,13 @@ async function byPassword(
   return { user, realm, session: await sessionOf(response) };
 }
 
-/** Only this process has the cookie that can redeem the provider's answer, so the browser may run on any machine. */
+/**
+ * Only this process has the cookie that can redeem the provider's answer, so the browser may run on any
+ * machine.
+ */
 async function byProvider(terminal: Terminal, remote: RemoteConnection, realm: string): Promise<Login> {
-  // The provider returns only to addresses that are registered with it, which those of other nodes may not be.
+  // The provider returns only to addresses that are registered with it, which those of other nodes may not
+  // be.
   const body = { realm, command_line_origin: remote.settings.endpoints[0] };
   const begun = await remote.open('POST', `${session_path}/oidc/begin`, {
     body,

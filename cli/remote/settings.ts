@@ -64,8 +64,8 @@ export function trustOf({ ca, server_name }: RemoteSettings): Pick<OutboundReque
 }
 
 /**
- * Takes each setting that is not given from a stored remote, or else from the environment. The two are never mixed,
- * because the credentials of one cluster would be sent to another.
+ * Takes each setting that is not given from a stored remote, or else from the environment. The two are never
+ * mixed, because the credentials of one cluster would be sent to another.
  * @throws Error
  */
 export function remoteSettings(

@@ -93,7 +93,10 @@ export const defaultRemote = (env: Environment): string | undefined =>
 export const setDefaultRemote = (env: Environment, name: string): void =>
   writeText(pathOf(env, 'default', ''), name);
 
-/** Any command may update the known nodes. They have their own file, so that it cannot undo a simultaneous login. */
+/**
+ * Any command may update the known nodes. They have their own file, so that it cannot undo a simultaneous
+ * login.
+ */
 export function storedSettings(env: Environment, name: string): RemoteSettings {
   const { url, ca, server_name, token, session } = readRemote(env, name);
   const path = pathOf(env, name, '.nodes');

@@ -1,6 +1,6 @@
 /**
- * The commands of a noun of which one was asked for. The others are known by name, and their options are never read: that
- * would take longer than all else a command line needs before it asks the agent.
+ * The commands of a noun of which one was asked for. The others are known by name, and their options are
+ * never read: that would take longer than all else a command line needs before it asks the agent.
  */
 import { Command, type Option } from 'commander';
 
@@ -45,7 +45,10 @@ class Subcommand extends Command {
   }
 }
 
-/** Nouns that `program` gets from now on have such commands. @param asked its name; null, or `help`: all are wanted */
+/**
+ * Nouns that `program` gets from now on have such commands.
+ * @param asked its name; null, or `help`: all are wanted
+ */
 export function expectCommand(program: Command, asked: string | null): void {
   if (asked === null || asked === 'help') return;
   program.createCommand = (name) => {

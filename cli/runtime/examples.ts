@@ -1,4 +1,7 @@
-/** The examples of a command: declared beside its definition, and read by its help and by the command reference. */
+/**
+ * The examples of a command: declared beside its definition, and read by its help and by the command
+ * reference.
+ */
 import type { Command } from 'commander';
 
 export interface Example {

@@ -1,6 +1,6 @@
 /**
- * The one table from error codes to exit statuses and advice. Statuses are Ganeti's where it has one: 1 failure,
- * 2 usage, 5 no cluster, 11 no master to be found, 13 declined, 14 unknown field.
+ * The one table from error codes to exit statuses and advice. Statuses are Ganeti's where it has one: 1
+ * failure, 2 usage, 5 no cluster, 11 no master to be found, 13 declined, 14 unknown field.
  */
 import type { ApiError } from '../../src/node/base/api/api-data.ts';
 

@@ -2,7 +2,9 @@
 import { type Command, Help, type HelpConfiguration, type Option } from 'commander';
 import { type Example, examplesOf, shellWords } from './examples.ts';
 
-/** A longer option has its description on the next line, so that it does not squeeze all other descriptions. */
+/**
+ * A longer option has its description on the next line, so that it does not squeeze all other descriptions.
+ */
 const max_term_width = 28;
 const default_width = 80;
 /** All commands that submit jobs have these. They are listed after the command's own options. */

@@ -1,6 +1,6 @@
 /**
- * The agent of this host, for an htool (cli/htools/agent.ts): over the same connection, with the same retries, as the
- * commands of `skein`.
+ * The agent of this host, for an htool (cli/htools/agent.ts): over the same connection, with the same
+ * retries, as the commands of `skein`.
  */
 import type { Job } from '../../src/config/model.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';

@@ -1,6 +1,6 @@
 /**
- * Which agent's socket a command talks to: --socket, SKEIN_SOCKET, -N NODE of a lab, this host's agent, and last the
- * lab of the current directory if there is one.
+ * Which agent's socket a command talks to: --socket, SKEIN_SOCKET, -N NODE of a lab, this host's agent, and
+ * last the lab of the current directory if there is one.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';

@@ -1,5 +1,6 @@
 /**
- * What a command works with: the terminal, the global options, and a connection to the agent made when first needed.
+ * What a command works with: the terminal, the global options, and a connection to the agent made when first
+ * needed.
  */
 
 import {
@@ -39,7 +40,9 @@ export class Session {
   readonly globals: GlobalOptions;
   /** The program, and the words of its command: `gnt-node`, `add`. */
   readonly called: readonly string[];
-  /** It is null for the local agent, and until {@link prepare} has run. That happens before a command begins. */
+  /**
+   * It is null for the local agent, and until {@link prepare} has run. That happens before a command begins.
+   */
   remote: RemoteConnection | null = null;
   /** The errors and findings that the command has printed. Links to their runbooks follow when it ends. */
   readonly troubles: Trouble[] = [];
@@ -120,8 +123,9 @@ export class Session {
   }
 
   /**
-   * Like {@link call}, again over a new connection when the old one broke or the outcome is unknown: only for calls
-   * that may be made twice. Bounded; says on standard error what it does. It does not retry once `isOver` is true.
+   * Like {@link call}, again over a new connection when the old one broke or the outcome is unknown: only for
+   * calls that may be made twice. Bounded; says on standard error what it does. It does not retry once
+   * `isOver` is true.
    */
   async callAgain<M extends keyof ApiMethods>(
     method: M,
@@ -160,7 +164,10 @@ export class Session {
     return answer.rows;
   }
 
-  /** Fields of a resource with the reasons where they have no value; says how old they are when they are stale. */
+  /**
+   * Fields of a resource with the reasons where they have no value; says how old they are when they are
+   * stale.
+   */
   async cells(question: ApiMethods['query2']['params']): Promise<ApiMethods['query2']['result']> {
     const answer = await this.call('query2', { ...question, ...this.words });
     this.tellAge(answer);

@@ -1,6 +1,7 @@
 /**
- * Standard output and standard error of all programs. A failed write does not interrupt a command, so its work is
- * finished and its exit status tells the truth. A reader that has seen enough (`| head`) is no error, but lost output is.
+ * Standard output and standard error of all programs. A failed write does not interrupt a command, so its
+ * work is finished and its exit status tells the truth. A reader that has seen enough (`| head`) is no error,
+ * but lost output is.
  */
 import { getSystemErrorMessage } from 'node:util';
 
@@ -38,7 +39,10 @@ export const writeOut: Write = writerTo('stdout', ({ code, errno, message }) => 
   if (only_prints) process.exit();
 });
 
-/** For a command that from now on only prints, perhaps for ever: the process ends when its output takes no more. */
+/**
+ * For a command that from now on only prints, perhaps for ever: the process ends when its output takes no
+ * more.
+ */
 export function endWithOutput(): void {
   only_prints = true;
   if (is_output_closed) process.exit();

@@ -1,6 +1,6 @@
 /**
- * Hands jobs in and follows them. Every submission carries one request id, kept over all its retries, so that a broken
- * connection never makes a job twice.
+ * Hands jobs in and follows them. Every submission carries one request id, kept over all its retries, so that
+ * a broken connection never makes a job twice.
  */
 
 import type { Command } from 'commander';
@@ -29,7 +29,10 @@ export interface SubmitOptions {
 
 const priorities: Readonly<Record<string, number>> = { low: 10, normal: 0, high: -10 };
 
-/** Ganeti's options of a command that submits jobs. @param dry_run what --dry-run does, if the command has one */
+/**
+ * Ganeti's options of a command that submits jobs.
+ * @param dry_run what --dry-run does, if the command has one
+ */
 export function addSubmitOptions(
   command: Command,
   dry_run = 'check the request, but change nothing',
@@ -60,7 +63,10 @@ export interface Following {
   readonly left?: (job: Job) => readonly number[];
 }
 
-/** Jobs that a job has made, in Ganeti's form of them in its result: `{jobs: [[true, id], …]}`. Most have made none. */
+/**
+ * Jobs that a job has made, in Ganeti's form of them in its result: `{jobs: [[true, id], …]}`. Most have made
+ * none.
+ */
 export function childJobs({ ops }: Job): readonly number[] {
   const result = ops[0]?.result as { readonly jobs?: readonly (readonly [boolean, number])[] } | null;
   return result?.jobs?.map(([, id]) => id) ?? [];

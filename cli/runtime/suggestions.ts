@@ -1,4 +1,7 @@
-/** What to say about a command line that commander refused. Its own guesses go by spelling alone, and often mislead. */
+/**
+ * What to say about a command line that commander refused. Its own guesses go by spelling alone, and often
+ * mislead.
+ */
 import type { Command } from 'commander';
 
 export interface UsageProblem {

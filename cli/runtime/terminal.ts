@@ -1,6 +1,6 @@
 /**
- * Everything a command has of its surroundings: streams, their width, the environment, signals. Handed in, so that a
- * test runs the whole command line in its own process.
+ * Everything a command has of its surroundings: streams, their width, the environment, signals. Handed in, so
+ * that a test runs the whole command line in its own process.
  */
 import type { Readable } from 'node:stream';
 import { isatty } from 'node:tty';
@@ -30,8 +30,8 @@ export interface Terminal {
 }
 
 /**
- * The terminal that commands get: no string written to it can hold an escape sequence. Bytes pass unchanged, for the
- * guest console and for Skein's own cursor movements.
+ * The terminal that commands get: no string written to it can hold an escape sequence. Bytes pass unchanged,
+ * for the guest console and for Skein's own cursor movements.
  */
 export function escaping(terminal: Terminal): Terminal {
   const safe = (text: string | Uint8Array) => (typeof text === 'string' ? printable(text) : text);

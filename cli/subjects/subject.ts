@@ -2,7 +2,10 @@
 import type { OpInput } from '../../src/config/model.ts';
 import type { QueryKind } from '../../src/node/services/api/api-types.ts';
 
-/** Says what an opcode has done. It returns null if the job's log says that better, or if the input does not tell. */
+/**
+ * Says what an opcode has done. It returns null if the job's log says that better, or if the input does not
+ * tell.
+ */
 type Outcome = (input: OpInput, result: unknown) => string | null;
 
 export interface Subject {

@@ -53,7 +53,10 @@ function concerned(files: readonly TestFile[], change: Change): readonly (readon
   return [...by_subject, ...by_test];
 }
 
-/** Takes the shortest file of each subject, then the second shortest, and so on, as far as they fit into the budget. */
+/**
+ * Takes the shortest file of each subject, then the second shortest, and so on, as far as they fit into the
+ * budget.
+ */
 export function select(
   files: readonly TestFile[],
   change: Change,
@@ -71,7 +74,10 @@ export function select(
   return { selected, over_budget };
 }
 
-/** Packs the optional files into shares. Files with the same needs are neighbours, so that few shares install them. */
+/**
+ * Packs the optional files into shares. Files with the same needs are neighbours, so that few shares install
+ * them.
+ */
 export function packShares(
   files: readonly TestFile[],
   limit_s: number = share_s,
@@ -106,7 +112,10 @@ export function namedQueue(files: readonly TestFile[]): readonly Choice[] {
   return partOf('named', files);
 }
 
-/** The fixed part, the selected files, and then every share, beginning with `first_share`. No file appears twice. */
+/**
+ * The fixed part, the selected files, and then every share, beginning with `first_share`. No file appears
+ * twice.
+ */
 export function queueOf(
   files: readonly TestFile[],
   selected: readonly TestFile[],

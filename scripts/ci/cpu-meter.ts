@@ -1,12 +1,16 @@
 /**
- * Adds up the CPU time of a process and of everything that it starts. The times that a parent learns of its children miss
- * a lab's daemons, which are detached. So does a cgroup of version 2, because keepers move their guests into groups of
- * their own. Nothing moves a process in the hierarchy of the controller `cpuacct`, which only counts.
+ * Adds up the CPU time of a process and of everything that it starts. The times that a parent learns of its
+ * children miss a lab's daemons, which are detached. So does a cgroup of version 2, because keepers move
+ * their guests into groups of their own. Nothing moves a process in the hierarchy of the controller
+ * `cpuacct`, which only counts.
  */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Undefined unless `cpuacct` is mounted by itself. Together with `cpu`, a new group would change the scheduling. */
+/**
+ * Undefined unless `cpuacct` is mounted by itself. Together with `cpu`, a new group would change the
+ * scheduling.
+ */
 export function ownAccountingGroup(): string | undefined {
   const group = /^\d+:cpuacct:(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
   const mount = /^\S+ (\S+) cgroup rw,\S*\bcpuacct\b/m.exec(readFileSync('/proc/self/mounts', 'utf8'))?.[1];
@@ -33,8 +37,8 @@ function removeGroup(group: string, parent: string): void {
 }
 
 /**
- * Begins to count for a process that has not started others yet. The returned function ends the measurement, and returns
- * the CPU seconds, or undefined if this machine cannot count them.
+ * Begins to count for a process that has not started others yet. The returned function ends the measurement,
+ * and returns the CPU seconds, or undefined if this machine cannot count them.
  */
 export function startCpuMeter(pid: number): () => number | undefined {
   const parent = attempt(ownAccountingGroup);

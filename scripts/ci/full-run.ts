@@ -1,11 +1,16 @@
-/** What a full run still has to do, and how it is divided among machines. Everything here is a pure function. */
+/**
+ * What a full run still has to do, and how it is divided among machines. Everything here is a pure function.
+ */
 import type { TestFile } from '../../test/plan.ts';
 import { type Choice, costOf } from './choose.ts';
 import { by_load } from './overlap.ts';
 import { type Result, verdicts } from './record.ts';
 import type { Source } from './source.ts';
 
-/** A full run treats the quick suite as one more file, so that it runs once on each source and not once in each part. */
+/**
+ * A full run treats the quick suite as one more file, so that it runs once on each source and not once in
+ * each part.
+ */
 export const quick_suite: TestFile = { path: 'npm test', seconds: 600, covers: [], alone: true };
 
 function longestFirst(files: readonly TestFile[]): readonly TestFile[] {
@@ -20,7 +25,10 @@ export function divide(files: readonly TestFile[], count: number): readonly (rea
   return parts;
 }
 
-/** The files that have not passed on this source. Those that failed when they last ran, on any source, come first. */
+/**
+ * The files that have not passed on this source. Those that failed when they last ran, on any source, come
+ * first.
+ */
 export function remainingQueue(
   files: readonly TestFile[],
   record: readonly Result[],

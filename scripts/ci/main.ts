@@ -1,7 +1,7 @@
 /**
- * Runs the files of test/plan.ts that CI chooses for this commit (docs/internals/testing.md), and installs what they need:
- * `node scripts/ci/main.ts [--dry-run] [--spent SECONDS] [FILE…]`. Named files take the place of the choice.
- * Each result is added to the record, and `--status` says what the record has for this source.
+ * Runs the files of test/plan.ts that CI chooses for this commit (docs/internals/testing.md), and installs
+ * what they need: `node scripts/ci/main.ts [--dry-run] [--spent SECONDS] [FILE…]`. Named files take the place
+ * of the choice. Each result is added to the record, and `--status` says what the record has for this source.
  * `--update-plan` writes the recorded times into the plan.
  */
 import { execFileSync } from 'node:child_process';
@@ -22,7 +22,10 @@ import { withMeasurements } from './update-plan.ts';
 
 const root = join(import.meta.dirname, '../..');
 const record_dir = process.env.SKEIN_CI_RECORD || join(root, '.ci/record');
-/** What .ci/run spends before this program, on installation, the quick suite (ten minutes) and `npm run check`. */
+/**
+ * What .ci/run spends before this program, on installation, the quick suite (ten minutes) and
+ * `npm run check`.
+ */
 const usually_spent_s = 12 * 60;
 
 function say(line: string): void {

@@ -12,7 +12,10 @@ export interface Overlap {
   readonly installs_first: boolean;
 }
 
-/** The cores that a file uses on average: measured if its row has a CPU time, and otherwise the estimate for its group. */
+/**
+ * The cores that a file uses on average: measured if its row has a CPU time, and otherwise the estimate for
+ * its group.
+ */
 export function coresOf({ path, seconds, cpu_seconds, needs = [], heavy }: TestFile): number {
   if (cpu_seconds !== undefined) return cpu_seconds / seconds;
   return estimated_loads.find(
@@ -33,7 +36,9 @@ export const in_pairs: Overlap = {
 
 /** A lab with a lease of 2 s fails beside saturated processors, so a part of them stays free. */
 const usable_cores = 1.8;
-/** An average hides the peaks of a file that mostly waits. With this minimum, at most three files run at once. */
+/**
+ * An average hides the peaks of a file that mostly waits. With this minimum, at most three files run at once.
+ */
 const least_cores = 0.5;
 
 function loadOf(file: TestFile): number {

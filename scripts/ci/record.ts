@@ -1,6 +1,6 @@
 /**
- * The record of test results: a folder with one file of JSON lines for each run. It names no machine and no path outside
- * of the checkout, so two records are merged by copying their files into one folder.
+ * The record of test results: a folder with one file of JSON lines for each run. It names no machine and no
+ * path outside of the checkout, so two records are merged by copying their files into one folder.
  */
 import { randomUUID } from 'node:crypto';
 import { appendFileSync, globSync, mkdirSync, readFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Runs one file of the plan in a process of its own, and collects its output, so that two files do not mix theirs. */
+/**
+ * Runs one file of the plan in a process of its own, and collects its output, so that two files do not mix
+ * theirs.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';

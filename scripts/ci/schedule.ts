@@ -1,4 +1,7 @@
-/** Runs a queue of test files on two cores, and leaves out the optional ones for which the time does not suffice. */
+/**
+ * Runs a queue of test files on two cores, and leaves out the optional ones for which the time does not
+ * suffice.
+ */
 import type { NeedName } from '../../test/plan.ts';
 import { type Choice, setupSeconds } from './choose.ts';
 import type { Overlap } from './overlap.ts';
@@ -16,8 +19,8 @@ export interface Machine {
 }
 
 /**
- * An optional file starts only if it would end within the budget at the speed that the machine has shown so far, with a
- * reserve of three minutes or half of its own time. Resolves to the choices that were left out.
+ * An optional file starts only if it would end within the budget at the speed that the machine has shown so
+ * far, with a reserve of three minutes or half of its own time. Resolves to the choices that were left out.
  */
 export async function runQueue(
   queue: readonly Choice[],

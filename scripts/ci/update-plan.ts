@@ -3,7 +3,10 @@ import type { Result } from './record.ts';
 
 const figures = /^( {2}'([^']+)': \{ )seconds: \d+(?:, cpu_seconds: \d+)?(.*)$/gm;
 
-/** Each row gets the figures of its latest passed result that has a CPU time. Other rows, and those that vary, stay. */
+/**
+ * Each row gets the figures of its latest passed result that has a CPU time. Other rows, and those that vary,
+ * stay.
+ */
 export function withMeasurements(text: string, record: readonly Result[]): string {
   const usable = record.filter(({ passed, cpu_seconds }) => passed && cpu_seconds !== undefined);
   const latest = new Map(usable.map((result) => [result.path, result]));

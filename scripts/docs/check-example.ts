@@ -1,6 +1,7 @@
 /**
- * Judges a command line without a cluster. Most values are read by a command's action or by the agent, so the action
- * runs against a stand-in that refuses everything, and the agent's own parsers then read what it was sent.
+ * Judges a command line without a cluster. Most values are read by a command's action or by the agent, so the
+ * action runs against a stand-in that refuses everything, and the agent's own parsers then read what it was
+ * sent.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -57,7 +58,10 @@ const pathOf = (command: Command): string =>
 
 const all_programs = allPrograms(silent);
 
-/** Removes the words of a sentence that follow a command. They begin at a plain word that the command does not need. */
+/**
+ * Removes the words of a sentence that follow a command. They begin at a plain word that the command does not
+ * need.
+ */
 export async function withoutProse(words: Words): Promise<Words> {
   const program = (await all_programs).find((each) => each.name() === words[0]);
   if (!program) return words;

@@ -49,7 +49,10 @@ export function inlineCommands(page: string): readonly Words[] {
     .filter((words) => words.length > 1);
 }
 
-/** The commands in a message. Each runs to the next punctuation mark, so it may end with words of the sentence. */
+/**
+ * The commands in a message. Each runs to the next punctuation mark, so it may end with words of the
+ * sentence.
+ */
 export function commandsInMessage(text: string): readonly Words[] {
   const start = String.raw`(?<![\w/.:=-]|--[\w-]+ )(?:skein|gnt-[a-z]+) (?=[a-z-])`;
   const rest = String.raw`(?:'[^'\n]*'(?= |$)|(?![,;:.](?:\s|$)| [(|&>]|${start})[^\n\x60"'()<])*`;

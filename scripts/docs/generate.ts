@@ -1,4 +1,7 @@
-/** `npm run docs`: writes the generated pages and blocks of the manual. With `--check`, it only names those that are outdated. */
+/**
+ * `npm run docs`: writes the generated pages and blocks of the manual. With `--check`, it only names those
+ * that are outdated.
+ */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { resources as queries } from '../../src/node/services/query/fields/index.ts';
 import { resources as routes } from '../../src/node/services/rapi/resources.ts';

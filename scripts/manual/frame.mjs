@@ -31,8 +31,8 @@ function tableOfContents(sections) {
 }
 
 /**
- * The frame's ids have capitals, which no anchor of a heading has. The script is not deferred, because a dark page would
- * then flash white.
+ * The frame's ids have capitals, which no anchor of a heading has. The script is not deferred, because a dark
+ * page would then flash white.
  * @type {(site: Site, page: import('./markdown.mjs').Page, url: string) => string}
  */
 export function framed({ version, groups, assets }, { title, html, sections }, url) {

@@ -15,7 +15,8 @@ const isComment = (html) => /^<!--.*-->\s*$/s.test(html);
 const plainText = ({ tokens, text = ' ' }) => (tokens ? tokens.map(plainText).join('') : text);
 
 /**
- * A paragraph, a row of a table and a line of code are one line each, from which the search takes its excerpts.
+ * A paragraph, a row of a table and a line of code are one line each, from which the search takes its
+ * excerpts.
  * @type {(block: import('marked').Token) => string[]}
  */
 function linesOf(block) {

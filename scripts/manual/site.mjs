@@ -1,4 +1,7 @@
-/** Turns the README, docs/ and every file that they link to into the files below /ui/manual/. Runs on Node 18 and later. */
+/**
+ * Turns the README, docs/ and every file that they link to into the files below /ui/manual/. Runs on Node 18
+ * and later.
+ */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { framed } from './frame.mjs';
@@ -7,7 +10,8 @@ import { readNavigation, renderMarkdown } from './markdown.mjs';
 const base = '/ui/manual/';
 
 /**
- * The name below /ui/manual/ of a file of the repository. What is neither a page nor an image is served as plain text.
+ * The name below /ui/manual/ of a file of the repository. What is neither a page nor an image is served as
+ * plain text.
  * @type {(path: string) => string}
  */
 export function builtName(path) {
@@ -34,7 +38,8 @@ function pagesIn(root, dir) {
  * @param {string} root the repository
  * @param {string} version
  * @param {Omit<import('./frame.mjs').Assets, 'sections'>} assets
- * @param {(name: string, contents: string) => string} addAsset stores a file that browsers may cache, and returns its URL
+ * @param {(name: string, contents: string) => string} addAsset stores a file that browsers may cache, and
+ * returns its URL
  * @returns {Map<string, string | Buffer>} the files by their names
  */
 export function buildManual(root, version, assets, addAsset) {

@@ -1,6 +1,6 @@
 /**
- * `npm run package:client [-- --out DIR]`: packs the command line from dist/ for workstations, and prints the path of the
- * tarball. It is plain JavaScript, without dependencies or install scripts.
+ * `npm run package:client [-- --out DIR]`: packs the command line from dist/ for workstations, and prints the
+ * path of the tarball. It is plain JavaScript, without dependencies or install scripts.
  */
 import { chmodSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

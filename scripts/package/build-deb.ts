@@ -1,7 +1,7 @@
 /**
- * `npm run package`: builds the Debian package and prints its path. With a key, it also writes an APT repository.
- * The package does not depend on the time, the place or the user of the build.
- * /usr/lib/skein has the layout of a checkout. It must keep it: a running keeper outlives upgrades and starts
+ * `npm run package`: builds the Debian package and prints its path. With a key, it also writes an APT
+ * repository. The package does not depend on the time, the place or the user of the build. /usr/lib/skein has
+ * the layout of a checkout. It must keep it: a running keeper outlives upgrades and starts
  * node_modules/node-linux-ARCH/bin/node and dist/agent.mjs by the paths it was given.
  */
 import { createHash } from 'node:crypto';
@@ -46,7 +46,8 @@ const usage = `Usage: npm run package -- [options]
 `;
 
 const lib = 'usr/lib/skein';
-// Bundles contain the relative paths of their libraries, so they are always built at the same depth below the checkout.
+// Bundles contain the relative paths of their libraries, so they are always built at the same depth below the
+// checkout.
 mkdirSync(join(root, 'build'), { recursive: true });
 const work = mkdtempSync(join(root, 'build/.package-'));
 const stage = join(work, 'stage');

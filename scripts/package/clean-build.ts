@@ -1,4 +1,7 @@
-/** A build that depends only on the sources. The checkout's own dist/ keeps files of earlier commits, and may be in use. */
+/**
+ * A build that depends only on the sources. The checkout's own dist/ keeps files of earlier commits, and may
+ * be in use.
+ */
 import { cpSync, existsSync, globSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { runTool } from './run-tool.ts';

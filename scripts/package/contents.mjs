@@ -1,4 +1,7 @@
-/** What each package takes from a build. The packers copy by these lists, and the build checks its bundles against them. */
+/**
+ * What each package takes from a build. The packers copy by these lists, and the build checks its bundles
+ * against them.
+ */
 
 /** The Debian package has these in /usr/lib/skein, beside Node and the `dependencies` of package.json. */
 export const host_parts = ['bin', 'dist', 'package.json'];

@@ -1,4 +1,6 @@
-/** The files that the Debian package has in /usr/lib/skein, apart from Node. Labs in tests run the same files. */
+/**
+ * The files that the Debian package has in /usr/lib/skein, apart from Node. Labs in tests run the same files.
+ */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { host_omits, host_parts } from './contents.mjs';

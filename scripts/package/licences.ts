@@ -22,8 +22,8 @@ interface LockEntry {
 export const licence_separator = `\n${'='.repeat(78)}\n`;
 
 /**
- * Tools for the build and the tests, of which nothing is shipped, and Node, whose licence comes from the chosen release.
- * Every other dependency counts as shipped, so that a new one cannot be forgotten.
+ * Tools for the build and the tests, of which nothing is shipped, and Node, whose licence comes from the
+ * chosen release. Every other dependency counts as shipped, so that a new one cannot be forgotten.
  */
 const not_libraries =
   /^(@biomejs\/.*|@types\/.*|axe-core|esbuild|fast-check|github-slugger|marked|github-slugger|marked|node-linux-.*|oidc-provider|playwright-core|typescript)$/;
@@ -37,7 +37,10 @@ const vendored: Readonly<Record<string, readonly Omit<Library, 'version'>[]>> = 
   ],
 };
 
-/** Where Node finds the package `name` from the directory `from`. Null for an optional one that is not installed. */
+/**
+ * Where Node finds the package `name` from the directory `from`. Null for an optional one that is not
+ * installed.
+ */
 function locate(root: string, from: string, name: string): string | null {
   const dir = join(from, 'node_modules', name);
   if (existsSync(join(root, dir, 'package.json'))) return dir;

@@ -1,4 +1,6 @@
-/** Manual pages, generated from the same definitions as `--help`: one for `skein`, one for each command group. */
+/**
+ * Manual pages, generated from the same definitions as `--help`: one for `skein`, one for each command group.
+ */
 import type { Command } from 'commander';
 import { converterProgram } from '../../cli/ovf/converter.ts';
 import { examplesOf } from '../../cli/runtime/examples.ts';

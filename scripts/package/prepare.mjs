@@ -1,10 +1,12 @@
 /**
- * npm's `prepare` step: the build, and workarounds for npm 9 and for `npm install --global git+URL`. Runs on Node 18 and later.
+ * npm's `prepare` step: the build, and workarounds for npm 9 and for `npm install --global git+URL`. Runs on
+ * Node 18 and later.
  *
- * To prepare a git dependency, npm runs `npm install` in a temporary clone, and then this script once more. That inner
- * npm inherits --global. So it installs no development dependencies, and it replaces the directory that the outer npm
- * is about to fill with a link to the clone, which is then deleted. Both are corrected here. `bundleDependencies` in
- * package.json makes the outer npm wait for all this before it unpacks other packages into that directory.
+ * To prepare a git dependency, npm runs `npm install` in a temporary clone, and then this script once more.
+ * That inner npm inherits --global. So it installs no development dependencies, and it replaces the directory
+ * that the outer npm is about to fill with a link to the clone, which is then deleted. Both are corrected
+ * here. `bundleDependencies` in package.json makes the outer npm wait for all this before it unpacks other
+ * packages into that directory.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, realpathSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
@@ -30,8 +32,8 @@ if (is_global && basename(root).startsWith('git-clone')) {
   }
 }
 
-// When Debian's npm 9 discards the Node of the other architecture, it also deletes this link, which both packages claim.
-// All npm scripts would then run on the system's Node, which cannot run TypeScript.
+// When Debian's npm 9 discards the Node of the other architecture, it also deletes this link, which both
+// packages claim. All npm scripts would then run on the system's Node, which cannot run TypeScript.
 const pinned_node = `node-linux-${process.arch}/bin/node`;
 const node_link = join(root, 'node_modules/.bin/node');
 if (existsSync(join(root, 'node_modules', pinned_node)) && !existsSync(node_link)) {

@@ -1,6 +1,6 @@
 /**
- * Finds what a program can load at run time, so that the build can refuse one whose package lacks it. A checkout hides
- * such a mistake, because it has the sources and all libraries.
+ * Finds what a program can load at run time, so that the build can refuse one whose package lacks it. A
+ * checkout hides such a mistake, because it has the sources and all libraries.
  */
 import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';

@@ -1,6 +1,6 @@
 /**
- * A signed, flat APT repository of the packages in a directory. It is written beside its final place and then renamed, so a
- * failure leaves the previous repository as it was.
+ * A signed, flat APT repository of the packages in a directory. It is written beside its final place and then
+ * renamed, so a failure leaves the previous repository as it was.
  */
 import * as fs from 'node:fs';
 import { join } from 'node:path';
@@ -57,7 +57,8 @@ function indexAndSign(dir: string, fingerprint: string, notices: Notices): void 
   put('Packages', index('packages'));
   put('SHA256SUMS', runTool('sha256sum', fs.readdirSync(dir).sort(), { cwd: dir }));
   put('SHA256SUMS.asc', sign(fingerprint, '--detach-sign', join(dir, 'SHA256SUMS')));
-  // Its date is the present and not that of the commit, because apt silently ignores an index that is older than the one it has.
+  // Its date is the present and not that of the commit, because apt silently ignores an index that is older
+  // than the one it has.
   put(
     'InRelease',
     index(...release_fields.flatMap((field) => ['-o', `APT::FTPArchive::Release::${field}`]), 'release'),

@@ -8,7 +8,9 @@ const debian_packages: Readonly<Record<string, string>> = {
   gpg: 'gnupg',
 };
 
-/** Returns the program's output. Its messages go to the terminal, on which gpg may also ask for a passphrase. */
+/**
+ * Returns the program's output. Its messages go to the terminal, on which gpg may also ask for a passphrase.
+ */
 export function runTool(
   program: string,
   args: readonly string[],

@@ -1,4 +1,7 @@
-/** The site's OpenPGP key. Its private part stays with gpg, which is asked only for signatures and for the public part. */
+/**
+ * The site's OpenPGP key. Its private part stays with gpg, which is asked only for signatures and for the
+ * public part.
+ */
 import { runTool } from './run-tool.ts';
 
 interface Key {

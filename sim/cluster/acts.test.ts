@@ -6,7 +6,8 @@ import { runSeed } from './runs/run-seed.ts';
 
 const turn = (next: () => void) => void setImmediate(next);
 
-// Seeds in which no act meets an operation on a register in the same millisecond: which of the two comes first is not kept.
+// Seeds in which no act meets an operation on a register in the same millisecond: which of the two comes
+// first is not kept.
 for (const [seed, nodes] of [
   [21, 3],
   [24, 4],

@@ -1,8 +1,8 @@
 /**
- * Everything that is done to a simulated cluster from outside, as plain data: what breaks and mends, and what clients
- * ask for. Whoever decides (chance, a scenario, a recording) decides on acts; here and nowhere else they happen.
- * Guarantees: the same acts at the same times give the same run, whoever decided on them; what chance an act needs is
- * its own, so that leaving out one act moves the draws of no other.
+ * Everything that is done to a simulated cluster from outside, as plain data: what breaks and mends, and what
+ * clients ask for. Whoever decides (chance, a scenario, a recording) decides on acts; here and nowhere else
+ * they happen. Guarantees: the same acts at the same times give the same run, whoever decided on them; what
+ * chance an act needs is its own, so that leaving out one act moves the draws of no other.
  */
 
 import { known_levels } from '../../src/config/levels.ts';
@@ -23,7 +23,10 @@ import { Registers } from './workload/registers.ts';
 /** Hosts by name; `ways` are like `n1>n2 n2>n1`. */
 export type Act =
   | {
-      /** `lose`: for good, its power comes back no more. `wipe`: the power goes, and all that the agent kept but its key. */
+      /**
+       * `lose`: for good, its power comes back no more. `wipe`: the power goes, and all that the agent kept
+       * but its key.
+       */
       readonly do:
         | 'power-off'
         | 'shut-down'
@@ -62,7 +65,10 @@ export type Act =
   /** Its writes to DRBD peers arrive only after so long, and its connections stay. */
   | { readonly do: 'congest-drbd'; readonly host: string; readonly ms: number }
   | { readonly do: 'cut' | 'heal'; readonly ways: string }
-  /** The hosts, which are `all` or names with spaces between them, lose one of their two networks or get it back. */
+  /**
+   * The hosts, which are `all` or names with spaces between them, lose one of their two networks or get it
+   * back.
+   */
   | { readonly do: 'unplug' | 'plug'; readonly network: 'primary' | 'secondary'; readonly hosts: string }
   /** Times as long as usual: 1 is usual. */
   | { readonly do: 'slow-disk'; readonly host: string; readonly times: number }
@@ -74,14 +80,20 @@ export type Act =
   | { readonly do: 'disk-room'; readonly host: string; readonly bytes: number | null }
   /** A bit of the log turns over: where, from 0 to 1. */
   | { readonly do: 'disk-rot'; readonly host: string; readonly at: number }
-  /** What its state image, or its journal of steps, lies on answers this at writes (and reads); null: works again. */
+  /**
+   * What its state image, or its journal of steps, lies on answers this at writes (and reads); null: works
+   * again.
+   */
   | {
       readonly do: 'store-fault';
       readonly host: string;
       readonly store: 'image' | 'journal';
       readonly code: 'EIO' | 'ENOSPC' | null;
     }
-  /** Its copies of mirrored disks answer writes with errors, or work again. `keeps`: they lose nothing that they had. */
+  /**
+   * Its copies of mirrored disks answer writes with errors, or work again. `keeps`: they lose nothing that
+   * they had.
+   */
   | { readonly do: 'replicas'; readonly host: string; readonly change: ReplicaChange; readonly disk?: string }
   | ({ readonly do: 'copy-errors'; readonly host: string; readonly on: boolean } & Partial<CopyFault>)
   /** The storage of its mirrored replicas hangs or is full, or works again. */
@@ -90,7 +102,10 @@ export type Act =
   | { readonly do: 'start-errors'; readonly host: string; readonly on: boolean }
   /** Guests do not work on it, or do again. */
   | { readonly do: 'partial-fault'; readonly host: string; readonly fault: PartialFault | null }
-  /** Its next lookup or removal of a missing volume, such as the one after a job, takes effect only after so long. */
+  /**
+   * Its next lookup or removal of a missing volume, such as the one after a job, takes effect only after so
+   * long.
+   */
   | {
       readonly do: 'slow-volume';
       readonly host: string;
@@ -126,7 +141,10 @@ export type Act =
   | { readonly do: 'hold'; readonly request: string; readonly host: string; readonly why: string | null }
   /** Clients read and change registers from now on, each so often on the average. */
   | { readonly do: 'registers'; readonly clients: number; readonly every_ms: number }
-  /** `skein cluster recover`, with the nodes that are said to be off; the same afterwards for one; and `--follow`. */
+  /**
+   * `skein cluster recover`, with the nodes that are said to be off; the same afterwards for one; and
+   * `--follow`.
+   */
   | { readonly do: 'recover'; readonly host: string; readonly off: readonly string[] }
   | { readonly do: 'word'; readonly host: string; readonly node: string }
   | { readonly do: 'follow'; readonly host: string }
@@ -135,11 +153,17 @@ export type Act =
   /** `skein ha disarm` and `arm`. */
   | { readonly do: 'disarm'; readonly host: string; readonly for_s: number }
   | { readonly do: 'arm'; readonly host: string }
-  /** A new host, powered on and joined: the next by number. Or `again` the host of that name, which is in no cluster. */
+  /**
+   * A new host, powered on and joined: the next by number. Or `again` the host of that name, which is in no
+   * cluster.
+   */
   | { readonly do: 'join'; readonly again?: string }
   /** The host has another IP address from now on. Its connections end, and its guests keep running. */
   | { readonly do: 'readdress'; readonly host: string; readonly ip: string }
-  /** A copy of its data directory boots as `HOST-copy`. That machine has an identity of its own, unless one is given. */
+  /**
+   * A copy of its data directory boots as `HOST-copy`. That machine has an identity of its own, unless one is
+   * given.
+   */
   | { readonly do: 'clone'; readonly host: string; readonly machine_id?: string }
   | { readonly do: 'remove-clone'; readonly host: string }
   /** Its power goes, and its disks are in another machine when it is back. */
@@ -150,7 +174,9 @@ export type Act =
   | { readonly do: 'reinstall'; readonly host: string; readonly blank?: boolean }
   /** Its data directory is copied; or its power goes, and that copy replaces the directory. */
   | { readonly do: 'back-up' | 'restore'; readonly host: string }
-  /** An operator gives the reinstalled host its former place, or tries to without confirming that it was off. */
+  /**
+   * An operator gives the reinstalled host its former place, or tries to without confirming that it was off.
+   */
   | { readonly do: 'readd'; readonly host: string; readonly unconfirmed?: boolean }
   /** From now on, steps with these verbs take so much longer on every host, and all others do not. */
   | { readonly do: 'slow-steps'; readonly verbs: readonly SlowVerb[]; readonly ms: number }

@@ -1,6 +1,6 @@
 /**
- * A few fixed seeds of the cluster simulator, and its own foundations: the same seed gives the same run, and oracles
- * see what they are there for.
+ * A few fixed seeds of the cluster simulator, and its own foundations: the same seed gives the same run, and
+ * oracles see what they are there for.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,6 +1,7 @@
 /**
- * A cluster of simulated hosts, founded and joined through the agents' own code, and asked through their own API. A
- * client is on some host and speaks to that host's agent; when that agent dies the client knows nothing, as in life.
+ * A cluster of simulated hosts, founded and joined through the agents' own code, and asked through their own
+ * API. A client is on some host and speaks to that host's agent; when that agent dies the client knows
+ * nothing, as in life.
  */
 
 import { loose_ipolicy } from '../../src/config/cluster/ipolicy.ts';
@@ -296,7 +297,10 @@ export class SimCluster {
     });
   }
 
-  /** By its management board, a little later. Whoever finds a host switched off switches it on again, in the end. */
+  /**
+   * By its management board, a little later. Whoever finds a host switched off switches it on again, in the
+   * end.
+   */
   #setPower(name: string, on: boolean): void {
     const host = this.hosts.find((one) => one.name === name);
     if (host === undefined || host.power === on) return;
@@ -392,7 +396,10 @@ export class SimCluster {
     });
   }
 
-  /** The member that leads, has applied an entry of its own term, does not stand still, and is of the highest term. */
+  /**
+   * The member that leads, has applied an entry of its own term, does not stand still, and is of the highest
+   * term.
+   */
   leader(): { readonly host: SimHost; readonly member: Member } | null {
     let best: { host: SimHost; member: Member } | null = null;
     for (const one of this.members()) {

@@ -1,6 +1,6 @@
 /**
- * The network between the simulated hosts: cuts by direction, and processes that stand still and so read nothing. It
- * keeps these two apart, because healing a cut must not wake a frozen host's connections.
+ * The network between the simulated hosts: cuts by direction, and processes that stand still and so read
+ * nothing. It keeps these two apart, because healing a cut must not wake a frozen host's connections.
  */
 import type { MeshNetwork } from '../../src/mesh/mesh-types.ts';
 import { createMemoryNetwork, type MemoryNetwork } from '../../src/mesh/testing/memory-mesh.ts';

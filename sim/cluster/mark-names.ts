@@ -1,4 +1,6 @@
-/** Everything rare that a run of the cluster simulator may reach; the table shows zeros for what it did not. */
+/**
+ * Everything rare that a run of the cluster simulator may reach; the table shows zeros for what it did not.
+ */
 export const mark_names = [
   'fault: power cut',
   'fault: agent crash',

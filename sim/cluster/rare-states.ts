@@ -1,6 +1,7 @@
 /**
- * Marks for states in which rules meet that are seldom needed at once: a leader lost in the midst of something. Looked
- * for when a leader is elected, for what its predecessor left behind, and when a keeper thaws. It only counts.
+ * Marks for states in which rules meet that are seldom needed at once: a leader lost in the midst of
+ * something. Looked for when a leader is elected, for what its predecessor left behind, and when a keeper
+ * thaws. It only counts.
  */
 import type { StateView } from '../../src/config/api.ts';
 import type { Step } from '../../src/config/model.ts';

@@ -1,8 +1,8 @@
 /**
- * The one true clock of a simulated world, and its queue of events: a binary heap in order of time, then of making.
- * Guarantees: between two events everything that waits for no event has run (promises are drained fully), so that the
- * same calls give the same run. It must never read a real clock; the turn of the real event loop that drains promises
- * is handed in.
+ * The one true clock of a simulated world, and its queue of events: a binary heap in order of time, then of
+ * making. Guarantees: between two events everything that waits for no event has run (promises are drained
+ * fully), so that the same calls give the same run. It must never read a real clock; the turn of the real
+ * event loop that drains promises is handed in.
  */
 
 /** Runs `next` once, after all promise reactions that can run have run. */
@@ -54,8 +54,8 @@ export class VirtualTime {
   }
 
   /**
-   * Lets time pass until `reached` holds, looked at after each event, at most `limit_ms`. Resolves to whether it held.
-   * Rejects with what an event threw; the world is not to be used after that.
+   * Lets time pass until `reached` holds, looked at after each event, at most `limit_ms`. Resolves to whether
+   * it held. Rejects with what an event threw; the world is not to be used after that.
    */
   run(limit_ms: number, reached: () => boolean = () => false): Promise<boolean> {
     const end_ms = this.#now_ms + limit_ms;

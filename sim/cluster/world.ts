@@ -1,4 +1,7 @@
-/** What every part of a simulated cluster shares: time, chance, network, shared storage, trace, and those who watch. */
+/**
+ * What every part of a simulated cluster shares: time, chance, network, shared storage, trace, and those who
+ * watch.
+ */
 
 import type { ReplicaLimits } from '../../src/consensus/index.ts';
 import type { Release } from '../../src/keeper/release.ts';
@@ -118,7 +121,9 @@ export interface World {
   /** Hosts on which a start reports an error although the guest runs: the worst way for it to fail. */
   readonly failing_starts: Set<string>;
   readonly partial: PartialFaults;
-  /** By `HOST info` or `HOST remove`: how long the next such call for a missing volume waits before it acts. */
+  /**
+   * By `HOST info` or `HOST remove`: how long the next such call for a missing volume waits before it acts.
+   */
   readonly slow_volume_calls: Map<string, number>;
   readonly slow_steps: SlowSteps;
   /** What all backup targets contain, oldest first. */

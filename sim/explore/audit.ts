@@ -1,6 +1,7 @@
 /**
- * Tests that states are merged rightly. Where two histories came to one key, every input that was tried after the one is
- * tried after the other: both must say the same and come to the same key again. A sample, drawn evenly from all merges.
+ * Tests that states are merged rightly. Where two histories came to one key, every input that was tried after
+ * the one is tried after the other: both must say the same and come to the same key again. A sample, drawn
+ * evenly from all merges.
  */
 import type { History, Members, Merge, Step } from './member.ts';
 import { entryText } from './names.ts';

@@ -1,6 +1,7 @@
 /**
- * How far an exploration goes. Within these bounds every order of everything is tried; how often each rare thing may
- * happen is bounded for the whole cluster, not for each member, and counted from the end of the scene.
+ * How far an exploration goes. Within these bounds every order of everything is tried; how often each rare
+ * thing may happen is bounded for the whole cluster, not for each member, and counted from the end of the
+ * scene.
  */
 
 export interface Bounds {

@@ -1,7 +1,7 @@
 /**
- * What only an observer of the whole cluster knows: which entries were ever committed and in which term, who said
- * to have voted for whom, who led, how much was committed when a read was asked for, and how much of the bounds is used. Part of every state, since what is right
- * in it depends on it.
+ * What only an observer of the whole cluster knows: which entries were ever committed and in which term, who
+ * said to have voted for whom, who led, how much was committed when a read was asked for, and how much of the
+ * bounds is used. Part of every state, since what is right in it depends on it.
  */
 import { type Counted, counted, no_bounds_used } from './bounds.ts';
 

@@ -1,7 +1,7 @@
 /**
- * The states of the cluster: three members, the messages under way, and what an observer knows. A step is one input to
- * one member; steps that change nothing are left out, as are those beyond the bounds.
- * Every step is checked here, every state in safety.ts.
+ * The states of the cluster: three members, the messages under way, and what an observer knows. A step is one
+ * input to one member; steps that change nothing are left out, as are those beyond the bounds. Every step is
+ * checked here, every state in safety.ts.
  */
 import { isVoter, membersOf } from '../../src/consensus/arithmetic.ts';
 import type { CoreInitial } from '../../src/consensus/core/core-api.ts';
@@ -164,7 +164,10 @@ const must_be_taken: Readonly<Partial<Record<Input['type'], true>>> = {
   change: true,
 };
 
-/** Out with one, itself included; one becomes a learner; out with both others at once, which takes a joint configuration. */
+/**
+ * Out with one, itself included; one becomes a learner; out with both others at once, which takes a joint
+ * configuration.
+ */
 function* changes(id: number, others: readonly number[]): Generator<Input> {
   for (const out of [id, ...others]) yield { type: 'change', changes: [{ type: 'remove', id: out }] };
   for (const out of others) yield { type: 'change', changes: [{ type: 'add-learner', id: out }] };

@@ -1,6 +1,6 @@
 /**
- * Leads a cluster to where an exploration begins, step by step like any other run, so that a trace begins at the very
- * start. A scene names its steps in the words of a trace.
+ * Leads a cluster to where an exploration begins, step by step like any other run, so that a trace begins at
+ * the very start. A scene names its steps in the words of a trace.
  */
 import type { Message } from '../../src/consensus/types.ts';
 import { unbounded } from './bounds.ts';
@@ -18,7 +18,10 @@ export class Director {
     this.cluster = cluster;
   }
 
-  /** @param line `@2 timeout`, `@3 vote @2>@3 t1 …`: who, and the input's text. @throws RangeError when it is not possible here */
+  /**
+   * @param line `@2 timeout`, `@3 vote @2>@3 t1 …`: who, and the input's text.
+   * @throws RangeError when it is not possible here
+   */
   play(line: string): void {
     const next = this.clusters.next(this.cluster, unbounded).find((one) => moveText(one) === line);
     if (next === undefined) {

@@ -1,7 +1,7 @@
 /**
  * Explores every order of events within bounds, breadth first: the first breach found is one of the nearest.
- * The same options give the same states in the same order. It ends with the first breach, when nothing new is left
- * (`complete`), or when it has as many states as it may.
+ * The same options give the same states in the same order. It ends with the first breach, when nothing new is
+ * left (`complete`), or when it has as many states as it may.
  */
 import { configurationOf } from '../../src/consensus/arithmetic.ts';
 import { seededRandom } from '../../src/consensus/testing/virtual-env.ts';
@@ -119,7 +119,8 @@ export function explore(options: ExploreOptions): Explored {
 }
 
 /**
- * Plays a trace from the very start, nothing merged, and says what breaks, with its last step or before; null: nothing.
+ * Plays a trace from the very start, nothing merged, and says what breaks, with its last step or before;
+ * null: nothing.
  * @throws RangeError when a step of it is not possible
  */
 export function replay(
@@ -135,7 +136,10 @@ export function replay(
   return null;
 }
 
-/** A wrong merge could show a breach that never happens: that is a fault of this explorer, and told apart here. */
+/**
+ * A wrong merge could show a breach that never happens: that is a fault of this explorer, and told apart
+ * here.
+ */
 function confirm(options: ExploreOptions, { what, trace }: Breach): void {
   const again = replay(options, trace);
   if (again === what) return;

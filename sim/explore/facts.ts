@@ -1,8 +1,9 @@
 /**
- * What a member's future depends on and its status does not show, gathered from what went in and came out while it has
- * been in its present role and term: who answered its campaign, what its peers were last sent, which reads wait.
- * With the look of look.ts it makes the key under which states are merged. The audit (audit.ts) tests that keys say
- * enough; and no breach is reported that does not happen when its trace is replayed without any merging.
+ * What a member's future depends on and its status does not show, gathered from what went in and came out
+ * while it has been in its present role and term: who answered its campaign, what its peers were last sent,
+ * which reads wait. With the look of look.ts it makes the key under which states are merged. The audit
+ * (audit.ts) tests that keys say enough; and no breach is reported that does not happen when its trace is
+ * replayed without any merging.
  */
 import type { CoreStatus, MemberId } from '../../src/consensus/types.ts';
 import type { Outcome } from './host.ts';

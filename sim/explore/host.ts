@@ -1,8 +1,8 @@
 /**
- * One member while it is stepped: a core and its disk, driven as a replica drives them. Readys are taken at once after
- * each input; what they want written waits until an input says that it is durable.
- * It checks every promise in the moment in which it leaves (thesis, figure 3.1): against the disk, not against the core.
- * The first breach found stays in `breach`. A host is stepped and thrown away; member.ts keeps what it came to.
+ * One member while it is stepped: a core and its disk, driven as a replica drives them. Readys are taken at
+ * once after each input; what they want written waits until an input says that it is durable. It checks every
+ * promise in the moment in which it leaves (thesis, figure 3.1): against the disk, not against the core. The
+ * first breach found stays in `breach`. A host is stepped and thrown away; member.ts keeps what it came to.
  */
 import type { Core, CoreInitial, CoreOptions } from '../../src/consensus/core/core-api.ts';
 import type {
@@ -39,7 +39,9 @@ export interface Outcome {
 
 /** How far a host may lag behind its core. */
 export interface Lag {
-  /** A write becomes durable by an input of its own; else at once, and a crash loses nothing that was written. */
+  /**
+   * A write becomes durable by an input of its own; else at once, and a crash loses nothing that was written.
+   */
   readonly lazy_sync: boolean;
   /** Committed entries are applied by an input of their own, not at once. */
   readonly lazy_apply: boolean;

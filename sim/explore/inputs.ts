@@ -1,7 +1,6 @@
 /**
- * Everything that can happen to one member, as data with a text: a trace is a list of these texts, and is replayed by
- * looking them up. Losing a message is not among
- * them: one that never arrives is lost.
+ * Everything that can happen to one member, as data with a text: a trace is a list of these texts, and is
+ * replayed by looking them up. Losing a message is not among them: one that never arrives is lost.
  */
 import type { MemberChange, MemberId, Message } from '../../src/consensus/types.ts';
 import { messageText } from './names.ts';
@@ -16,7 +15,10 @@ export type Input =
   | { readonly type: 'deliver'; readonly message: Message }
   /** The oldest write that is under way becomes durable. */
   | { readonly type: 'sync' }
-  /** Stops and starts again. The `kept` oldest writes reached the disk, though nobody was told; the others are lost. */
+  /**
+   * Stops and starts again. The `kept` oldest writes reached the disk, though nobody was told; the others are
+   * lost.
+   */
   | { readonly type: 'crash'; readonly kept: number }
   | { readonly type: 'propose'; readonly payload: string }
   | { readonly type: 'apply' }

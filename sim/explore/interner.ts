@@ -1,6 +1,6 @@
 /**
- * Numbers for things with texts: equal text, same number. For each of them and each renaming of the members also the
- * number of its renamed text (its class), which may belong to a thing that never occurred.
+ * Numbers for things with texts: equal text, same number. For each of them and each renaming of the members
+ * also the number of its renamed text (its class), which may belong to a thing that never occurred.
  */
 import { permutations, renamed } from './names.ts';
 

@@ -1,7 +1,8 @@
 /**
- * A look into a core that has no window: questions whose answers tell apart states that its status does not (a
- * distinguishing sequence; Chow, "Testing Software Design Modeled by Finite-State Machines", 1978). The core is spent
- * afterwards. All peers are treated alike, so that the answers of a renamed member are the renamed answers.
+ * A look into a core that has no window: questions whose answers tell apart states that its status does not
+ * (a distinguishing sequence; Chow, "Testing Software Design Modeled by Finite-State Machines", 1978). The
+ * core is spent afterwards. All peers are treated alike, so that the answers of a renamed member are the
+ * renamed answers.
  */
 import type { Core } from '../../src/consensus/core/core-api.ts';
 import type { CoreStatus, MemberId, MemberProgress } from '../../src/consensus/types.ts';

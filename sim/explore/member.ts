@@ -1,7 +1,8 @@
 /**
- * The states of single members, and the steps between them. A member's future depends on its own state alone, so each
- * step is taken once, by replaying the inputs since its last start on a fresh core, and remembered: the cluster's states
- * are only tuples of these. Two histories that come to the same key are one state; the first to come stands for it.
+ * The states of single members, and the steps between them. A member's future depends on its own state alone,
+ * so each step is taken once, by replaying the inputs since its last start on a fresh core, and remembered:
+ * the cluster's states are only tuples of these. Two histories that come to the same key are one state; the
+ * first to come stands for it.
  */
 import type { CoreInitial } from '../../src/consensus/core/core-api.ts';
 import type {

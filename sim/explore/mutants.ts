@@ -1,6 +1,6 @@
 /**
- * Cores with one fault each, to show that the exploration finds faults. Each is the real core in a wrapper that
- * misbehaves at its surface. For tests only.
+ * Cores with one fault each, to show that the exploration finds faults. Each is the real core in a wrapper
+ * that misbehaves at its surface. For tests only.
  */
 import { quorumReached } from '../../src/consensus/arithmetic.ts';
 import { createCore } from '../../src/consensus/core/core.ts';

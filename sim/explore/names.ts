@@ -1,8 +1,8 @@
 /**
- * One text for each thing that a state is made of: entries, messages, configurations. Equal things have equal texts, and
- * the texts are what a trace shows.
- * A member is written `@1`, and only so, and sets of members `{@1@2}`: that is what makes a text renameable, on which
- * symmetry reduction rests. Nothing here may write a member's number in any other way.
+ * One text for each thing that a state is made of: entries, messages, configurations. Equal things have equal
+ * texts, and the texts are what a trace shows. A member is written `@1`, and only so, and sets of members
+ * `{@1@2}`: that is what makes a text renameable, on which symmetry reduction rests. Nothing here may write a
+ * member's number in any other way.
  */
 import { decodeConfiguration } from '../../src/consensus/core/configuration.ts';
 import type { Configuration, Entry, HardState, MemberId, Message } from '../../src/consensus/types.ts';
@@ -10,7 +10,10 @@ import type { Configuration, Entry, HardState, MemberId, Message } from '../../s
 /** The members of every explored cluster. */
 export const member_ids: readonly MemberId[] = [1, 2, 3];
 
-/** All ways to rename the members; the first changes nothing. `permutations[p][id - 1]` is the new name of `id`. */
+/**
+ * All ways to rename the members; the first changes nothing. `permutations[p][id - 1]` is the new name of
+ * `id`.
+ */
 export const permutations: readonly (readonly MemberId[])[] = [
   [1, 2, 3],
   [1, 3, 2],

@@ -1,7 +1,7 @@
 /**
- * The messages under way. Any of them may arrive next; one that never does is lost, so losing needs no step of its own.
- * A message sent again while it is under way is one. A delivered message is gone, unless the bounds let it come again.
- * Answers that are out of date leave the picture: see {@link isInert}.
+ * The messages under way. Any of them may arrive next; one that never does is lost, so losing needs no step
+ * of its own. A message sent again while it is under way is one. A delivered message is gone, unless the
+ * bounds let it come again. Answers that are out of date leave the picture: see {@link isInert}.
  */
 import type { Message } from '../../src/consensus/types.ts';
 import type { Classes, Interner } from './interner.ts';
@@ -78,9 +78,9 @@ export class Networks {
 }
 
 /**
- * Whether a message can do nothing any more: an answer, or an order to campaign, from a term that its receiver has left
- * for good. (Not so a refused pre-vote: that may name any term up to the receiver's.) Claimed here, tested
- * by cluster.ts each time a message is left out for it.
+ * Whether a message can do nothing any more: an answer, or an order to campaign, from a term that its
+ * receiver has left for good. (Not so a refused pre-vote: that may name any term up to the receiver's.)
+ * Claimed here, tested by cluster.ts each time a message is left out for it.
  */
 export function isInert(m: Message, durable_term: number): boolean {
   switch (m.type) {

@@ -1,7 +1,7 @@
 /**
- * What the observer notes down about a step, and what it may not let pass in one: a second vote or a second leader in a
- * term, a commit without a quorum that has it on disk (thesis, section 3.6), a read below what was committed when it was
- * asked for (section 6.4).
+ * What the observer notes down about a step, and what it may not let pass in one: a second vote or a second
+ * leader in a term, a commit without a quorum that has it on disk (thesis, section 3.6), a read below what
+ * was committed when it was asked for (section 6.4).
  */
 import type { Configuration, MemberId } from '../../src/consensus/types.ts';
 import type { Counted } from './bounds.ts';
@@ -68,7 +68,8 @@ function committedBy(
     return { news: { committed, committed_in }, breach: null };
   }
   const entries = is.log.slice(committed.length, commit);
-  // A configuration that was appended in this very step counts, too, but only once an entry was committed by the old one.
+  // A configuration that was appended in this very step counts, too, but only once an entry was committed by
+  // the old one.
   const lacking = entries.find((entry, i) => {
     const by = (counts: Configuration): boolean => durableOnQuorum(disks, counts, entry);
     return led ? !by(was.status.configuration) && (i === 0 || !by(configuration)) : !by(configuration);

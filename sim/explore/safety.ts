@@ -1,7 +1,7 @@
 /**
- * The properties of Raft (thesis, figure 3.2), looked at from outside and in every state.
- * Leader completeness is checked twice: for those who lead, and before that for those who could be elected as the logs
- * stand on the disks, so that a lost entry is found when it can be lost, not only when it is.
+ * The properties of Raft (thesis, figure 3.2), looked at from outside and in every state. Leader completeness
+ * is checked twice: for those who lead, and before that for those who could be elected as the logs stand on
+ * the disks, so that a lost entry is found when it can be lost, not only when it is.
  */
 import { quorumVote } from '../../src/consensus/arithmetic.ts';
 import type { Configuration } from '../../src/consensus/types.ts';
@@ -54,7 +54,10 @@ function leaderCompleteness({ id, status, log }: Member, chronicle: Chronicle): 
   return `leader completeness: @${id} leads term ${status.term} without ${chronicle.committed[lacks]}`;
 }
 
-/** A member that lacks a committed entry must not find a quorum that would vote for it (thesis, section 3.6.1). */
+/**
+ * A member that lacks a committed entry must not find a quorum that would vote for it (thesis, section
+ * 3.6.1).
+ */
 function electable(member: Member, members: readonly Member[], { committed }: Chronicle): string | null {
   const lacks = committed.findIndex((entry, i) => member.log[i] !== entry);
   if (lacks === -1) return null;

@@ -1,6 +1,7 @@
 /**
- * Where explorations begin, and how far each goes. Breadth first from a blank cluster alone would spend its states on
- * the ways to a first election; these begin where it becomes interesting. Each is played with the same steps as any run.
+ * Where explorations begin, and how far each goes. Breadth first from a blank cluster alone would spend its
+ * states on the ways to a first election; these begin where it becomes interesting. Each is played with the
+ * same steps as any run.
  */
 import { type Bounds, quiet } from './bounds.ts';
 import type { Director } from './director.ts';
@@ -26,7 +27,10 @@ export function settled(director: Director): void {
   director.settle();
 }
 
-/** @1 leads term 1 with an entry that no other has; @2 leads term 2 by the vote of @3, with one of its own there. */
+/**
+ * @1 leads term 1 with an entry that no other has; @2 leads term 2 by the vote of @3, with one of its own
+ * there.
+ */
 export function rivals(director: Director): void {
   settled(director);
   director.play('@1 propose aa');
@@ -37,8 +41,8 @@ export function rivals(director: Director): void {
 }
 
 /**
- * Figure 3.7 of the thesis, between (b) and (c): as {@link rivals}, and @1 leads again, in term 3, by the vote of @3. Its
- * entry of term 1 is about to reach a majority, and may not be committed for that alone.
+ * Figure 3.7 of the thesis, between (b) and (c): as {@link rivals}, and @1 leads again, in term 3, by the
+ * vote of @3. Its entry of term 1 is about to reach a majority, and may not be committed for that alone.
  */
 export function figure37(director: Director): void {
   rivals(director);
@@ -50,7 +54,10 @@ export function figure37(director: Director): void {
 const lagging: Lag = { lazy_sync: true, lazy_apply: false };
 const prompt: Lag = { lazy_sync: false, lazy_apply: false };
 
-/** @1 has committed an entry in term 1; @2, which has it but does not know that, leads term 2 by the vote of @3. */
+/**
+ * @1 has committed an entry in term 1; @2, which has it but does not know that, leads term 2 by the vote of
+ * @3.
+ */
 export function successor(director: Director): void {
   settled(director);
   director.play('@1 propose aa');

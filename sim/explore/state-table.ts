@@ -1,7 +1,8 @@
 /**
- * The states found so far, in the order in which they were found, as rows of numbers: what a state is made of, where it
- * came from, and its canonical form, under which it is looked up. States that are equal but for the members' names have
- * one canonical form. Nothing is hashed away: a state is only ever taken for another that has the same form.
+ * The states found so far, in the order in which they were found, as rows of numbers: what a state is made
+ * of, where it came from, and its canonical form, under which it is looked up. States that are equal but for
+ * the members' names have one canonical form. Nothing is hashed away: a state is only ever taken for another
+ * that has the same form.
  */
 import type { Cluster, Move } from './cluster.ts';
 import { permutations } from './names.ts';
@@ -68,7 +69,10 @@ export class StateTable {
     };
   }
 
-  /** The smallest of the forms under all renamings (Clarke, Emerson, Jha and Sistla, "Symmetry Reductions in Model Checking", 1998). */
+  /**
+   * The smallest of the forms under all renamings (Clarke, Emerson, Jha and Sistla, "Symmetry Reductions in
+   * Model Checking", 1998).
+   */
   #canonical({ members, network, chronicle }: Cluster): void {
     const trial = this.#trial;
     for (let p = 0; p < permutations.length; p++) {

@@ -1,7 +1,9 @@
 /** Linearizability by its definition, for histories of one key and a handful of operations. For tests. */
 import type { Operation } from './operation.ts';
 
-/** Whether some order of all that returned and some of the rest agrees with real time and with every result. */
+/**
+ * Whether some order of all that returned and some of the rest agrees with real time and with every result.
+ */
 export function isLinearizable(history: readonly Operation[], initial: unknown): boolean {
   const place = (left: readonly Operation[], state: unknown): boolean => {
     if (left.every((op) => op.return === null)) return true;

@@ -1,11 +1,13 @@
 /**
- * Is a history of register operations linearizable: is there one order of all operations that agrees with what each client
- * saw and with what came strictly after what? Judged key by key, since a history is linearizable when that of each object is
- * (Herlihy and Wing, "Linearizability: a correctness condition for concurrent objects", 1990, section 3.3).
+ * Is a history of register operations linearizable: is there one order of all operations that agrees with
+ * what each client saw and with what came strictly after what? Judged key by key, since a history is
+ * linearizable when that of each object is (Herlihy and Wing, "Linearizability: a correctness condition for
+ * concurrent objects", 1990, section 3.3).
  *
- * Pure and deterministic. A history that is called linearizable is. `checkHistory` is exact in both answers; the streaming
- * form too, except that among many operations of unknown outcome it may take one as having happened that a read finds only
- * after the known part: then it can reject a good history, and `checkHistory` on the whole of it decides.
+ * Pure and deterministic. A history that is called linearizable is. `checkHistory` is exact in both answers;
+ * the streaming form too, except that among many operations of unknown outcome it may take one as having
+ * happened that a read finds only after the known part: then it can reject a good history, and `checkHistory`
+ * on the whole of it decides.
  */
 import type { CheckResult, Operation } from './operation.ts';
 import { RegisterSearch } from './register-search.ts';
@@ -23,8 +25,8 @@ export function checkHistory(history: readonly Operation[], initial?: unknown): 
 }
 
 /**
- * The same for a history that is still being made: what is decided is forgotten. Operations may be added in any order, as
- * long as none is called before the last `advance`.
+ * The same for a history that is still being made: what is decided is forgotten. Operations may be added in
+ * any order, as long as none is called before the last `advance`.
  */
 export class HistoryChecker {
   readonly #initial: unknown;
@@ -35,7 +37,10 @@ export class HistoryChecker {
     this.#initial = initial;
   }
 
-  /** @throws RangeError for an operation called before the time given to `advance`, or that returns before its call. */
+  /**
+   * @throws RangeError for an operation called before the time given to `advance`, or that returns before its
+   * call.
+   */
   add(op: Operation): void {
     if (!(op.call >= this.#known_to)) {
       throw new RangeError(

@@ -1,4 +1,6 @@
-/** Where a search stands: one way in which the history may have gone so far, and which such ways it has met. */
+/**
+ * Where a search stands: one way in which the history may have gone so far, and which such ways it has met.
+ */
 import type { Value } from './values.ts';
 
 export interface Configuration {

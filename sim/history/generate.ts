@@ -1,6 +1,7 @@
 /**
- * Histories of a real register under a seeded scheduler: clients call, an operation takes effect at some moment, returns at a
- * later one. Linearizable by construction, so the checker's tests can measure it. The same seed gives the same history.
+ * Histories of a real register under a seeded scheduler: clients call, an operation takes effect at some
+ * moment, returns at a later one. Linearizable by construction, so the checker's tests can measure it. The
+ * same seed gives the same history.
  */
 import type { Operation } from './operation.ts';
 

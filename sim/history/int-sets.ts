@@ -1,6 +1,7 @@
 /**
- * Sets of small whole numbers as numbers: the same members always have the same id, 0 is the empty set. So a configuration
- * of the search is compared by comparing ids. Adding and removing are remembered and cost one look-up.
+ * Sets of small whole numbers as numbers: the same members always have the same id, 0 is the empty set. So a
+ * configuration of the search is compared by comparing ids. Adding and removing are remembered and cost one
+ * look-up.
  */
 
 const element_span = 2 ** 21;

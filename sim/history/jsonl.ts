@@ -1,6 +1,7 @@
 /**
- * A history as JSON lines, one operation a line (docs/internals/testing.md), for this project's checker and for others.
- * Reading believes nothing: a line that is not what the format says is an error that names the line and the field.
+ * A history as JSON lines, one operation a line (docs/internals/testing.md), for this project's checker and
+ * for others. Reading believes nothing: a line that is not what the format says is an error that names the
+ * line and the field.
  */
 import type { Operation } from './operation.ts';
 

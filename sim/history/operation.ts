@@ -3,8 +3,8 @@
 /**
  * One operation. Times are of one clock, in any unit; two operations whose times touch count as concurrent.
  *
- * `return` null: the outcome is unknown, it may take effect at any time after `call` or never. What failed for sure is in
- * no history.
+ * `return` null: the outcome is unknown, it may take effect at any time after `call` or never. What failed
+ * for sure is in no history.
  */
 export interface Operation {
   readonly client: number;

@@ -1,7 +1,10 @@
 /** When a value is gone for sure, as far as the known part of a history shows. */
 import type { Step } from './step.ts';
 
-/** Notes for each of `steps` when its value is overwritten at the latest, as far as `queue` (in order of calls) shows. */
+/**
+ * Notes for each of `steps` when its value is overwritten at the latest, as far as `queue` (in order of
+ * calls) shows.
+ */
 export function markOverwrites(steps: readonly Step[], queue: readonly Step[], known_to: number): void {
   const setters = queue.filter((step) => step.sets !== null && step.end < known_to);
   const first_end = new Array<number>(setters.length + 1).fill(Number.POSITIVE_INFINITY);

@@ -1,16 +1,18 @@
 /**
- * Is the history of one register linearizable? The search of Wing and Gong ("Testing and verifying concurrent objects",
- * 1993) with configurations (operations that have taken effect, state) each looked at once, and with an operation placed
- * only when one must be: at the latest when it returns (Lowe, "Testing for linearizability", 2017, sections 4 and 6). It
- * goes through the history in the order of time and holds the set of all configurations that are possible so far; at a
- * moment in which nothing is open that set is the register's possible values, so a history falls apart there by itself.
+ * Is the history of one register linearizable? The search of Wing and Gong ("Testing and verifying concurrent
+ * objects", 1993) with configurations (operations that have taken effect, state) each looked at once, and
+ * with an operation placed only when one must be: at the latest when it returns (Lowe, "Testing for
+ * linearizability", 2017, sections 4 and 6). It goes through the history in the order of time and holds the
+ * set of all configurations that are possible so far; at a moment in which nothing is open that set is the
+ * register's possible values, so a history falls apart there by itself.
  *
  * What keeps the set small, none of which changes the answer:
  * - An operation that can happen without changing anything happens at once.
- * - An operation of unknown outcome happens only just before one that needs it. It may be late, so it is free to wait;
- *   and what it set is noticed at once or never. Of equal ones the oldest goes first; of two configurations that differ
- *   only in which of them have happened, the one with fewer stands for both.
- * - A configuration dies when a value is overwritten that a known operation has still to find and none will set again.
+ * - An operation of unknown outcome happens only just before one that needs it. It may be late, so it is free
+ *   to wait; and what it set is noticed at once or never. Of equal ones the oldest goes first; of two
+ *   configurations that differ only in which of them have happened, the one with fewer stands for both.
+ * - A configuration dies when a value is overwritten that a known operation has still to find and none will
+ *   set again.
  * - A write whose value can matter to nobody happens unseen just before another, where it can.
  */
 
@@ -42,7 +44,10 @@ export class RegisterSearch {
   #unknown_count = 0;
   #configurations: Configuration[];
   #known_to = Number.NEGATIVE_INFINITY;
-  /** Call of the first failed compare-and-set that may yet need a particular value to be there; set for each search. */
+  /**
+   * Call of the first failed compare-and-set that may yet need a particular value to be there; set for each
+   * search.
+   */
   #next_miss = Number.NEGATIVE_INFINITY;
   #sweep_at = sweep_values;
   /** Values for whose sake the last search gave configurations up. */
@@ -58,7 +63,10 @@ export class RegisterSearch {
     return this.#failure;
   }
 
-  /** @throws RangeError: it begins before a time up to which all was said to be known, or ends before it begins. */
+  /**
+   * @throws RangeError: it begins before a time up to which all was said to be known, or ends before it
+   * begins.
+   */
   add(op: Operation): void {
     if (!(op.call >= this.#known_to)) {
       throw new RangeError(
@@ -173,7 +181,10 @@ export class RegisterSearch {
     if (only.done === 0) this.#open_sets = new IntSets();
   }
 
-  /** All configurations that can be reached from the present ones by placing open operations, `last` at the end. */
+  /**
+   * All configurations that can be reached from the present ones by placing open operations, `last` at the
+   * end.
+   */
   #search(last: Step): readonly Configuration[] {
     const reached: Configuration[] = [];
     const work: Configuration[] = [];
@@ -230,8 +241,8 @@ export class RegisterSearch {
   }
 
   /**
-   * A write that nobody has noticed or will: its value is mentioned nowhere, and for as long as it could be there no
-   * compare-and-set fails only thanks to it.
+   * A write that nobody has noticed or will: its value is mentioned nowhere, and for as long as it could be
+   * there no compare-and-set fails only thanks to it.
    */
   #isBlind(step: Step): boolean {
     return (
@@ -255,7 +266,10 @@ export class RegisterSearch {
     return this.#queue[until]?.call ?? this.#known_to;
   }
 
-  /** Operations of unknown outcome that are worth placing now: something open needs them, or what they lead to. */
+  /**
+   * Operations of unknown outcome that are worth placing now: something open needs them, or what they lead
+   * to.
+   */
   #useful(c: Configuration): readonly Step[] {
     const needed = new Set<Value>();
     let leave = false;
@@ -280,7 +294,10 @@ export class RegisterSearch {
     return useful;
   }
 
-  /** To leave the present value at all, any will do; of those that set what nobody mentions the oldest stands for all. */
+  /**
+   * To leave the present value at all, any will do; of those that set what nobody mentions the oldest stands
+   * for all.
+   */
   #waysOut(c: Configuration): readonly Step[] {
     const ways: Step[] = [];
     let plain = false;

@@ -1,10 +1,14 @@
 /**
- * The values of one register, each as one object: equal values are the same object, so the search compares by identity.
- * Objects and arrays are equal when their JSON with sorted keys is; undefined and null are both "nothing there".
+ * The values of one register, each as one object: equal values are the same object, so the search compares by
+ * identity. Objects and arrays are equal when their JSON with sorted keys is; undefined and null are both
+ * "nothing there".
  */
 import type { Step } from './step.ts';
 
-/** A value, and what is still to come of it: all counts are of operations that are known and have not returned. */
+/**
+ * A value, and what is still to come of it: all counts are of operations that are known and have not
+ * returned.
+ */
 export interface Value {
   readonly shown: unknown;
   /** Operations that must find it, among those whose end is known. */

@@ -1,7 +1,8 @@
 /**
- * Draws for a simulation, all from one seed: the same seed and the same calls give the same answers. For swarm testing
- * (Groce et al., "Swarm Testing", ISSTA 2012) every fault's knob is drawn anew for each run and may be off altogether,
- * so that faults do not hide one another. Nothing here reads a clock or any other chance.
+ * Draws for a simulation, all from one seed: the same seed and the same calls give the same answers. For
+ * swarm testing (Groce et al., "Swarm Testing", ISSTA 2012) every fault's knob is drawn anew for each run and
+ * may be off altogether, so that faults do not hide one another. Nothing here reads a clock or any other
+ * chance.
  */
 import { seededRandom } from '../../src/consensus/testing/virtual-env.ts';
 
@@ -14,7 +15,10 @@ export class Knobs {
     this.random = seededRandom(seed);
   }
 
-  /** True with probability `p`. Draws even when the answer is certain, so that a changed knob moves no other draw. */
+  /**
+   * True with probability `p`. Draws even when the answer is certain, so that a changed knob moves no other
+   * draw.
+   */
   chance(p: number): boolean {
     return this.random() < p;
   }

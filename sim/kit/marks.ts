@@ -1,6 +1,6 @@
 /**
- * Coverage marks: how often a run reached a state that is rare and worth reaching. A test that never gets there proves
- * nothing about it, so the names are declared up front and the table shows zeros.
+ * Coverage marks: how often a run reached a state that is rare and worth reaching. A test that never gets
+ * there proves nothing about it, so the names are declared up front and the table shows zeros.
  */
 export class Marks<Name extends string = string> {
   readonly #counts = new Map<Name, number>();

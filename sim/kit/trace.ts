@@ -1,6 +1,6 @@
 /**
- * What a run did, in short lines. Only the last ones are kept, all of them go into the hash: two runs that differ in
- * one line differ in their hash. Memory is bounded, however long the run.
+ * What a run did, in short lines. Only the last ones are kept, all of them go into the hash: two runs that
+ * differ in one line differ in their hash. Memory is bounded, however long the run.
  */
 import { crc32 } from 'node:zlib';
 
@@ -21,7 +21,9 @@ export class Trace {
     this.#sink = sink;
   }
 
-  /** @param at_ms virtual time; `who` a member or part; `what` a few words, the same in every run of the seed */
+  /**
+   * @param at_ms virtual time; `who` a member or part; `what` a few words, the same in every run of the seed
+   */
   add(at_ms: number, who: string, what: string): void {
     const line = `${at_ms.toFixed(0).padStart(7)} ${who} ${what}`;
     // Two sums that start apart: 64 bits, so that runs of a long soak do not meet by chance.

@@ -1,4 +1,7 @@
-/** The model's agents: they renew, pause, kill, resume and start, each check and its act in one moment. For tests. */
+/**
+ * The model's agents: they renew, pause, kill, resume and start, each check and its act in one moment. For
+ * tests.
+ */
 
 import { leaseIsLive, nextLease } from '../../src/keeper/fence-action.ts';
 import type { LeaseGrant, LeaseRenewal } from '../../src/node/cluster/ha/ha-types.ts';

@@ -85,7 +85,10 @@ export function cutOff(w: World, h: Host, time_ms: number): void {
   }
 }
 
-/** A guest waits for a device that does not answer, and its host is cut off, as where the network is both; or its agent stands still. */
+/**
+ * A guest waits for a device that does not answer, and its host is cut off, as where the network is both; or
+ * its agent stands still.
+ */
 export function stick(w: World, h: Host, time_ms: number): void {
   const guests = [...h.guests.values()];
   if (w.random() < 0.5) cutOff(w, h, time_ms);
@@ -116,7 +119,10 @@ export function freezeHost(w: World, h: Host, wanted_ms: number): void {
   });
 }
 
-/** Agent and keeper one after the other, as a stop of a service's whole process group or an overloaded host does. */
+/**
+ * Agent and keeper one after the other, as a stop of a service's whole process group or an overloaded host
+ * does.
+ */
 function freezeBoth(w: World, h: Host): void {
   w.trace(w.now, `agent and keeper frozen ${h.id}`);
   h.agent_frozen_until = w.now + w.between(3000, 9000);

@@ -1,4 +1,7 @@
-/** The model's keepers and guests: the fence in front of every line, and what runs when, for the oracle. For tests. */
+/**
+ * The model's keepers and guests: the fence in front of every line, and what runs when, for the oracle. For
+ * tests.
+ */
 import { fenceAction } from '../../src/keeper/fence-action.ts';
 import { watchdogAction } from '../../src/keeper/watchdog.ts';
 import { propose } from './raft.ts';
@@ -76,8 +79,8 @@ export function look(w: World, h: Host): void {
 }
 
 /**
- * The keeper's look at its watchdog, several times within one W. Between the look and the pet it may stand still: then it
- * pets once, late.
+ * The keeper's look at its watchdog, several times within one W. Between the look and the pet it may stand
+ * still: then it pets once, late.
  */
 export function tendWatchdog(w: World, h: Host, reset: () => void): void {
   const guests = [...h.guests.values()];

@@ -1,4 +1,7 @@
-/** The model's leaders: they show the real decider what they know and turn what it wants into entries. For tests. */
+/**
+ * The model's leaders: they show the real decider what they know and turn what it wants into entries. For
+ * tests.
+ */
 import { decide, evidenceOn, type HaWorld, observe } from '../../src/node/cluster/ha/decide.ts';
 import { propose } from './raft.ts';
 import { model_ha, toCluster, toInstances, toNodes } from './state.ts';

@@ -1,6 +1,7 @@
 /**
- * The lease, fence and repair rules together, over random histories of cuts, freezes, deaths, reboots and elections:
- * no protected instance ever runs twice. And each rule left out shows, or this test would prove nothing.
+ * The lease, fence and repair rules together, over random histories of cuts, freezes, deaths, reboots and
+ * elections: no protected instance ever runs twice. And each rule left out shows, or this test would prove
+ * nothing.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,6 +1,6 @@
 /**
- * Raft as far as leases rely on it: terms, quorum rounds, commits, and proposals that may outlive their leader. Log
- * matching is taken for granted: what is committed is one list. For tests.
+ * Raft as far as leases rely on it: terms, quorum rounds, commits, and proposals that may outlive their
+ * leader. Log matching is taken for granted: what is committed is one list. For tests.
  */
 
 import { no_memory } from '../../src/node/cluster/ha/observe.ts';

@@ -1,7 +1,7 @@
 /**
- * A small discrete-event model for tests: hosts with drifting clocks, agents, keepers and watchdogs, a network that
- * delays and cuts, and a Raft reduced to what leases rely on. The lease, fence and repair rules in it are the real
- * code; `variant` leaves one rule out. The same seed gives the same history.
+ * A small discrete-event model for tests: hosts with drifting clocks, agents, keepers and watchdogs, a
+ * network that delays and cuts, and a Raft reduced to what leases rely on. The lease, fence and repair rules
+ * in it are the real code; `variant` leaves one rule out. The same seed gives the same history.
  */
 import { tick } from './agent.ts';
 import { fault, reboot } from './faults.ts';

@@ -1,6 +1,6 @@
 /**
- * The replicated state of the lease model, and its translation into the real configuration objects that the decider
- * looks at. For tests.
+ * The replicated state of the lease model, and its translation into the real configuration objects that the
+ * decider looks at. For tests.
  */
 import type { Cluster, HaParams, Instance, Node, NodeHealth, Owner } from '../../src/config/model.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The model's hosts, its one true clock, its network, and who gets to act when: a frozen agent or keeper finds its work
- * when it comes to itself, a dead one loses it. For tests.
+ * The model's hosts, its one true clock, its network, and who gets to act when: a frozen agent or keeper
+ * finds its work when it comes to itself, a dead one loses it. For tests.
  */
 
 import { type FenceLease, no_lease } from '../../src/keeper/fence-action.ts';
@@ -35,7 +35,10 @@ export interface Guest {
   /** A resume waits in the monitor of a frozen guest. */
   resume_queued: boolean;
   running: boolean;
-  /** It waits for a device: neither stops nor dies. Only on hosts with a watchdog: elsewhere nothing helps against it. */
+  /**
+   * It waits for a device: neither stops nor dies. Only on hosts with a watchdog: elsewhere nothing helps
+   * against it.
+   */
   stuck: boolean;
   dying: boolean;
   /** By the keeper, while there was no agent. */
@@ -103,7 +106,9 @@ export class World {
   readonly cut = new Map<string, number>();
   /** states[i]: after entry i; committed for ever. */
   readonly states: ModelState[];
-  /** Proposed and not known to be committed. A later leader may have them in its log, unless one came between. */
+  /**
+   * Proposed and not known to be committed. A later leader may have them in its log, unless one came between.
+   */
   readonly in_flight = new Set<{ readonly entry: ModelEntry; readonly term: number }>();
   readonly #queue = new Queue();
 

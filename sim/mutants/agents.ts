@@ -1,4 +1,7 @@
-/** Mutants of what is built on consensus: leases, ownership, jobs. The simulator of whole agents must kill them. */
+/**
+ * Mutants of what is built on consensus: leases, ownership, jobs. The simulator of whole agents must kill
+ * them.
+ */
 import type { Mutant } from './mutant.ts';
 
 export const agent_mutants: readonly Mutant[] = [

@@ -1,4 +1,7 @@
-/** Wrong variants of what happens to guests while their agent is missing (docs/internals/fencing.md, "A missing agent"). */
+/**
+ * Wrong variants of what happens to guests while their agent is missing (docs/internals/fencing.md, "A
+ * missing agent").
+ */
 import type { Mutant } from './mutant.ts';
 
 const hold = 'src/keeper/hold-action.ts';

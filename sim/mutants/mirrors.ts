@@ -160,8 +160,8 @@ export const mirror_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/config/disks/apply-mirror.ts',
-        find: '{ nodes, epoch, in_sync: [owner.node], since: epoch }',
-        replace: '{ nodes, epoch, in_sync: nodes, since: epoch }',
+        find: 'in_sync: [owner.node],',
+        replace: 'in_sync: nodes,',
       },
     ],
   },

@@ -1,6 +1,7 @@
 /**
- * A mutant: a wrong variant of the source, as texts to find and what to put in their place. The source knows nothing of
- * it. A text that is not there exactly once is an error, so that no mutant quietly becomes the real code.
+ * A mutant: a wrong variant of the source, as texts to find and what to put in their place. The source knows
+ * nothing of it. A text that is not there exactly once is an error, so that no mutant quietly becomes the
+ * real code.
  */
 
 export type SimulatorName =
@@ -35,7 +36,10 @@ export interface Mutant {
   readonly scenario?: string;
   /** More than one: assertions and second copies that would hide the fault go with it. */
   readonly edits: readonly Edit[];
-  /** Why it may survive: it is proven equivalent, or names what no simulator does yet. Absent: it must be killed. */
+  /**
+   * Why it may survive: it is proven equivalent, or names what no simulator does yet. Absent: it must be
+   * killed.
+   */
   readonly survives?: string;
 }
 

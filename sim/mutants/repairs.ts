@@ -1,4 +1,7 @@
-/** Mutants of what the cluster repairs before anything is lost: ailing hosts, hosts that are shut down in order. */
+/**
+ * Mutants of what the cluster repairs before anything is lost: ailing hosts, hosts that are shut down in
+ * order.
+ */
 import type { Mutant } from './mutant.ts';
 
 export const repair_mutants: readonly Mutant[] = [

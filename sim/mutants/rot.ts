@@ -1,7 +1,8 @@
 /**
- * One log on one disk that decays: after some life a byte of what was synced is flipped, or a power cut spoils the
- * sectors that were being written, then or in the next life. In between its beginning is let go of, as after an image was written. The log must
- * then be what was promised, or say that it is damaged; a power cut alone must never make it damaged.
+ * One log on one disk that decays: after some life a byte of what was synced is flipped, or a power cut
+ * spoils the sectors that were being written, then or in the next life. In between its beginning is let go
+ * of, as after an image was written. The log must then be what was promised, or say that it is damaged; a
+ * power cut alone must never make it damaged.
  */
 import {
   bootstrapLog,
@@ -148,7 +149,10 @@ async function powerCuts(knobs: Knobs, compacts: number, options: LogStoreOption
   }
 }
 
-/** Only the process ends: the next finds all that it wrote, synced or not, relies on it, and then the power goes. */
+/**
+ * Only the process ends: the next finds all that it wrote, synced or not, relies on it, and then the power
+ * goes.
+ */
 async function killThenPowerCut(knobs: Knobs, options: LogStoreOptions): Promise<void> {
   const killed = await next(await cutOff(knobs, 0, options));
   killed.disk.crash(knobs);

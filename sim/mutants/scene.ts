@@ -1,4 +1,7 @@
-/** What scenes have in common: a small group of cores in which member 1 leads, and how long to wait for anything. */
+/**
+ * What scenes have in common: a small group of cores in which member 1 leads, and how long to wait for
+ * anything.
+ */
 import assert from 'node:assert/strict';
 import type { MemberId } from '../../src/consensus/index.ts';
 import { seededRandom, TestCluster } from '../../src/consensus/testing/cluster.ts';

@@ -1,4 +1,7 @@
-/** Replicas and their disks: writes that are overtaken, snapshots that come late, terms that never reached the log. */
+/**
+ * Replicas and their disks: writes that are overtaken, snapshots that come late, terms that never reached the
+ * log.
+ */
 import assert from 'node:assert/strict';
 import { Cluster, type ListMachine, type Member } from '../../src/consensus/testing/replicas.ts';
 import { decodeFrame } from '../../src/consensus/wire.ts';
@@ -88,7 +91,8 @@ export const disk_scenes: Scenes = {
     await cluster.end();
   },
 
-  // The one that sends a snapshot is lost, and its successor has all entries: log and commit pass the snapshot by.
+  // The one that sends a snapshot is lost, and its successor has all entries: log and commit pass the
+  // snapshot by.
   'a log that outgrew its snapshot': async (seed) => {
     const cluster = await Cluster.of(3, seed, often);
     // Its image is never written, so its log goes back to the beginning.
@@ -114,7 +118,8 @@ export const disk_scenes: Scenes = {
     for (const node of cluster.all) assert.equal(node.fatal_reason, null, cluster.trace(node.name));
   },
 
-  // The same, but the member hears of no commit: its answer commits entries, and it dies before it can write any again.
+  // The same, but the member hears of no commit: its answer commits entries, and it dies before it can write
+  // any again.
   'a tail behind a snapshot': async (seed) => {
     const cluster = await Cluster.of(3, seed, often);
     cluster.member(2).machine.flush = never;
@@ -145,7 +150,8 @@ export const disk_scenes: Scenes = {
     assert.ok(again.replica.status().last_index >= commit(), 'what it had acknowledged is gone');
   },
 
-  // Its disk stands still, so that the leader takes it for one that needs a snapshot; then it is quicker than that.
+  // Its disk stands still, so that the leader takes it for one that needs a snapshot; then it is quicker than
+  // that.
   'a snapshot of what is over': async (seed) => {
     const cluster = await Cluster.of(3, seed, often);
     const late = cluster.member(3);

@@ -1,4 +1,7 @@
-/** Scenes of held guests whose timing is too narrow for a scenario. The real fencer acts on a host that a scene describes. */
+/**
+ * Scenes of held guests whose timing is too narrow for a scenario. The real fencer acts on a host that a
+ * scene describes.
+ */
 import assert from 'node:assert/strict';
 import type { GuestInfo, HypervisorDriver } from '../../src/drivers/hypervisor/types.ts';
 import { afterProof, fenceAction } from '../../src/keeper/fence-action.ts';

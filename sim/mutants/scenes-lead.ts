@@ -107,7 +107,8 @@ export const lead_scenes: Scenes = {
     const successor = () => cluster.leaders().find((member) => member.id !== old.id);
     await cluster.until(() => successor() !== undefined, 20 * election_ms, 'a successor');
     const { term } = successor()!.replica.status();
-    // The first thing that happens in a process that goes on may be a question, before any frame that waits is read.
+    // The first thing that happens in a process that goes on may be a question, before any frame that waits
+    // is read.
     const now = old.replica.status();
     old.node.thaw();
     assert.ok(now.role !== 'leader' || now.term >= term, 'it says that it leads');

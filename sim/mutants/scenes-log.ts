@@ -23,7 +23,8 @@ export const log_scenes: Scenes = {
     for (const id of [1, 2, 3]) assert.equal(cluster.commands(id).length, 40, `what member ${id} has`);
   },
 
-  // What a leader of a later term sends that probes while its window is full. It has other entries where 3 has its tail.
+  // What a leader of a later term sends that probes while its window is full. It has other entries where 3
+  // has its tail.
   'an append without entries': (seed) => {
     const cluster = group(seed, 3);
     const { commit, term } = cluster.status(1);
@@ -43,7 +44,8 @@ export const log_scenes: Scenes = {
     assert.equal(cluster.status(3).commit, commit, 'taken for committed');
   },
 
-  // Figure 3.7 of the thesis, (c): an entry of an earlier term reaches a majority, and a rival's may take its place yet.
+  // Figure 3.7 of the thesis, (c): an entry of an earlier term reaches a majority, and a rival's may take its
+  // place yet.
   'an entry of an earlier term': (seed) => {
     const cluster = group(seed, 3);
     const { commit, term } = cluster.status(1);

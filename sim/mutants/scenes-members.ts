@@ -47,7 +47,8 @@ export const member_scenes: Scenes = {
     assert.equal(cluster.status(1).commit, before, 'committed by the old half alone');
   },
 
-  // It has given up its log to follow a recovery, and got back only the beginning, in which it founded the group.
+  // It has given up its log to follow a recovery, and got back only the beginning, in which it founded the
+  // group.
   'a founder that follows a recovery': (seed) => {
     const limits = {
       max_append_bytes: 1024,

@@ -1,4 +1,6 @@
-/** Scenes of a large cluster with adaptive timing: slow relays, and the renewals of a node with many peers. */
+/**
+ * Scenes of a large cluster with adaptive timing: slow relays, and the renewals of a node with many peers.
+ */
 import assert from 'node:assert/strict';
 import { default_ha } from '../../src/config/defaults.ts';
 import type { MemberId } from '../../src/consensus/index.ts';
@@ -42,7 +44,9 @@ interface RenewingNode {
   follow(leader: MemberId): void;
 }
 
-/** Member 50 of 200, which holds a lease from member 1. It is connected to the voters and to its neighbours. */
+/**
+ * Member 50 of 200, which holds a lease from member 1. It is connected to the voters and to its neighbours.
+ */
 async function renewingNode(): Promise<RenewingNode> {
   const env = createTestEnv();
   const status = { leader: 1, term: 1 };

@@ -5,7 +5,9 @@ import { most_excused_ms, ProcessorWait } from '../../src/keeper/processor-wait.
 import { callNewLeader } from '../../src/node/cluster/leader/testing/new-leader.ts';
 import type { Scenes } from './scene.ts';
 
-/** When the keeper replaces an agent that waits for a processor during the first `starved_ms` of its silence. */
+/**
+ * When the keeper replaces an agent that waits for a processor during the first `starved_ms` of its silence.
+ */
 function replacedAfterMs(waited_before_ms: number, starved_ms: number): number {
   let now_ms = 0;
   const wait = new ProcessorWait(() => waited_before_ms + Math.min(now_ms, starved_ms));

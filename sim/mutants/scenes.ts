@@ -1,7 +1,7 @@
 /**
- * Scenes: what no swarm judges, because in general it is no promise. In each, a few members are brought into one
- * situation in which the answer is known: who must keep the lead, who must give it up, who must get all entries. The
- * seed draws the election timers.
+ * Scenes: what no swarm judges, because in general it is no promise. In each, a few members are brought into
+ * one situation in which the answer is known: who must keep the lead, who must give it up, who must get all
+ * entries. The seed draws the election timers.
  */
 import type { Scenes } from './scene.ts';
 import { disk_scenes } from './scenes-disk.ts';

@@ -1,6 +1,6 @@
 /**
- * The simulators as one function each: a run from a seed that throws for a breach. They are loaded when asked for, so
- * that a mutant can be put in place first.
+ * The simulators as one function each: a run from a seed that throws for a breach. They are loaded when asked
+ * for, so that a mutant can be put in place first.
  */
 import type { Turn } from '../cluster/virtual-time.ts';
 import type { SimulatorName } from './mutant.ts';

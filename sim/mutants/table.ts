@@ -1,4 +1,7 @@
-/** All mutants of the source. Those of the lease model's rules are its parameters (sim/lease), and counted apart. */
+/**
+ * All mutants of the source. Those of the lease model's rules are its parameters (sim/lease), and counted
+ * apart.
+ */
 
 import { agent_mutants } from './agents.ts';
 import { balloon_mutants } from './balloons.ts';

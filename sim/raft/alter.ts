@@ -1,7 +1,8 @@
 /**
- * Frames that arrive altered. The transport authenticates (see `Transport`), so that a frame as such carries no checksum:
- * here are only the changes that must be noticed all the same. A frame that ends early, goes on after its end or is of
- * another version is refused as a whole; a changed piece of a snapshot is found by the hash over all of them.
+ * Frames that arrive altered. The transport authenticates (see `Transport`), so that a frame as such carries
+ * no checksum: here are only the changes that must be noticed all the same. A frame that ends early, goes on
+ * after its end or is of another version is refused as a whole; a changed piece of a snapshot is found by the
+ * hash over all of them.
  */
 import { decodeFrame, encodeFrame, WireError } from '../../src/consensus/wire.ts';
 import type { Knobs } from '../kit/knobs.ts';

@@ -1,7 +1,7 @@
 /**
- * Clients: each asks one thing after the other, of whom it takes for the leader, and records what it saw. No answer, or
- * one that says "unknown", is an operation that may take effect at any later time; only what was refused for sure is
- * called failed. Values are unique.
+ * Clients: each asks one thing after the other, of whom it takes for the leader, and records what it saw. No
+ * answer, or one that says "unknown", is an operation that may take effect at any later time; only what was
+ * refused for sure is called failed. Values are unique.
  */
 import type { Knobs } from '../kit/knobs.ts';
 import { type Command, encodeCommand, type Value } from './kv.ts';

@@ -1,7 +1,7 @@
 /**
- * Virtual time for processes that can be frozen, slowed, skewed and killed. Events run one at a time in the order of
- * their moments, ties in the order they were asked for; between two of them promises get their turns. It never runs an
- * event of a process that is dead, and none of a frozen one before the thaw.
+ * Virtual time for processes that can be frozen, slowed, skewed and killed. Events run one at a time in the
+ * order of their moments, ties in the order they were asked for; between two of them promises get their
+ * turns. It never runs an event of a process that is dead, and none of a frozen one before the thaw.
  */
 import type { ReplicaEnv } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -15,8 +15,9 @@ interface Timer {
 }
 
 /**
- * Promises' turns between two events; a chain that is longer goes on after the next event, as on a busy machine. Most
- * events stir nothing (a tick sets the next one and is over): they get few, and nobody looks at what they did.
+ * Promises' turns between two events; a chain that is longer goes on after the next event, as on a busy
+ * machine. Most events stir nothing (a tick sets the next one and is over): they get few, and nobody looks at
+ * what they did.
  */
 const turns_per_event = 24;
 const quiet_turns = 6;
@@ -33,7 +34,10 @@ export class SimClock {
   #stirred: SimProcess[] = [];
   readonly #heap: Timer[] = [];
 
-  /** In the event under way `process` does more than to set a timer: it sends, writes, applies, is asked or answers. */
+  /**
+   * In the event under way `process` does more than to set a timer: it sends, writes, applies, is asked or
+   * answers.
+   */
   stir(process: SimProcess): void {
     if (!this.#stirred.includes(process)) this.#stirred.push(process);
   }
@@ -53,8 +57,8 @@ export class SimClock {
   }
 
   /**
-   * Runs events until `done` or `end_ms`. After each, `ran` is told who did more than to set a timer; it may throw to
-   * end the run.
+   * Runs events until `done` or `end_ms`. After each, `ran` is told who did more than to set a timer; it may
+   * throw to end the run.
    * @returns whether `done` held
    */
   async run(end_ms: number, done: () => boolean, ran: (process: SimProcess) => void): Promise<boolean> {

@@ -1,8 +1,8 @@
 /**
- * A disk that a crash treats as badly as a real one may: of what was not synced each 512-byte sector survives or not,
- * in any order, and of names a prefix of the changes. What was synced stays. Latency and errors come from outside, per
- * operation. The bytes are kept once, with an undo record for each write since the last sync. What is at rest changes only
- * when asked to: a rotten place, a write that goes astray.
+ * A disk that a crash treats as badly as a real one may: of what was not synced each 512-byte sector survives
+ * or not, in any order, and of names a prefix of the changes. What was synced stays. Latency and errors come
+ * from outside, per operation. The bytes are kept once, with an undo record for each write since the last
+ * sync. What is at rest changes only when asked to: a rotten place, a write that goes astray.
  */
 import type { LogDisk, LogFile } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -121,8 +121,9 @@ export class SimDisk {
   }
 
   /**
-   * Changes one place of what is at rest in the log: a bit, or a few bytes in a row. What the operating system holds is
-   * what a later start reads. @returns which; null: there is no log yet
+   * Changes one place of what is at rest in the log: a bit, or a few bytes in a row. What the operating
+   * system holds is what a later start reads.
+   * @returns which; null: there is no log yet
    */
   rot(draws: Knobs): string | null {
     const files = [...this.#names].filter(([name, { size }]) => log_file.test(name) && size > 0);

@@ -1,8 +1,9 @@
 /**
- * What clients saw, in the order they saw it. Every call and every return has a time of its own, so that "before" is
- * never in doubt: what happened in one moment of virtual time stands a microsecond apart. Registers go to the linearizability checker; lists are checked here: appends of unique values make a
- * list whose every state is a prefix of the last one, which tells the whole order (as in Elle, Kingsbury and Alvaro,
- * VLDB 2020).
+ * What clients saw, in the order they saw it. Every call and every return has a time of its own, so that
+ * "before" is never in doubt: what happened in one moment of virtual time stands a microsecond apart.
+ * Registers go to the linearizability checker; lists are checked here: appends of unique values make a list
+ * whose every state is a prefix of the last one, which tells the whole order (as in Elle, Kingsbury and
+ * Alvaro, VLDB 2020).
  */
 import type { Operation } from '../history/check.ts';
 import type { Value } from './kv.ts';

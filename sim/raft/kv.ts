@@ -1,7 +1,8 @@
 /**
- * The state machine of the simulation: registers (put, compare-and-set) and lists (append), with an image that lags
- * behind and may be all that a crash leaves. It carries a running hash over every entry applied, so that two members at
- * one index can be compared, and it is restored only from an image that hashes to what it says.
+ * The state machine of the simulation: registers (put, compare-and-set) and lists (append), with an image
+ * that lags behind and may be all that a crash leaves. It carries a running hash over every entry applied, so
+ * that two members at one index can be compared, and it is restored only from an image that hashes to what it
+ * says.
  */
 import { crc32 } from 'node:zlib';
 import type { Configuration } from '../../src/consensus/index.ts';

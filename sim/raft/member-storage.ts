@@ -1,6 +1,7 @@
 /**
- * What of a member outlives its processes: its disk, its image, and the faults of both. Opening the log checks that the
- * disk kept every promise of the life before; what it lost without having been damaged ends the run.
+ * What of a member outlives its processes: its disk, its image, and the faults of both. Opening the log
+ * checks that the disk kept every promise of the life before; what it lost without having been damaged ends
+ * the run.
  */
 import {
   bootstrapLog,
@@ -46,7 +47,10 @@ export class MemberStorage {
     this.#configuration = configuration;
   }
 
-  /** The log, and where snapshots wait, for the process `env`. @throws whatever opening a log store does, errors that were injected too */
+  /**
+   * The log, and where snapshots wait, for the process `env`.
+   * @throws whatever opening a log store does, errors that were injected too
+   */
   async open(
     env: SimProcess,
     events: LogEvents,
@@ -82,8 +86,8 @@ export class MemberStorage {
     if (stable.writing !== null && draws.chance(0.5)) stable.image = stable.writing;
     else if (ahead) stable.image = machine.image();
     stable.writing = null;
-    // One fault at a time: damage right behind a power cut may look as a write that the cut tore, which nobody was
-    // promised (docs/internals/consensus.md).
+    // One fault at a time: damage right behind a power cut may look as a write that the cut tore, which
+    // nobody was promised (docs/internals/consensus.md).
     this.#torn = power_cut && this.damage === null;
     if (this.#torn) this.disk.crash(draws);
     this.disk.astray = null;
@@ -96,7 +100,9 @@ export class MemberStorage {
     return this.damage !== null;
   }
 
-  /** The next write to the log goes to another sector of the same file, once, in a moment in which it `may`. */
+  /**
+   * The next write to the log goes to another sector of the same file, once, in a moment in which it `may`.
+   */
   misdirect(draws: Knobs, may: () => boolean, done: () => void): void {
     this.disk.astray = (name, offset, size) => {
       if (!may()) return null;
@@ -134,7 +140,8 @@ export class MemberStorage {
     const broken = this.#log?.broken(log.initial) ?? null;
     if (broken !== null)
       w.oracle.fail(`the disk of member ${this.#id} broke a promise: ${broken} (${this.damage ?? 'sound'})`);
-    // Damage that was done during this start may have come after the read, so only the next start can judge it.
+    // Damage that was done during this start may have come after the read, so only the next start can judge
+    // it.
     if (!was_damaged) return;
     w.marks.hit('damage of the log without effect');
     this.damage = null;

@@ -1,6 +1,7 @@
 /**
- * One member: its storage, which outlives processes, and the process that runs the real replica on it. A member that ends
- * itself for any other reason than a disk error that was injected has broken an invariant, and the run ends.
+ * One member: its storage, which outlives processes, and the process that runs the real replica on it. A
+ * member that ends itself for any other reason than a disk error that was injected has broken an invariant,
+ * and the run ends.
  */
 import {
   type Configuration,

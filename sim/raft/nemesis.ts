@@ -1,6 +1,6 @@
 /**
- * The faults of a run: one loop for each kind that the seed turned on. Each fault ends by itself after a while, and all
- * are counted when they are delivered.
+ * The faults of a run: one loop for each kind that the seed turned on. Each fault ends by itself after a
+ * while, and all are counted when they are delivered.
  */
 import type { Knobs } from '../kit/knobs.ts';
 import { failDisk, fillDisk, stall } from './disk-faults.ts';

@@ -1,4 +1,7 @@
-/** What goes wrong between members. Whatever is cut here is healed here; frames are counted by the network itself. */
+/**
+ * What goes wrong between members. Whatever is cut here is healed here; frames are counted by the network
+ * itself.
+ */
 import type { MemberId } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { FaultName } from './marks.ts';
@@ -56,7 +59,10 @@ function drawPartition(
   }
 }
 
-/** The leader is cut off and does not notice; the others do, at once, and may elect another while it still leads. */
+/**
+ * The leader is cut off and does not notice; the others do, at once, and may elect another while it still
+ * leads.
+ */
 export async function depose(w: World, draws: Knobs): Promise<void> {
   const id = w.leader?.id;
   if (id === undefined) return;
@@ -72,7 +78,9 @@ export async function depose(w: World, draws: Knobs): Promise<void> {
   heal();
 }
 
-/** What the leader is told comes late: answers to rounds of its own arrive when another leads and has written. */
+/**
+ * What the leader is told comes late: answers to rounds of its own arrive when another leads and has written.
+ */
 async function deposeSlowly(
   w: World,
   draws: Knobs,

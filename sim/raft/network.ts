@@ -1,7 +1,7 @@
 /**
- * A network between processes that delays, loses, repeats, reorders and alters frames, swallows those of blocked links,
- * holds those of clogged ones, and tells processes of connections that came up or closed. No frame outlives the process
- * that it was meant for.
+ * A network between processes that delays, loses, repeats, reorders and alters frames, swallows those of
+ * blocked links, holds those of clogged ones, and tells processes of connections that came up or closed. No
+ * frame outlives the process that it was meant for.
  */
 import type { MemberId, Transport } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -118,7 +118,10 @@ export class SimNetwork {
     this.#clock.after(again_ms, () => this.#connect(a, b));
   }
 
-  /** Everybody but `id` is told that its connection to it closed, as when its host is cut off and resets come back. */
+  /**
+   * Everybody but `id` is told that its connection to it closed, as when its host is cut off and resets come
+   * back.
+   */
   forsake(id: MemberId, again_ms: number): void {
     for (const [other, end] of this.#ends) {
       if (other === id || !this.#up.has(pair(id, other))) continue;
@@ -143,7 +146,10 @@ export class SimNetwork {
     };
   }
 
-  /** Frames of a link wait for so long, or until it is unclogged; then all come, in order. Never once all faults ended. */
+  /**
+   * Frames of a link wait for so long, or until it is unclogged; then all come, in order. Never once all
+   * faults ended.
+   */
   clog(from: MemberId, to: MemberId, duration_ms: number): void {
     if (this.#calm) return;
     const link = this.#link(from, to);

@@ -1,6 +1,6 @@
 /**
- * The operator: changes who belongs to the group, under faults, and moves the lead about. Numbers are never used twice.
- * A member is taken off for good only when its removal is committed.
+ * The operator: changes who belongs to the group, under faults, and moves the lead about. Numbers are never
+ * used twice. A member is taken off for good only when its removal is committed.
  */
 import type { MemberChange, MemberId } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -136,7 +136,10 @@ function planned(w: World, draws: Knobs, leader: Member): Plan | null {
   return draws.pick(plans)();
 }
 
-/** While somebody is damaged only that is changed: it is removed, with a whole learner in its place where there is one. */
+/**
+ * While somebody is damaged only that is changed: it is removed, with a whole learner in its place where
+ * there is one.
+ */
 function repaired(w: World, draws: Knobs, leader: Member): Plan | null {
   const { voters, learners } = leader.status!.configuration;
   const gone = [...voters, ...learners].find((id) => w.member(id).storage.faulty);
@@ -149,7 +152,9 @@ function repaired(w: World, draws: Knobs, leader: Member): Plan | null {
   return { name: 'members: replace by new number', changes };
 }
 
-/** Changes that must be refused: one that leaves no voter, one that leaves the joint configuration too early. */
+/**
+ * Changes that must be refused: one that leaves no voter, one that leaves the joint configuration too early.
+ */
 function nonsense(leader: Member): Plan {
   const { voters } = leader.status!.configuration;
   return { name: 'members: remove', changes: voters.map((id) => ({ type: 'remove', id })) };

@@ -1,7 +1,8 @@
 /**
- * What must hold at all times (thesis, figure 3.2, and what the replica's own interface promises), judged from outside:
- * from the calls to each member's disk, the frames it sends, the entries it applies and the status it shows. It keeps
- * the one true log as soon as anybody calls an entry committed, and never forgets it. The first breach ends the run.
+ * What must hold at all times (thesis, figure 3.2, and what the replica's own interface promises), judged
+ * from outside: from the calls to each member's disk, the frames it sends, the entries it applies and the
+ * status it shows. It keeps the one true log as soon as anybody calls an entry committed, and never forgets
+ * it. The first breach ends the run.
  */
 import type {
   Configuration,
@@ -61,7 +62,10 @@ export class Oracle {
     this.breach ??= reason;
   }
 
-  /** Log matching, by induction: one content and one predecessor for each index and term (thesis, section 3.5). */
+  /**
+   * Log matching, by induction: one content and one predecessor for each index and term (thesis, section
+   * 3.5).
+   */
   entry(id: MemberId, entry: Entry, hash: number, before: number | undefined): void {
     if (entry.kind === 'config') this.change_seen_index = Math.max(this.change_seen_index, entry.index);
     const key = entry.term * 2 ** 32 + entry.index;
@@ -106,7 +110,10 @@ export class Oracle {
     this.#effects.set(command, at);
   }
 
-  /** A boundary of a log, or what a snapshot stands for: it names the configuration that was committed at its index. */
+  /**
+   * A boundary of a log, or what a snapshot stands for: it names the configuration that was committed at its
+   * index.
+   */
   boundary(id: MemberId, { index, configuration }: SnapshotMeta): void {
     const known = this.#configurations.findLast((change) => change.index <= index);
     if (known !== undefined && known.text !== textOf(configuration))
@@ -147,7 +154,8 @@ export class Oracle {
       if (now.applied < before.applied)
         this.fail(`member ${id}: applied went from ${before.applied} to ${now.applied}`);
     }
-    // While the log is replaced by a snapshot that is restored already, its commit index is still the old one.
+    // While the log is replaced by a snapshot that is restored already, its commit index is still the old
+    // one.
     if (now.applied > now.commit && !this.#restored.has(now.applied))
       this.fail(`member ${id}: applied ${now.applied} beyond commit ${now.commit}`);
     this.#commits(id, now, log);

@@ -1,7 +1,7 @@
 /**
- * A snapshot that entries overtake: while a member writes the image that one leader sent, the next leader, which does not
- * know yet that all of it is committed, sends the same as entries, and more. The member acknowledges them, so that the
- * snapshot must not take them away. Chance alone does not get there.
+ * A snapshot that entries overtake: while a member writes the image that one leader sent, the next leader,
+ * which does not know yet that all of it is committed, sends the same as entries, and more. The member
+ * acknowledges them, so that the snapshot must not take them away. Chance alone does not get there.
  */
 import type { Knobs } from '../kit/knobs.ts';
 import type { Member } from './member.ts';

@@ -1,4 +1,7 @@
-/** Processes that die, in any moment or in one that matters, stand still, or give the lead up. Nothing here starts one. */
+/**
+ * Processes that die, in any moment or in one that matters, stand still, or give the lead up. Nothing here
+ * starts one.
+ */
 import type { Knobs } from '../kit/knobs.ts';
 import type { Ending, Member } from './member.ts';
 import { isRelay } from './relays.ts';

@@ -1,7 +1,7 @@
 /**
- * What a group without other faults owes its users, in one situation a run: each is a promise of docs/internals/consensus.md that
- * the faults before could not judge, since under them nobody can say who should lead. The group is whole when this
- * begins; what happens is drawn.
+ * What a group without other faults owes its users, in one situation a run: each is a promise of
+ * docs/internals/consensus.md that the faults before could not judge, since under them nobody can say who
+ * should lead. The group is whole when this begins; what happens is drawn.
  */
 import type { MemberId } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -26,7 +26,8 @@ type Situation = (w: World, draws: Knobs, lead: Lead) => Promise<void>;
 export async function keepPromises(w: World, draws: Knobs): Promise<void> {
   if (w.damaged.length > 0) return;
   w.network.knobs = quiet;
-  // What was asked for and sent before may still move the lead: a transfer that waits for its heir, a frame on its way.
+  // What was asked for and sent before may still move the lead: a transfer that waits for its heir, a frame
+  // on its way.
   await wait(w, 3 * w.election_ms + settle_ms);
   await until(w, 15 * w.election_ms, () => w.leader?.status?.established === true, 'a leader');
   const { leader } = w;

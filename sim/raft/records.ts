@@ -1,7 +1,7 @@
 /**
- * A run's history as the records of docs/internals/testing.md, for other checkers. Registers only: the format has no lists.
- * It must say no more than the clients knew: what nobody heard the end of has no return, and its client is not heard
- * of again under that number.
+ * A run's history as the records of docs/internals/testing.md, for other checkers. Registers only: the format
+ * has no lists. It must say no more than the clients knew: what nobody heard the end of has no return, and
+ * its client is not heard of again under that number.
  */
 import type { HistoryRecord } from '../history/jsonl.ts';
 import type { Op } from './history.ts';
@@ -34,7 +34,10 @@ export function recordsOf(ops: readonly Op[]): readonly HistoryRecord[] {
     });
 }
 
-/** A client that was left without an outcome goes on under a number of its own: the operation may still be under way. */
+/**
+ * A client that was left without an outcome goes on under a number of its own: the operation may still be
+ * under way.
+ */
 function numbered(ops: readonly Op[]): ReadonlyMap<Op, number> {
   let next = 1 + Math.max(0, ...ops.map(({ client }) => client));
   const now = new Map<number, number>();

@@ -1,6 +1,7 @@
 /**
- * Looks at relays (docs/internals/consensus.md): what one forwards is committed, wherever it is in its own log, and the run's
- * marks say how far relays met the faults. It judges frames only, and asks nobody but the leader who hangs below whom.
+ * Looks at relays (docs/internals/consensus.md): what one forwards is committed, wherever it is in its own
+ * log, and the run's marks say how far relays met the faults. It judges frames only, and asks nobody but the
+ * leader who hangs below whom.
  */
 import type { MemberId } from '../../src/consensus/index.ts';
 import { decodeFrame, encodeFrame } from '../../src/consensus/wire.ts';

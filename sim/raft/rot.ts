@@ -1,13 +1,17 @@
 /**
- * Damage of logs at rest: bits that rot, writes that go astray. Of so few members that each majority keeps a whole copy
- * of everything (the fault atlas of TigerBeetle's simulator): otherwise no oracle could demand anything.
+ * Damage of logs at rest: bits that rot, writes that go astray. Of so few members that each majority keeps a
+ * whole copy of everything (the fault atlas of TigerBeetle's simulator): otherwise no oracle could demand
+ * anything.
  */
 import type { MemberId } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { Member } from './member.ts';
 import type { World } from './world.ts';
 
-/** A place of a log at rest changes, of so few members that each majority has a whole copy; its next start tells. */
+/**
+ * A place of a log at rest changes, of so few members that each majority has a whole copy; its next start
+ * tells.
+ */
 export async function rot(w: World, draws: Knobs): Promise<void> {
   const member = draws.pick(w.existing);
   if (draws.chance(0.4)) return await rotBehindTheLeader(w, draws);
@@ -17,8 +21,8 @@ export async function rot(w: World, draws: Knobs): Promise<void> {
 }
 
 /**
- * The worst moment for it: what the leader and this member acknowledged has not reached the others yet, and then the
- * leader is cut off. Whoever counts a damaged member now elects somebody who lacks it.
+ * The worst moment for it: what the leader and this member acknowledged has not reached the others yet, and
+ * then the leader is cut off. Whoever counts a damaged member now elects somebody who lacks it.
  */
 async function rotBehindTheLeader(w: World, draws: Knobs): Promise<void> {
   const leader = w.leader;
@@ -67,8 +71,8 @@ async function restartSoon(w: World, draws: Knobs, member: Member): Promise<void
 }
 
 /**
- * Whether one more damaged member leaves a majority of whole ones, now and in whatever configuration may come to count:
- * every committed entry is then in a log that nobody doubts.
+ * Whether one more damaged member leaves a majority of whole ones, now and in whatever configuration may come
+ * to count: every committed entry is then in a log that nobody doubts.
  */
 function mayBeDamaged(w: World, member: Member): boolean {
   const { settled, configuration } = w.oracle;

@@ -1,6 +1,6 @@
 /**
- * One run: a group is founded as the product founds one, clients and faults do their worst for a while, then all faults
- * end and the group must come together and agree. A run is a function of its seed and its length.
+ * One run: a group is founded as the product founds one, clients and faults do their worst for a while, then
+ * all faults end and the group must come together and agree. A run is a function of its seed and its length.
  */
 import { configurationOf } from '../../src/consensus/index.ts';
 import { checkHistory } from '../history/check.ts';
@@ -19,7 +19,10 @@ import { keepPromises } from './promises.ts';
 import { recordsOf } from './records.ts';
 import { World } from './world.ts';
 
-/** Virtual time in which a group without faults must be whole again; from the longest pauses between snapshots and the slowest disks. */
+/**
+ * Virtual time in which a group without faults must be whole again; from the longest pauses between snapshots
+ * and the slowest disks.
+ */
 const recovery_limit_ms = 120_000;
 
 export interface RunOptions {
@@ -111,7 +114,9 @@ async function found(w: World): Promise<void> {
   if (!(await w.run(w.clock.now_ms + 60_000, () => added()))) throw new Error('the members cannot be added');
 }
 
-/** All faults end, everybody comes back: the group elects, commits, and all of it agrees, within the limit. */
+/**
+ * All faults end, everybody comes back: the group elects, commits, and all of it agrees, within the limit.
+ */
 async function recover(w: World): Promise<number> {
   w.calm = true;
   w.note(null, 'all faults end');
@@ -149,7 +154,9 @@ async function prove(w: World, proven: (index: number) => void): Promise<void> {
   }
 }
 
-/** Every member of the configuration has applied `index` and follows one leader, and no change is under way. */
+/**
+ * Every member of the configuration has applied `index` and follows one leader, and no change is under way.
+ */
 function isWhole(w: World, index: number): boolean {
   const leader = w.leader?.status;
   if (leader?.established !== true) return false;

@@ -1,7 +1,7 @@
 /**
- * Changes of the members in the moment in which they are most at risk: those who are to come and those who are to go do
- * not hear one another, and each side goes on as far as its rules let it. Two majorities without a common member would
- * commit different entries at one index.
+ * Changes of the members in the moment in which they are most at risk: those who are to come and those who
+ * are to go do not hear one another, and each side goes on as far as its rules let it. Two majorities without
+ * a common member would commit different entries at one index.
  */
 import type { MemberChange, MemberId } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -11,7 +11,10 @@ import type { World } from './world.ts';
 
 const timeout_ms = 20_000;
 
-/** The leader and new members on one side, all other voters on the other: by one change, or by several in a row. */
+/**
+ * The leader and new members on one side, all other voters on the other: by one change, or by several in a
+ * row.
+ */
 export async function schism(w: World, draws: Knobs): Promise<void> {
   const leader = w.leader;
   if (leader?.status?.established !== true || w.damaged.length > 0) return;
@@ -32,8 +35,8 @@ export async function schism(w: World, draws: Knobs): Promise<void> {
 }
 
 /**
- * Two leaders change the same base, one voter each: the counterexample to changes before an entry of the own term is
- * committed (Ongaro, "bug in single-server membership changes", raft-dev, 2015).
+ * Two leaders change the same base, one voter each: the counterexample to changes before an entry of the own
+ * term is committed (Ongaro, "bug in single-server membership changes", raft-dev, 2015).
  */
 export async function rivals(w: World, draws: Knobs): Promise<void> {
   const old = w.leader;

@@ -1,6 +1,7 @@
 /**
- * Checks what a new leader concludes about its predecessors: no read that an earlier leader confirmed was requested
- * after the moment that it names. Leases are granted by such reads, so the failover timeout may count from that moment.
+ * Checks what a new leader concludes about its predecessors: no read that an earlier leader confirmed was
+ * requested after the moment that it names. Leases are granted by such reads, so the failover timeout may
+ * count from that moment.
  */
 import type { MemberId, ReplicaApi, ReplicaStatus } from '../../src/consensus/index.ts';
 import type { World } from './world.ts';

@@ -1,6 +1,6 @@
 /**
- * The knobs of one run, all drawn from its seed. Ranges follow those that TigerBeetle's simulator uses (src/vopr.zig);
- * any fault may be wholly off, so that in some runs the others have room to do their worst.
+ * The knobs of one run, all drawn from its seed. Ranges follow those that TigerBeetle's simulator uses
+ * (src/vopr.zig); any fault may be wholly off, so that in some runs the others have room to do their worst.
  */
 
 import type { RelayLimits } from '../../src/consensus/core/relay-types.ts';
@@ -30,7 +30,10 @@ export interface SwarmKnobs {
   readonly registers: number;
   readonly lists: number;
   readonly think_ms: number;
-  /** Share of the operations that are asked of whomever: so that an old leader is asked while a new one writes. */
+  /**
+   * Share of the operations that are asked of whomever: so that an old leader is asked while a new one
+   * writes.
+   */
   readonly wander: number;
   readonly client_timeout_ms: number;
   readonly follower_reads: number;
@@ -106,7 +109,8 @@ function drawFaults(k: Knobs): SwarmKnobs {
     ? { tick_ms: 50, election_ticks: 40, heartbeat_ticks: 8 }
     : { tick_ms: 100, election_ticks: 20, heartbeat_ticks: 4 };
   const quick = { tick_ms: 50, election_ticks: k.integer(10, 20), heartbeat_ticks: k.integer(2, 4) };
-  // Storms, in which a fault falls into the recovery from the one before, and long quiet stretches with rare ones.
+  // Storms, in which a fault falls into the recovery from the one before, and long quiet stretches with rare
+  // ones.
   const pace = k.pick([1, 1, k.range(1, 10), 10 ** k.range(0, 1.8)]);
   const every = (p: number, low: number, high: number) => k.maybe(p, () => pace * k.range(low, high), 0);
   const schism = every(0.3, 4000, 20_000);

@@ -29,7 +29,8 @@ async function hashes() {
   return { first: await hash(seed), again: await hash(seed), other: await hash(seed + 1) };
 }
 
-// Before the first test begins: from then on the runner follows every promise, which makes these runs many times slower.
+// Before the first test begins: from then on the runner follows every promise, which makes these runs many
+// times slower.
 const [swarmed, hashed] = await Promise.allSettled([swarm(), hashes()]);
 
 test(`${runs} runs of ${ms / 1000} s under faults keep every promise and come together again`, () => {

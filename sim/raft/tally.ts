@@ -1,6 +1,6 @@
 /**
- * What many runs add up to, and that sum as text, so that a long budget can be spent in pieces. Reading is strict: a text
- * that is not a tally, or is of other runs, is an error, never a fresh beginning.
+ * What many runs add up to, and that sum as text, so that a long budget can be spent in pieces. Reading is
+ * strict: a text that is not a tally, or is of other runs, is an error, never a fresh beginning.
  */
 import { Marks } from '../kit/marks.ts';
 import { type FaultName, fault_names, type MarkName, mark_names } from './marks.ts';

@@ -1,6 +1,7 @@
 /**
- * Looks at the frames that members send: a promise leaves only when it is durable, who campaigns as if it was told to was
- * told to. Keeps which snapshots are on their way. It changes no frame, and decodes only those that say something.
+ * Looks at the frames that members send: a promise leaves only when it is durable, who campaigns as if it was
+ * told to was told to. Keeps which snapshots are on their way. It changes no frame, and decodes only those
+ * that say something.
  */
 import { configurationOf, type MemberId } from '../../src/consensus/index.ts';
 import { decodeFrame, encodeFrame, type Frame } from '../../src/consensus/wire.ts';
@@ -145,7 +146,9 @@ export class FrameWatch {
     }
   }
 
-  /** One vote a member and term, through all its lives (thesis, section 3.4). A candidate votes for itself. */
+  /**
+   * One vote a member and term, through all its lives (thesis, section 3.4). A candidate votes for itself.
+   */
   #votes(id: MemberId, candidate: MemberId, term: number): void {
     const key = `${id} ${term}`;
     const known = this.#voted.get(key);
@@ -159,7 +162,10 @@ export class FrameWatch {
     return ![voters, voters_outgoing, learners, learners_next].some((list) => list.includes(id));
   }
 
-  /** Votes and acknowledgements are promises (thesis, figure 3.1: persistent state, updated before responding). */
+  /**
+   * Votes and acknowledgements are promises (thesis, figure 3.1: persistent state, updated before
+   * responding).
+   */
   #promiseIsDurable(frame: Frame, log: WatchedLog): void {
     const { promised } = log;
     const breach = (what: string) =>

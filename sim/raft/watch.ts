@@ -1,6 +1,7 @@
 /**
- * Looks at a run from outside: log lines, statuses, deaths (frames: watch-frames.ts). From them it hands the oracle what
- * must be judged of a member at any moment, writes the trace, and marks the rare states that were reached.
+ * Looks at a run from outside: log lines, statuses, deaths (frames: watch-frames.ts). From them it hands the
+ * oracle what must be judged of a member at any moment, writes the trace, and marks the rare states that were
+ * reached.
  */
 import type { Configuration, Entry, MemberId, ReplicaStatus } from '../../src/consensus/index.ts';
 import { decodeCommand } from './kv.ts';
@@ -112,7 +113,10 @@ export class Watch {
     this.frames.ends(member.id);
   }
 
-  /** In the moment in which a member goes on after having stood still: a leader goes before it does anything else. */
+  /**
+   * In the moment in which a member goes on after having stood still: a leader goes before it does anything
+   * else.
+   */
   thaws(member: Member, still_ms: number): void {
     const { running, status } = member;
     // One that is being closed says nothing any more.
@@ -155,8 +159,8 @@ export class Watch {
   }
 
   /**
-   * A change of the members counts from its append on and is rolled back with its entry (thesis, section 4.1); what was
-   * acknowledged behind a snapshot stays on the disk.
+   * A change of the members counts from its append on and is rolled back with its entry (thesis, section
+   * 4.1); what was acknowledged behind a snapshot stays on the disk.
    */
   #followsItsLog(member: Member, before: ReplicaStatus | null, now: ReplicaStatus, log: WatchedLog): void {
     if (log.lost_to > 0)
@@ -180,7 +184,10 @@ export class Watch {
       );
   }
 
-  /** A leader that told another to take over may be superseded at once: its last quorum round is worth nothing. */
+  /**
+   * A leader that told another to take over may be superseded at once: its last quorum round is worth
+   * nothing.
+   */
   #reliesOnNothing(member: Member, now: ReplicaStatus): void {
     const term = this.frames.takeTelling(member.id);
     if (now.role === 'leader' && now.term === term && now.quorum_at_ms > 0)

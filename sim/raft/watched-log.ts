@@ -1,7 +1,7 @@
 /**
- * A log store with a witness: it passes every call on and keeps a model of what was handed in and of what was promised
- * (an answered call is durable). After a crash the store must hold exactly what was promised, and then a prefix of the
- * calls that were under way; anything else is a broken promise.
+ * A log store with a witness: it passes every call on and keeps a model of what was handed in and of what was
+ * promised (an answered call is durable). After a crash the store must hold exactly what was promised, and
+ * then a prefix of the calls that were under way; anything else is a broken promise.
  */
 import {
   type Configuration,
@@ -87,7 +87,10 @@ export class WatchedLog implements LogStore {
     this.#noteConfigurations(entries);
   }
 
-  /** The configuration that holds from its append on: that of the last config entry, else that of the boundary. */
+  /**
+   * The configuration that holds from its append on: that of the last config entry, else that of the
+   * boundary.
+   */
   get configuration(): Configuration {
     return this.#configurations.at(-1)!.configuration;
   }
@@ -141,8 +144,9 @@ export class WatchedLog implements LogStore {
   }
 
   /**
-   * What is wrong with what was found after this life; null: every promise was kept. Of the calls under way a prefix may
-   * be there; of its terms and votes a longer prefix, since the store keeps those in a second place.
+   * What is wrong with what was found after this life; null: every promise was kept. Of the calls under way a
+   * prefix may be there; of its terms and votes a longer prefix, since the store keeps those in a second
+   * place.
    */
   broken(found: LogStore['initial']): string | null {
     const seen = modelOf(found);

@@ -25,8 +25,8 @@
  *   all addresses are known                         no host's state has an outdated address of a host
  *   all is well                                     everything is as it should be
  *
- * `not` before it turns it round. What is asked of the configuration is asked of the leader's; without one it does not
- * hold, turned round or not. They only look.
+ * `not` before it turns it round. What is asked of the configuration is asked of the leader's; without one it
+ * does not hold, turned round or not. They only look.
  */
 
 import type { StateView } from '../../src/config/api.ts';

@@ -1,6 +1,7 @@
 /**
- * Compares the log of a scenario with the one that is kept. The texts must be the same, each as often; a time may be
- * off by a little, and the order of what is nearly simultaneous is free: an honest change to the agent moves both.
+ * Compares the log of a scenario with the one that is kept. The texts must be the same, each as often; a time
+ * may be off by a little, and the order of what is nearly simultaneous is free: an honest change to the agent
+ * moves both.
  */
 
 export interface LogLine {

@@ -1,6 +1,7 @@
 /**
- * Plays a scenario in virtual time. Guarantees: every oracle of sim/cluster is asked all along, and with `heal` the
- * convergence too; then the scenario's own expectations; the log is only what people compare afterwards.
+ * Plays a scenario in virtual time. Guarantees: every oracle of sim/cluster is asked all along, and with
+ * `heal` the convergence too; then the scenario's own expectations; the log is only what people compare
+ * afterwards.
  */
 
 import { type Act, Acts, waysBetween } from '../cluster/acts.ts';
@@ -117,7 +118,10 @@ class Player {
     }
   }
 
-  /** Instances run, everything is well, and it is a whole second. Without instances acts begin at once, as in a seed. */
+  /**
+   * Instances run, everything is well, and it is a whole second. Without instances acts begin at once, as in
+   * a seed.
+   */
   async #setUp(acts: Acts): Promise<void> {
     const { cluster } = this;
     const instances = Object.entries(this.#scenario.instances);

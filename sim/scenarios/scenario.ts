@@ -1,6 +1,6 @@
 /**
- * A scenario as it is written down: a cluster, steps one after the other, and what must hold. Read strictly: a key that
- * means nothing here is an error, since a misspelt expectation would pass for ever. Pure.
+ * A scenario as it is written down: a cluster, steps one after the other, and what must hold. Read strictly:
+ * a key that means nothing here is an error, since a misspelt expectation would pass for ever. Pure.
  */
 
 import { z } from 'zod';
@@ -17,7 +17,10 @@ const request = z.string().regex(/^[\w.:-]{8,}$/);
 const ms = z.number().positive();
 const op = z.looseObject({ OP_ID: z.string() });
 
-/** An act of sim/cluster/acts.ts, where a host may be `leader`; and `isolate` and `rejoin`, both ways with all others. */
+/**
+ * An act of sim/cluster/acts.ts, where a host may be `leader`; and `isolate` and `rejoin`, both ways with all
+ * others.
+ */
 const act = z.discriminatedUnion('do', [
   z.strictObject({
     do: z.enum([
@@ -185,7 +188,10 @@ const scenario = z.strictObject({
   cluster,
   /** Made before the first step, and up: node by instance. Their disks are shared; on `n1:n2` mirrored. */
   instances: z.record(z.string(), z.string()).default({}),
-  /** A host that stood still past T goes on for a moment, as without a watchdog: that a guest runs twice is not judged. */
+  /**
+   * A host that stood still past T goes on for a moment, as without a watchdog: that a guest runs twice is
+   * not judged.
+   */
   unfenced: z.boolean().default(false),
   steps: z.array(step),
   /** Passes after the last step. */

@@ -1,4 +1,7 @@
-/** Every scenario folder, and that a scenario can fail: by an oracle, an expectation, the log, a misspelt word. */
+/**
+ * Every scenario folder, and that a scenario can fail: by an oracle, an expectation, the log, a misspelt
+ * word.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runScenario, scenarioNames } from '../run-scenarios.ts';

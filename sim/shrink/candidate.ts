@@ -1,5 +1,6 @@
 /**
- * A failing run as data: the cluster, what was done to it and when, and how it is written as a scenario. Pure.
+ * A failing run as data: the cluster, what was done to it and when, and how it is written as a scenario.
+ * Pure.
  */
 import type { Act, TimedAct } from '../cluster/acts.ts';
 import type { ClusterOptions } from '../cluster/cluster.ts';

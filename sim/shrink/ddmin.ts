@@ -1,7 +1,8 @@
 /**
- * Delta debugging: the smallest part of a list that still fails. The algorithm ddmin of Zeller and Hildebrandt,
- * "Simplifying and Isolating Failure-Inducing Input", IEEE TSE 28(2), 2002, section 3.2: the result is 1-minimal, which
- * means that without any one of its items it does not fail. Pure but for what `fails` does.
+ * Delta debugging: the smallest part of a list that still fails. The algorithm ddmin of Zeller and
+ * Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", IEEE TSE 28(2), 2002, section 3.2: the
+ * result is 1-minimal, which means that without any one of its items it does not fail. Pure but for what
+ * `fails` does.
  */
 
 /**

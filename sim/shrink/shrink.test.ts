@@ -1,4 +1,7 @@
-/** Delta debugging finds the pair that matters, in a list and in a simulated cluster with an oracle made for it. */
+/**
+ * Delta debugging finds the pair that matters, in a list and in a simulated cluster with an oracle made for
+ * it.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TimedAct } from '../cluster/acts.ts';

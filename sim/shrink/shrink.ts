@@ -1,7 +1,8 @@
 /**
- * Makes a failing run small, as long as the same rule is broken: what comes after the breach, then faults, then
- * commands (ddmin each), hosts, the length of the run, the precision of its times; again until nothing more goes. Chance
- * belongs to single acts (sim/cluster/acts.ts), so that leaving one out disturbs the others as little as can be.
+ * Makes a failing run small, as long as the same rule is broken: what comes after the breach, then faults,
+ * then commands (ddmin each), hosts, the length of the run, the precision of its times; again until nothing
+ * more goes. Chance belongs to single acts (sim/cluster/acts.ts), so that leaving one out disturbs the others
+ * as little as can be.
  */
 import type { TimedAct } from '../cluster/acts.ts';
 import { type Candidate, isCommand, signatureOf } from './candidate.ts';
@@ -79,7 +80,10 @@ export async function shrink(first: Candidate, broken: string, options: ShrinkOp
 
 type Fails = (candidate: Candidate) => Promise<boolean>;
 
-/** Infinity when the breach names no time. It is that of the cluster, which began before the first act did: a bound all the same. */
+/**
+ * Infinity when the breach names no time. It is that of the cluster, which began before the first act did: a
+ * bound all the same.
+ */
 const momentOf = (failure: string): number =>
   Number(/\(at (\d+) ms\)/.exec(failure)?.[1] ?? Number.POSITIVE_INFINITY);
 

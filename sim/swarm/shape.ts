@@ -1,6 +1,6 @@
 /**
- * The shape of a real cluster, to simulate one like it: sizes and settings by number, no names of anything. `skein sim
- * --from-cluster` writes it (cli/commands/sim/sim-shape.ts). Pure.
+ * The shape of a real cluster, to simulate one like it: sizes and settings by number, no names of anything.
+ * `skein sim --from-cluster` writes it (cli/commands/sim/sim-shape.ts). Pure.
  */
 import { z } from 'zod';
 import type { OpInput } from '../../src/config/model.ts';

@@ -1,7 +1,7 @@
 /**
- * The account of a swarm run: which seeds are done, how many hours were simulated, what went wrong on purpose and what
- * was reached. Pure: `sim/run-swarm*.ts` reads and writes it. Seeds are the nth after a base; which of them are done is
- * known exactly, whatever order they ended in.
+ * The account of a swarm run: which seeds are done, how many hours were simulated, what went wrong on purpose
+ * and what was reached. Pure: `sim/run-swarm*.ts` reads and writes it. Seeds are the nth after a base; which
+ * of them are done is known exactly, whatever order they ended in.
  */
 import type { Marks } from '../kit/marks.ts';
 import { nthSeed } from '../kit/seed.ts';

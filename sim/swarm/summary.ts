@@ -1,4 +1,7 @@
-/** What a run of the cluster simulator ends with, for people: hours and speed, faults delivered, what was reached. */
+/**
+ * What a run of the cluster simulator ends with, for people: hours and speed, faults delivered, what was
+ * reached.
+ */
 import { formatSeconds } from './duration.ts';
 import type { SwarmState } from './state.ts';
 

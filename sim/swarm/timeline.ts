@@ -1,7 +1,7 @@
 /**
- * The story of a run, for people: who lost power, who leads, which node the cluster takes for lost, where guests went,
- * what became of jobs. Made from the trace and from looks at the leader's state; it only reads, so that a run with a
- * timeline is the same run as one without.
+ * The story of a run, for people: who lost power, who leads, which node the cluster takes for lost, where
+ * guests went, what became of jobs. Made from the trace and from looks at the leader's state; it only reads,
+ * so that a run with a timeline is the same run as one without.
  */
 import type { StateView } from '../../src/config/api.ts';
 import type { SimCluster } from '../cluster/cluster.ts';

@@ -1,6 +1,7 @@
 /**
- * One guarded Xen guest whose host loses its lease, with the keeper's real rules for domains, the fence and the watchdog. The
- * guest must neither run nor write once it may have been started elsewhere, or once the keeper has reported it gone.
+ * One guarded Xen guest whose host loses its lease, with the keeper's real rules for domains, the fence and
+ * the watchdog. The guest must neither run nor write once it may have been started elsewhere, or once the
+ * keeper has reported it gone.
  */
 import { type FenceLease, fenceAction } from '../../src/keeper/fence-action.ts';
 import { Watchdog } from '../../src/keeper/watchdog.ts';

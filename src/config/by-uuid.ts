@@ -1,4 +1,7 @@
-/** For pure functions that are given lists, and ask them for each instance: the state's lists seldom change, and never in place. */
+/**
+ * For pure functions that are given lists, and ask them for each instance: the state's lists seldom change,
+ * and never in place.
+ */
 
 const indexes = new WeakMap<object, ReadonlyMap<string, unknown>>();
 

@@ -1,7 +1,8 @@
 /**
- * The commands that change the replicated state, gathered from all subjects. Each is validated before it
- * is proposed, and again when it is applied. Times, uuids and every other choice are in the command, so applying it is a pure
- * function of state and command. A command whose condition does not hold changes nothing and says why.
+ * The commands that change the replicated state, gathered from all subjects. Each is validated before it is
+ * proposed, and again when it is applied. Times, uuids and every other choice are in the command, so applying
+ * it is a pure function of state and command. A command whose condition does not hold changes nothing and
+ * says why.
  */
 
 import * as z from 'zod';

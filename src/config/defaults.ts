@@ -1,5 +1,6 @@
 /**
- * What parameters are when nobody has set them: the lowest layer of inheritance. Ganeti's values, except where noted.
+ * What parameters are when nobody has set them: the lowest layer of inheritance. Ganeti's values, except
+ * where noted.
  */
 
 import { template_names, templateOf } from './disk-templates.ts';
@@ -19,7 +20,10 @@ export interface BeParams {
 }
 
 export interface NicParams extends RateParams {
-  /** `bridged`, `routed`, `openvswitch`; `user` is QEMU's user-mode network, for hosts without root (not Ganeti's). */
+  /**
+   * `bridged`, `routed`, `openvswitch`; `user` is QEMU's user-mode network, for hosts without root (not
+   * Ganeti's).
+   */
   readonly mode: string;
   readonly link: string;
   readonly vlan: string;

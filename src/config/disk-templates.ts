@@ -1,11 +1,13 @@
 /**
  * The disk templates and what each can do. All other code asks this table instead of comparing names, which
- * `npm run check` enforces. Every replica decides by it, so a row never changes after a release, and a new row needs a
- * new feature level. This file imports no values: the CLI, placement and the drivers load it too.
+ * `npm run check` enforces. Every replica decides by it, so a row never changes after a release, and a new
+ * row needs a new feature level. This file imports no values: the CLI, placement and the drivers load it too.
  */
 import type { LogicalId, Params } from './value-types.ts';
 
-/** Where the data of a disk is. Failover, migration, host caching and the fencing of writers follow from it. */
+/**
+ * Where the data of a disk is. Failover, migration, host caching and the fencing of writers follow from it.
+ */
 export type Locality =
   /** The instance has no disks. */
   | 'none'
@@ -20,7 +22,10 @@ export type Locality =
 export interface StoragePool {
   /** The cluster parameter that says where the pool is. */
   readonly setting?: string;
-  /** Instead of {@link setting}, for shared storage: the disk parameter that says it, which can differ between node groups. */
+  /**
+   * Instead of {@link setting}, for shared storage: the disk parameter that says it, which can differ between
+   * node groups.
+   */
   readonly parameter?: string;
   /** Its name in `node list-storage`, as in Ganeti. */
   readonly storage_type: string;
@@ -69,13 +74,22 @@ export interface DiskTemplate {
   readonly level: number;
   /** Its disk parameters, with their defaults. */
   readonly params?: Params;
-  /** Parameters that only a single disk can have, each with a value of its type. A disk can also override {@link params}. */
+  /**
+   * Parameters that only a single disk can have, each with a value of its type. A disk can also override
+   * {@link params}.
+   */
   readonly own_params?: Params;
   /** A disk may have parameters of any other name too; its driver checks them. */
   readonly any_params?: true;
-  /** The parameters that say where a volume is. A new disk stores their values, so that a later change does not affect it. */
+  /**
+   * The parameters that say where a volume is. A new disk stores their values, so that a later change does
+   * not affect it.
+   */
   readonly fixed_params?: readonly string[];
-  /** The parameters that select storage or credentials, or that reach a host's programs. A restore does not trust them. */
+  /**
+   * The parameters that select storage or credentials, or that reach a host's programs. A restore does not
+   * trust them.
+   */
   readonly storage_params?: readonly string[];
   /** Its disks can adopt existing volumes. With `only`, they must. */
   readonly adoption?: 'also' | 'only';
@@ -89,9 +103,14 @@ export interface DiskTemplate {
   paramsProblem?(params: Params): string | undefined;
   /** The hypervisor writes both replicas, the secondary one through the disk gate. */
   readonly disk_gate?: true;
-  /** DRBD writes both replicas. The template exists only where the cluster parameter `drbd_enabled` is set. */
+  /**
+   * DRBD writes both replicas. The template exists only where the cluster parameter `drbd_enabled` is set.
+   */
   readonly uses_drbd?: true;
-  /** With the parameter `storage=lvm`, its volumes are like those of this template. See {@link volumeTemplate}. */
+  /**
+   * With the parameter `storage=lvm`, its volumes are like those of this template. See
+   * {@link volumeTemplate}.
+   */
   readonly on_lvm?: string;
   /** A detached disk is kept as a copy with this template. Absent: it is kept as it is. */
   readonly detaches_as?: string;
@@ -178,7 +197,8 @@ const rows = {
       'meta-stripes': 1,
     },
     own_params: { vg: '' },
-    // The protocol decides whether an instance may fail over automatically, so it must not change under a guest.
+    // The protocol decides whether an instance may fail over automatically, so it must not change under a
+    // guest.
     fixed_params: ['metavg', 'protocol'],
     storage_params: ['vg', 'metavg', 'disk-custom', 'net-custom'],
     uses_drbd: true,
@@ -282,7 +302,10 @@ export function isTemplateName(name: unknown): name is TemplateName {
   return typeof name === 'string' && Object.hasOwn(rows, name);
 }
 
-/** The row of a template. An unknown name gets the safest answers: its disks stay on their node and cannot change. */
+/**
+ * The row of a template. An unknown name gets the safest answers: its disks stay on their node and cannot
+ * change.
+ */
 export function templateOf(name: string): DiskTemplate {
   if (isTemplateName(name)) return rows[name];
   return { locality: 'local', pool: null, grow: false, level: 1, logicalId: () => [] };
@@ -342,12 +365,18 @@ export function usesBlockDevices(template: string): boolean {
   return templateOf(template).devicePath !== undefined;
 }
 
-/** The template whose pool, path and driver a disk's volumes have. It differs for a disk with `storage=lvm`, whose id has no path. */
+/**
+ * The template whose pool, path and driver a disk's volumes have. It differs for a disk with `storage=lvm`,
+ * whose id has no path.
+ */
 export function volumeTemplate(template: string, logical_id: LogicalId): string {
   return String(logical_id[1]).startsWith('/') ? template : (templateOf(template).on_lvm ?? template);
 }
 
-/** The parameter that chooses between files and logical volumes, if the template has it. Like the I/O limits, it has no stored default. */
+/**
+ * The parameter that chooses between files and logical volumes, if the template has it. Like the I/O limits,
+ * it has no stored default.
+ */
 export function storageParam(template: string): Params {
   return templateOf(template).on_lvm === undefined ? {} : { storage: 'file' };
 }
@@ -382,7 +411,10 @@ export function poolLocation(cluster: PoolSettings, template: string): string {
   return String({ ...templateOf(template).params, ...cluster.diskparams?.[template] }[pool.parameter] ?? '');
 }
 
-/** The enabled templates whose pool is named by a disk parameter. Each node reports the space of its own such pool. */
+/**
+ * The enabled templates whose pool is named by a disk parameter. Each node reports the space of its own such
+ * pool.
+ */
 export function sharedPoolTemplates(cluster: {
   readonly enabled_disk_templates: readonly string[];
 }): readonly string[] {
@@ -401,8 +433,8 @@ export interface DrbdSetting {
 }
 
 /**
- * Ganeti's clients refuse a template name that Ganeti does not have. Other values pass unchanged. In a cluster with real
- * DRBD, each template has its own name.
+ * Ganeti's clients refuse a template name that Ganeti does not have. Other values pass unchanged. In a
+ * cluster with real DRBD, each template has its own name.
  */
 export function toGanetiTemplate<T>(name: T, cluster: DrbdSetting): T | string {
   return isTemplateName(name) && !cluster.drbd_enabled ? (templateOf(name).ganeti_name ?? name) : name;

@@ -1,6 +1,6 @@
 /**
- * The schemas of fields that several subjects use. All schemas of objects and commands are strict: an unknown field is
- * refused, because a replica that knows it and one that does not would diverge.
+ * The schemas of fields that several subjects use. All schemas of objects and commands are strict: an unknown
+ * field is refused, because a replica that knows it and one that does not would diverge.
  */
 
 import * as z from 'zod';
@@ -40,8 +40,8 @@ export const params: z.ZodType<Params> = z
   });
 export const paramsByName = z.record(shortKey, params);
 /**
- * What operators record about the resources of hosts, as in Ganeti. Placement ignores it and uses what the nodes
- * report.
+ * What operators record about the resources of hosts, as in Ganeti. Placement ignores it and uses what the
+ * nodes report.
  */
 export const static_state = {
   hv_state_static: z.exactOptional(paramsByName),
@@ -64,7 +64,10 @@ export const secretHash = z
 export const logicalId = z.array(z.union([text, z.number()])).max(16);
 
 export const kept = {
-  /** Serial numbers and times, by uuid, of objects imported from another cluster. Other objects are new at `time`. */
+  /**
+   * Serial numbers and times, by uuid, of objects imported from another cluster. Other objects are new at
+   * `time`.
+   */
   kept: z.exactOptional(z.record(id, z.strictObject({ serial_no: ordinal, ctime: time, mtime: time }))),
 };
 

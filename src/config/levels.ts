@@ -1,11 +1,11 @@
 /**
- * Feature levels: how hosts of two versions can be one cluster while it is upgraded, host by host. An entry of the log
- * must do the same on every replica, so what came with a level is refused by all of them until the cluster is at that
- * level (`feature_level`). It is raised when everybody knows the higher one; an agent that does not takes no part from
- * then on. It is lowered when nothing of it is left in the state.
+ * Feature levels: how hosts of two versions can be one cluster while it is upgraded, host by host. An entry
+ * of the log must do the same on every replica, so what came with a level is refused by all of them until the
+ * cluster is at that level (`feature_level`). It is raised when everybody knows the higher one; an agent that
+ * does not takes no part from then on. It is lowered when nothing of it is left in the state.
  *
- * Commands and tables declare their own levels. A new field that replicas act on needs a row in `since`, and a rule in
- * its subject's `blocksDowngrade` or `forgetAbove`.
+ * Commands and tables declare their own levels. A new field that replicas act on needs a row in `since`, and
+ * a rule in its subject's `blocksDowngrade` or `forgetAbove`.
  */
 
 import { templateOf } from './disk-templates.ts';
@@ -171,7 +171,10 @@ export function levelHas(level: number, feature: Feature): boolean {
   return since[feature] <= level;
 }
 
-/** From this level on, guests send their flushes to the disk gate. An older release's gate would never answer them. */
+/**
+ * From this level on, guests send their flushes to the disk gate. An older release's gate would never answer
+ * them.
+ */
 export const mirror_flushes_level = 5;
 /** From this level on, the discards of a mirrored disk are replicated where QEMU passes them on. */
 export const mirror_discards_level = 6;

@@ -1,6 +1,6 @@
 /**
- * The bounds of the replicated state, besides those that tables declare. A command that would pass one is refused, so
- * nothing in the state can grow without end. Where Ganeti has a limit, it is the same here.
+ * The bounds of the replicated state, besides those that tables declare. A command that would pass one is
+ * refused, so nothing in the state can grow without end. Where Ganeti has a limit, it is the same here.
  */
 
 export const limits = {
@@ -87,7 +87,9 @@ export const limits = {
   /** Rules of the job queue, and what each may consist of. */
   filters: 500,
   filter_predicates: 100,
-  /** How long an expired token is remembered, so that a late joiner is told `expired` rather than `unknown`. */
+  /**
+   * How long an expired token is remembered, so that a late joiner is told `expired` rather than `unknown`.
+   */
   token_memory_s: 86_400,
 } as const;
 

@@ -1,4 +1,7 @@
-/** What is worked out from objects that never change in place, as the state's, holds for as long as they are the same objects. */
+/**
+ * What is worked out from objects that never change in place, as the state's, holds for as long as they are
+ * the same objects.
+ */
 
 export interface Kept<T> {
   readonly made_of: readonly unknown[];

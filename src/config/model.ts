@@ -1,8 +1,10 @@
 /**
- * The objects of a cluster, with Ganeti's names, fields and units (memory and disk sizes in MiB, times in seconds as
- * floats), so that existing tools understand them. They are plain, immutable data: a change replaces the object.
+ * The objects of a cluster, with Ganeti's names, fields and units (memory and disk sizes in MiB, times in
+ * seconds as floats), so that existing tools understand them. They are plain, immutable data: a change
+ * replaces the object.
  *
- * A subject's schemas describe the fields that commands carry, and its tables.ts adds those that only `apply` writes.
+ * A subject's schemas describe the fields that commands carry, and its tables.ts adds those that only `apply`
+ * writes.
  */
 
 export type * from './access/tables.ts';

@@ -1,5 +1,6 @@
 /**
- * Inheritance of parameters: what is in force for an object, every layer taken into account. Later layers win.
+ * Inheritance of parameters: what is in force for an object, every layer taken into account. Later layers
+ * win.
  */
 
 import {
@@ -36,7 +37,9 @@ export function inheritedHvParams(cluster: HvDefaults, instance: HvUser): Params
   return Object.assign({}, ...hvLayers(cluster, { ...instance, hvparams: {} }));
 }
 
-/** One value of {@link fillHvParams}, for loops over all instances. Not for `uefi`, `secure_boot` and `tpm`. */
+/**
+ * One value of {@link fillHvParams}, for loops over all instances. Not for `uefi`, `secure_boot` and `tpm`.
+ */
 export function fillHvParam(cluster: HvDefaults, instance: HvUser, name: string): Params[string] | undefined {
   return hvLayers(cluster, instance).findLast((layer) => layer?.[name] !== undefined)?.[name];
 }
@@ -57,7 +60,9 @@ function hvLayers(
   ];
 }
 
-/** `memory` is an alias that sets maxmem and minmem; where those are given too, they win. Returns no `memory`. */
+/**
+ * `memory` is an alias that sets maxmem and minmem; where those are given too, they win. Returns no `memory`.
+ */
 export function withoutMemoryAlias(beparams: Params): Params {
   const { memory, ...rest } = beparams;
   return memory === undefined ? beparams : { maxmem: memory, minmem: memory, ...rest };
@@ -119,8 +124,8 @@ export function fillNdParams(
 }
 
 /**
- * The URL of the node's BMC if it has one, and otherwise the path of the out-of-band program that filled node parameters
- * name; '' for none. `!` takes an inherited program away.
+ * The URL of the node's BMC if it has one, and otherwise the path of the out-of-band program that filled node
+ * parameters name; '' for none. `!` takes an inherited program away.
  */
 export function oobProgram(filled: Params, node?: Pick<Node, 'bmc'>): string {
   if (node?.bmc) return bmcUrl(node.bmc);

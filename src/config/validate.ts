@@ -1,6 +1,6 @@
 /**
- * Rules for names, addresses, tags and other texts. Each answers null, or what is wrong: the value and what was
- * expected, so that whoever typed it can mend it.
+ * Rules for names, addresses, tags and other texts. Each answers null, or what is wrong: the value and what
+ * was expected, so that whoever typed it can mend it.
  */
 
 import { isIP } from 'node:net';
@@ -15,7 +15,9 @@ const id_chars = /^[A-Za-z0-9._:-]+$/;
 const mac_form = /^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/;
 const mac_prefix_form = /^[0-9a-f]{2}(:[0-9a-f]{2}){2}$/;
 
-/** Host-name rules (RFC 1123, section 2.1): labels of a-z, 0-9 and inner hyphens, up to 63 each, 253 in all. */
+/**
+ * Host-name rules (RFC 1123, section 2.1): labels of a-z, 0-9 and inner hyphens, up to 63 each, 253 in all.
+ */
 export function checkHostName(name: string): Verdict {
   if (
     name.length > 0 &&
@@ -38,9 +40,9 @@ export function checkInstanceName(name: string): Verdict {
 }
 
 /**
- * The rule for a new name of a node group, disk or NIC. Jobs check it; replicas do not, so that stored names still load.
- * `|` separates the fields of the htools' text format, a comma the items of lists, and U+FFFD marks text that was
- * decoded wrongly.
+ * The rule for a new name of a node group, disk or NIC. Jobs check it; replicas do not, so that stored names
+ * still load. `|` separates the fields of the htools' text format, a comma the items of lists, and U+FFFD
+ * marks text that was decoded wrongly.
  */
 export function checkNewName(name: string): Verdict {
   if (!/[\p{Cc}\p{Cs}\p{Bidi_Control}\u2028\u2029\ufffd|,]|^\s|\s$/u.test(name)) return null;

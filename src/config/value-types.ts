@@ -1,6 +1,7 @@
 /**
- * The types of cluster and HA parameters, as plain data. Schemas, opcode parameters and command-line options are derived
- * from them. They are not zod schemas, because the command line reads them and would start more slowly with zod.
+ * The types of cluster and HA parameters, as plain data. Schemas, opcode parameters and command-line options
+ * are derived from them. They are not zod schemas, because the command line reads them and would start more
+ * slowly with zod.
  */
 import { limits } from './limits.ts';
 

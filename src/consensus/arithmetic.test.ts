@@ -1,6 +1,7 @@
 /**
- * The arithmetic of quorums and changes against other ways to come to the same, 10,000 seeded cases each. The other ways
- * are written here from the definitions (thesis, sections 3.6, 4.1 and 4.3) and share nothing with the source.
+ * The arithmetic of quorums and changes against other ways to come to the same, 10,000 seeded cases each. The
+ * other ways are written here from the definitions (thesis, sections 3.6, 4.1 and 4.3) and share nothing with
+ * the source.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

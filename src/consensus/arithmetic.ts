@@ -1,6 +1,6 @@
 /**
- * The pure arithmetic of consensus, for those outside who count votes or plan changes: conformance tests, the decider
- * that chooses voters, `cluster verify`. Everything here is a function of its arguments.
+ * The pure arithmetic of consensus, for those outside who count votes or plan changes: conformance tests, the
+ * decider that chooses voters, `cluster verify`. Everything here is a function of its arguments.
  */
 export {
   configurationOf,

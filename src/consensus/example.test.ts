@@ -1,7 +1,8 @@
 /**
- * A complete use of this folder from outside, as docs/internals/consensus.md tells it: three members that keep counters, with real
- * files and real timers, and a transport that only hands frames from one to the other. It imports nothing but index.ts.
- * What is missing for a real one is in that document: authentication, a socket, and a process that ends in `fatal`.
+ * A complete use of this folder from outside, as docs/internals/consensus.md tells it: three members that
+ * keep counters, with real files and real timers, and a transport that only hands frames from one to the
+ * other. It imports nothing but index.ts. What is missing for a real one is in that document: authentication,
+ * a socket, and a process that ends in `fatal`.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, open, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -144,7 +145,10 @@ class Counters implements StateMachine {
     this.#counters = new Map(counters);
   }
 
-  /** A file that is either the old image or the new one, whatever happens: written aside, synced, renamed, synced. */
+  /**
+   * A file that is either the old image or the new one, whatever happens: written aside, synced, renamed,
+   * synced.
+   */
   async #write(image: Image): Promise<void> {
     const aside = await open(join(this.#path, 'image.new'), 'w');
     try {

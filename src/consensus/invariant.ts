@@ -1,6 +1,7 @@
 /**
- * The assertion of the consensus core. Always on: a broken invariant must end the replica before it can answer anybody.
- * Never use it for input from outside that a caller can correct; that gets an ordinary answer.
+ * The assertion of the consensus core. Always on: a broken invariant must end the replica before it can
+ * answer anybody. Never use it for input from outside that a caller can correct; that gets an ordinary
+ * answer.
  */
 
 /** A property that Raft's safety rests on does not hold. The only sound reaction is to stop. */

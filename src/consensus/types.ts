@@ -1,6 +1,7 @@
 /**
- * The vocabulary of `consensus/`: what the core, the log store, the replica and their users say to each other.
- * Nothing here has behaviour. Terms are those of Ongaro, "Consensus: Bridging Theory and Practice" (2014).
+ * The vocabulary of `consensus/`: what the core, the log store, the replica and their users say to each
+ * other. Nothing here has behaviour. Terms are those of Ongaro, "Consensus: Bridging Theory and Practice"
+ * (2014).
  */
 
 /** A member's number: a positive integer given once and never used again. 0 means "nobody". */
@@ -25,7 +26,10 @@ export interface HardState {
   readonly commit: number;
 }
 
-/** Who counts. A joint configuration has a non-empty `voters_outgoing` (thesis, section 4.3). All lists are sorted. */
+/**
+ * Who counts. A joint configuration has a non-empty `voters_outgoing` (thesis, section 4.3). All lists are
+ * sorted.
+ */
 export interface Configuration {
   readonly voters: readonly MemberId[];
   readonly voters_outgoing: readonly MemberId[];
@@ -55,15 +59,16 @@ interface Envelope {
   readonly to: MemberId;
   readonly term: number;
   /**
-   * Present on everything that a member with damaged storage says, with the reason (at most 200 characters kept): nothing
-   * that it says counts for a commit, a read round, the lead's keeping or a vote.
+   * Present on everything that a member with damaged storage says, with the reason (at most 200 characters
+   * kept): nothing that it says counts for a commit, a read round, the lead's keeping or a vote.
    */
   readonly faulty?: string;
 }
 
 /**
- * What was found damaged in a member's storage (Alagappan et al., FAST 2018). Such a member may have lost what it had
- * acknowledged: it follows and applies, and neither votes nor counts until it was removed and added under a new number.
+ * What was found damaged in a member's storage (Alagappan et al., FAST 2018). Such a member may have lost
+ * what it had acknowledged: it follows and applies, and neither votes nor counts until it was removed and
+ * added under a new number.
  */
 export interface StorageFault {
   /** The damaged file, or `state image`. */
@@ -74,7 +79,10 @@ export interface StorageFault {
   readonly index: number;
   /** The end of the longest prefix of the log that passed every check; it lies in the files set aside. */
   readonly good_to: number;
-  /** Term and vote, if a whole copy was found that nothing newer contradicts. For the report: the vote is not used again. */
+  /**
+   * Term and vote, if a whole copy was found that nothing newer contradicts. For the report: the vote is not
+   * used again.
+   */
   readonly hard_state: HardState | null;
   readonly reason: string;
 }
@@ -85,7 +93,10 @@ export interface RelayBranch {
   readonly below: readonly RelayBranch[];
 }
 
-/** How far a learner is that a relay feeds: durable up to `match`, and the last heartbeat round that it answered. */
+/**
+ * How far a learner is that a relay feeds: durable up to `match`, and the last heartbeat round that it
+ * answered.
+ */
 export interface RelayReport {
   readonly id: MemberId;
   readonly match: number;
@@ -109,7 +120,10 @@ export type Message =
       readonly last_term: number;
       /** Set on a leadership transfer: voters answer although they hear a leader (thesis, section 4.2.3). */
       readonly transfer: boolean;
-      /** Asks for the voter's {@link Silence}. Only members with adaptive timing can read the question or the answer. */
+      /**
+       * Asks for the voter's {@link Silence}. Only members with adaptive timing can read the question or the
+       * answer.
+       */
       readonly asks_silence?: true;
     })
   | (Envelope & {
@@ -124,7 +138,10 @@ export type Message =
       readonly prev_term: number;
       readonly entries: readonly Entry[];
       readonly commit: number;
-      /** From a relay or another member, not the leader: all entries are committed. The answer goes to the sender. */
+      /**
+       * From a relay or another member, not the leader: all entries are committed. The answer goes to the
+       * sender.
+       */
       readonly relayed?: true;
     })
   | (Envelope & {
@@ -185,7 +202,10 @@ export interface CoreStatus {
   readonly applied: number;
   readonly last_index: number;
   readonly configuration: Configuration;
-  /** The members, this one included, that are known here to have damaged storage, and why: they neither vote nor count. */
+  /**
+   * The members, this one included, that are known here to have damaged storage, and why: they neither vote
+   * nor count.
+   */
   readonly faulty: readonly { readonly id: MemberId; readonly reason: string }[];
 }
 
@@ -199,7 +219,10 @@ export interface MemberProgress {
   readonly active: boolean;
   /** Its storage is damaged: `match` counts for nothing. */
   readonly faulty: boolean;
-  /** The learner that feeds it: then `match` is what was reported a few heartbeats ago. Absent: the leader does. */
+  /**
+   * The learner that feeds it: then `match` is what was reported a few heartbeats ago. Absent: the leader
+   * does.
+   */
   readonly via?: MemberId;
 }
 
@@ -211,38 +234,63 @@ export interface LogStore {
     /** The snapshot boundary: entries up to here are only in the state machine's image. */
     readonly snapshot: SnapshotMeta;
     readonly entries: readonly Entry[];
-    /** Present when this log took the place of one that was damaged: the member must neither vote nor count. */
+    /**
+     * Present when this log took the place of one that was damaged: the member must neither vote nor count.
+     */
     readonly fault?: StorageFault;
   };
-  /** Appends in one synced write; drops everything from `entries[0].index` on first. Calls may overlap: one sync serves all that wait. */
+  /**
+   * Appends in one synced write; drops everything from `entries[0].index` on first. Calls may overlap: one
+   * sync serves all that wait.
+   */
   append(hard_state: HardState | null, entries: readonly Entry[]): Promise<void>;
-  /** Entries up to `meta.index` are in a durable image: they may be dropped, keeping `keep_entries` behind it where they exist. */
+  /**
+   * Entries up to `meta.index` are in a durable image: they may be dropped, keeping `keep_entries` behind it
+   * where they exist.
+   */
   compact(meta: SnapshotMeta, keep_entries: number): Promise<void>;
   /** An installed snapshot replaces the whole log. */
   reset(meta: SnapshotMeta, hard_state: HardState): Promise<void>;
   close(): Promise<void>;
 }
 
-/** The replicated state machine, as the replica sees it. `apply` is called in index order, never twice for an index in one life. */
+/**
+ * The replicated state machine, as the replica sees it. `apply` is called in index order, never twice for an
+ * index in one life.
+ */
 export interface StateMachine {
-  /** The highest index contained in the durable image when it was opened, with the term and configuration as of it. */
+  /**
+   * The highest index contained in the durable image when it was opened, with the term and configuration as
+   * of it.
+   */
   readonly durable: SnapshotMeta;
-  /** Applies committed entries; returns one result per entry (undefined for `empty` and `config`). Must not fail: a bad command has a result that says so. */
+  /**
+   * Applies committed entries; returns one result per entry (undefined for `empty` and `config`). Must not
+   * fail: a bad command has a result that says so.
+   */
   apply(entries: readonly Entry[]): readonly unknown[];
   /** Called after `apply` for `config` entries too, so that the image can carry the configuration. */
   configuration(index: number, configuration: Configuration): void;
   /** Makes everything applied so far durable; resolves to what is durable. */
   flush(): Promise<SnapshotMeta>;
   /**
-   * A consistent copy of the state as of now, in chunks of at most `chunk_bytes`. Cheap to begin. `chunks` may be iterated
-   * more than once, also at the same time, and gives the same bytes each time, whatever is applied meanwhile.
+   * A consistent copy of the state as of now, in chunks of at most `chunk_bytes`. Cheap to begin. `chunks`
+   * may be iterated more than once, also at the same time, and gives the same bytes each time, whatever is
+   * applied meanwhile.
    */
   snapshot(chunk_bytes: number): { readonly meta: SnapshotMeta; readonly chunks: AsyncIterable<Uint8Array> };
-  /** Replaces the state by the chunks of a snapshot; verifies its hash; durable when it resolves. Rejects, with the old state kept, if they are bad; with an error that has a `code` (as those of the system have) if the disk failed, which is fatal. */
+  /**
+   * Replaces the state by the chunks of a snapshot; verifies its hash; durable when it resolves. Rejects,
+   * with the old state kept, if they are bad; with an error that has a `code` (as those of the system have)
+   * if the disk failed, which is fatal.
+   */
   restore(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
-/** Datagram-like transport between members: may lose, never corrupts (authenticated below), keeps order per pair while a connection lasts. */
+/**
+ * Datagram-like transport between members: may lose, never corrupts (authenticated below), keeps order per
+ * pair while a connection lasts.
+ */
 export interface Transport {
   /** Queues bytes; drops them when the peer is down or its queue is full. Never throws. */
   send(to: MemberId, bytes: Uint8Array): void;
@@ -250,8 +298,8 @@ export interface Transport {
   /** Called with `true` when a connection to a peer is up, `false` at once when it closed. */
   onPeer(handler: (peer: MemberId, up: boolean) => void): void;
   /**
-   * Whether the peer's host answers within the timeout, even if its process is stalled. Never rejects. Without this
-   * method, a silent leader is always given the whole election timeout.
+   * Whether the peer's host answers within the timeout, even if its process is stalled. Never rejects.
+   * Without this method, a silent leader is always given the whole election timeout.
    */
   probe?(peer: MemberId, timeout_ms: number): Promise<boolean>;
 }
@@ -265,11 +313,17 @@ export interface ReplicaEnv {
   /** Uniform in [0, 1). */
   random(): number;
   log(level: 'debug' | 'info' | 'warn' | 'error', message: string, fields?: Record<string, unknown>): void;
-  /** Ends the process: an invariant is broken or the disk failed (`cause`). Never returns to the caller in production. */
+  /**
+   * Ends the process: an invariant is broken or the disk failed (`cause`). Never returns to the caller in
+   * production.
+   */
   fatal(reason: string, cause?: unknown): void;
 }
 
-/** Where a snapshot waits while it arrives. Calls are made one after the other; errors carry the system's `code`. */
+/**
+ * Where a snapshot waits while it arrives. Calls are made one after the other; errors carry the system's
+ * `code`.
+ */
 export interface SnapshotSpool {
   /** Empties it, also of what a former process left. */
   clear(): Promise<void>;
@@ -279,7 +333,10 @@ export interface SnapshotSpool {
   read(): AsyncIterable<Uint8Array>;
 }
 
-/** The file operations of the log store; a real one in node/, a faulty one in sim/. Paths are relative to the store's directory. */
+/**
+ * The file operations of the log store; a real one in node/, a faulty one in sim/. Paths are relative to the
+ * store's directory.
+ */
 export interface LogDisk {
   list(): Promise<readonly string[]>;
   read(name: string): Promise<Uint8Array>;
@@ -293,7 +350,10 @@ export interface LogDisk {
 
 export interface LogFile {
   write(offset: number, bytes: Uint8Array): Promise<void>;
-  /** Writes with O_DSYNC: these bytes, and no others, are durable when it resolves. Without it, `write` and `sync` are used. */
+  /**
+   * Writes with O_DSYNC: these bytes, and no others, are durable when it resolves. Without it, `write` and
+   * `sync` are used.
+   */
   writeDurable?(offset: number, bytes: Uint8Array): Promise<void>;
   truncate(size: number): Promise<void>;
   /** fdatasync. */

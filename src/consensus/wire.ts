@@ -1,7 +1,8 @@
 /**
- * Frames between replicas: MessagePack arrays in a versioned envelope `[version, type, from, to, term, …fields]`.
- * Decoding trusts nothing: every length, number and list is checked before it is used, and a bad frame is a
- * {@link WireError} that says which field, never a half-built message.
+ * Frames between replicas: MessagePack arrays in a versioned envelope
+ * `[version, type, from, to, term, …fields]`. Decoding trusts nothing: every length, number and list is
+ * checked before it is used, and a bad frame is a {@link WireError} that says which field, never a half-built
+ * message.
  */
 import { Packr } from 'msgpackr';
 import type {
@@ -397,7 +398,10 @@ class Fields {
     return this.#values.length - this.#at;
   }
 
-  /** Whether the next field is there and a list: what only relays say comes before the text that damaged members add. */
+  /**
+   * Whether the next field is there and a list: what only relays say comes before the text that damaged
+   * members add.
+   */
   get nextIsList(): boolean {
     return Array.isArray(this.#values[this.#at]);
   }

@@ -1,7 +1,7 @@
 /**
- * What all drivers share; each kind has its interface in KIND/types.ts. Drivers take plain parameters and return plain
- * results, and know nothing of Raft, jobs or the mesh. Every external program runs from an argument list with a timeout,
- * and its standard error goes into the error. All operations are idempotent.
+ * What all drivers share; each kind has its interface in KIND/types.ts. Drivers take plain parameters and
+ * return plain results, and know nothing of Raft, jobs or the mesh. Every external program runs from an
+ * argument list with a timeout, and its standard error goes into the error. All operations are idempotent.
  */
 
 /** What a driver says when something is wrong. `hint` ends in something to try. */

@@ -1,6 +1,7 @@
 /**
- * Where the data of Ganeti's disks is, and where Skein will look for it. Every disk becomes an image file under a name of
- * its own: an administrator brings the data there, since nothing may touch a disk before its guest has ended.
+ * Where the data of Ganeti's disks is, and where Skein will look for it. Every disk becomes an image file
+ * under a name of its own: an administrator brings the data there, since nothing may touch a disk before its
+ * guest has ended.
  */
 
 import { hasDisks, isShared, template_without_disks, usesDrbd } from '../config/disk-templates.ts';
@@ -26,7 +27,10 @@ export interface TakenDisks {
   readonly was_mirrored: boolean;
 }
 
-/** LVM's own extents, in MiB. A volume has whole ones: what it has more than was asked for is the guest's, too. */
+/**
+ * LVM's own extents, in MiB. A volume has whole ones: what it has more than was asked for is the guest's,
+ * too.
+ */
 export const default_extent_mib = 4;
 
 const templates: { readonly [theirs: string]: 'file' | 'sharedfile' } = {

@@ -1,7 +1,8 @@
 /**
- * Ganeti's configuration document (`config.data`), as far as it is understood here: versions 2.16 to 3.1. Read strictly
- * where something is taken from it, and not at all where not, so that a field of another release is no error. Whatever is
- * wrong is told with its path in the document, its value and what was expected.
+ * Ganeti's configuration document (`config.data`), as far as it is understood here: versions 2.16 to 3.1.
+ * Read strictly where something is taken from it, and not at all where not, so that a field of another
+ * release is no error. Whatever is wrong is told with its path in the document, its value and what was
+ * expected.
  */
 import * as z from 'zod';
 import { max_interval_us } from '../config/cluster/data-collectors.ts';

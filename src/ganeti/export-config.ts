@@ -1,4 +1,6 @@
-/** Reads and writes `config.ini`, the description of an instance in one of Ganeti's export directories. Pure. */
+/**
+ * Reads and writes `config.ini`, the description of an instance in one of Ganeti's export directories. Pure.
+ */
 
 import { hypervisorTraits } from '../config/hypervisors/index.ts';
 import type { Params } from '../config/model.ts';
@@ -64,7 +66,10 @@ export function nicOf(field: (name: keyof ExportNic) => string | null | undefine
   return Object.fromEntries(nic_fields.map((name) => [name, setting(field(name))])) as unknown as ExportNic;
 }
 
-/** Ganeti copies the disks of an instance without an OS as they are, and ovfconverter names its raw images `.raw`. */
+/**
+ * Ganeti copies the disks of an instance without an OS as they are, and ovfconverter names its raw images
+ * `.raw`.
+ */
 export function isScriptDump(os: string | null, { dump }: Pick<ExportDisk, 'dump'>): boolean {
   return os !== null && !dump.endsWith('.raw');
 }

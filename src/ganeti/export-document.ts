@@ -1,6 +1,6 @@
 /**
- * This cluster as a document of Ganeti's (`config.data`): the objects that both know. What Ganeti does not is left out or
- * put the nearest way, and said.
+ * This cluster as a document of Ganeti's (`config.data`): the objects that both know. What Ganeti does not is
+ * left out or put the nearest way, and said.
  */
 
 import { ganetiParameters } from '../config/cluster/cluster-parameters.ts';
@@ -78,7 +78,10 @@ const aged = ({ uuid, serial_no, ctime, mtime }: Pick<Node, 'uuid' | 'serial_no'
   mtime,
 });
 
-/** @param master name of the node that is to be Ganeti's master; null: the first that may be. @throws Error: there is none */
+/**
+ * @param master name of the node that is to be Ganeti's master; null: the first that may be.
+ * @throws Error: there is none
+ */
 export function exportDocument(present: Present, release: Release, master: string | null): Export {
   const notes = createNotes();
   const nodes = [...present.nodes].sort((a, b) => (a.name < b.name ? -1 : 1));

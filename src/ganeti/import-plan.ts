@@ -1,8 +1,10 @@
 /**
- * What a cluster of Ganeti's would be here, worked out before anything is changed: the jobs that enter it, piece by piece,
- * and whatever is left out, with the reason. Everything is tried on a copy of the state first (trial.ts).
+ * What a cluster of Ganeti's would be here, worked out before anything is changed: the jobs that enter it,
+ * piece by piece, and whatever is left out, with the reason. Everything is tried on a copy of the state first
+ * (trial.ts).
  *
- * A job that is done leaves its traces in the state, and the next plan is without it: whoever was interrupted begins again.
+ * A job that is done leaves its traces in the state, and the next plan is without it: whoever was interrupted
+ * begins again.
  */
 
 import { withoutSecrets } from '../config/jobs/secrets.ts';
@@ -35,7 +37,10 @@ export interface ImportPlan {
   readonly steps: readonly ImportStep[];
   readonly notes: readonly Note[];
   readonly guests: readonly WaitingGuest[];
-  /** Only for an import in place: the instances that its jobs take over, and those that Ganeti still has to let go. */
+  /**
+   * Only for an import in place: the instances that its jobs take over, and those that Ganeti still has to
+   * let go.
+   */
   readonly takeovers?: Omit<Takeovers, 'fate'>;
   readonly filters: readonly WaitingFilter[];
   readonly fates: { readonly [kind in 'networks' | 'groups' | 'instances']: Fate };

@@ -22,8 +22,8 @@ export function inPlaceDiskParams(sets: ParamSets): ParamSets {
 }
 
 /**
- * Ganeti hands out ports in ascending order, and reuses freed ones. The minors of Skein's new disks equal their ports, so
- * they never meet Ganeti's, which count from 0.
+ * Ganeti hands out ports in ascending order, and reuses freed ones. The minors of Skein's new disks equal
+ * their ports, so they never meet Ganeti's, which count from 0.
  */
 function firstFreePort({ cluster, disks }: GanetiDocument, present: Cluster): Partial<Cluster> {
   const ports = Object.values(disks).flatMap((disk) =>
@@ -35,7 +35,10 @@ function firstFreePort({ cluster, disks }: GanetiDocument, present: Cluster): Pa
   return { drbd_first_port: Math.min(highest + spare, drbd_ports.last) + 1 };
 }
 
-/** The changes that enable the templates of Ganeti's disks. A template that is enabled already keeps its parameters. */
+/**
+ * The changes that enable the templates of Ganeti's disks. A template that is enabled already keeps its
+ * parameters.
+ */
 export function inPlaceSettings(document: GanetiDocument, present: Cluster, notes: Notes): Partial<Cluster> {
   const used = new Set(
     Object.values(document.disks)

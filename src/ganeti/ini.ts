@@ -5,7 +5,10 @@ export type IniSection = ReadonlyMap<string, string>;
 /** A `config.ini` is damaged or unsupported. The message follows the name of the file. */
 export class ConfigError extends Error {}
 
-/** Keys are in lower case. A line that is indented further than its key continues the value. @throws ConfigError */
+/**
+ * Keys are in lower case. A line that is indented further than its key continues the value.
+ * @throws ConfigError
+ */
 export function parseIni(text: string): ReadonlyMap<string, IniSection> {
   const sections = new Map<string, Map<string, string>>();
   let section: Map<string, string> | undefined;

@@ -1,6 +1,7 @@
 /**
- * Ganeti keeps two bits for each address of a network: given to an instance, and nobody's to give. Here the first is told
- * by the instances alone. All of both are reserved until the instances are here; then those go that they have.
+ * Ganeti keeps two bits for each address of a network: given to an instance, and nobody's to give. Here the
+ * first is told by the instances alone. All of both are reserved until the instances are here; then those go
+ * that they have.
  */
 
 import type { Instance, Network } from '../config/model.ts';

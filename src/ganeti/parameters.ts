@@ -39,7 +39,10 @@ export function takeHvParams(hypervisor: string, given: Params, about: string, n
   });
 }
 
-/** Under Ganeti a CD-ROM that is booted from is IDE, and one without a type has that of the disks. Here the latter is IDE. */
+/**
+ * Under Ganeti a CD-ROM that is booted from is IDE, and one without a type has that of the disks. Here the
+ * latter is IDE.
+ */
 export function sameCdromType(
   cluster: GanetiCluster,
   instance: Pick<Instance, 'hypervisor' | 'os' | 'hvparams'>,
@@ -75,7 +78,10 @@ export function takeBeParams(given: Params, about: string, notes: Notes): Params
   });
 }
 
-/** As they are in the file, in the clear: the cluster seals them before anything is written. No note has a value. */
+/**
+ * As they are in the file, in the clear: the cluster seals them before anything is written. No note has a
+ * value.
+ */
 export function takePrivateParams(
   given: Readonly<Record<string, unknown>>,
   about: string,
@@ -132,7 +138,9 @@ export function takeNdParams(given: Params, about: string, notes: Notes): Params
   });
 }
 
-/** Settings of Ganeti's that have no like here: the values that ask for nothing, and what becomes of others. */
+/**
+ * Settings of Ganeti's that have no like here: the values that ask for nothing, and what becomes of others.
+ */
 const idle_settings: readonly (readonly [key: string, neutral: readonly unknown[], becomes: string])[] = [
   ['reserved_lvs', [[]], 'set it again with skein cluster modify --reserved-lvs'],
   ['maintain_node_health', [false], 'isolated nodes fence their instances themselves'],

@@ -1,6 +1,6 @@
 /**
- * Rules of the job queue. They are no steps of the plan, and entered only when that is asked for: one that pauses or rejects would stop
- * the very jobs that take guests over.
+ * Rules of the job queue. They are no steps of the plan, and entered only when that is asked for: one that
+ * pauses or rejects would stop the very jobs that take guests over.
  */
 import type { JobFilter } from '../config/model.ts';
 import type { Planning } from './planning.ts';

@@ -1,4 +1,7 @@
-/** An instance of Ganeti's as it is entered here: down, on the same node, with the same UUIDs, addresses and tags. */
+/**
+ * An instance of Ganeti's as it is entered here: down, on the same node, with the same UUIDs, addresses and
+ * tags.
+ */
 import { usesDrbd } from '../config/disk-templates.ts';
 import { hypervisorTraits } from '../config/hypervisors/index.ts';
 import type { Nic, Node, Params } from '../config/model.ts';
@@ -34,7 +37,9 @@ function slotOf(document: GanetiDocument, given: GanetiInstance, index: number):
   return slot < 32 ? { slot } : {};
 }
 
-/** A NIC of Ganeti's keeps what its network was connected by when it was made; here it follows the connection. */
+/**
+ * A NIC of Ganeti's keeps what its network was connected by when it was made; here it follows the connection.
+ */
 function noteRewiring(document: GanetiDocument, given: GanetiInstance, index: number, notes: Notes): void {
   const { network, nicparams } = given.nics[index]!;
   const group = document.nodegroups[document.nodes[given.primary_node ?? '']?.group ?? ''];

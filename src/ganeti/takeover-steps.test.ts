@@ -16,7 +16,10 @@ function scratch(t: TestContext, parent = tmpdir()): string {
   return dir;
 }
 
-/** Runs all steps, also those after a failure, as a person who pastes them does. Returns whether the disk has arrived. */
+/**
+ * Runs all steps, also those after a failure, as a person who pastes them does. Returns whether the disk has
+ * arrived.
+ */
 function bring(dev_type: string, theirs: string, ours: string): boolean {
   const from = join(theirs, 'disk0');
   writeFileSync(from, 'data');

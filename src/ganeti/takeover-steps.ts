@@ -1,6 +1,7 @@
 /**
- * How running guests change hands, one after the other, as commands that a person types: no cluster can do it alone, since
- * each knows its own side only. Ganeti is told first that the instance is offline, so that nothing there starts it again.
+ * How running guests change hands, one after the other, as commands that a person types: no cluster can do it
+ * alone, since each knows its own side only. Ganeti is told first that the instance is offline, so that
+ * nothing there starts it again.
  */
 
 import { oneLine, shellWord } from '../text/escape.ts';
@@ -72,7 +73,10 @@ const share_types =
 
 const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/'));
 
-/** A share that is not mounted leaves an empty directory, where the only copy of the disk would depend on one host. */
+/**
+ * A share that is not mounted leaves an empty directory, where the only copy of the disk would depend on one
+ * host.
+ */
 function onShare({ from, to }: Bringing, commands: readonly string[]): readonly string[] {
   const share = quoted(parentOf(parentOf(to)));
   const same_file_system = `test "$(stat -Lc %d ${share})" = "$(stat -Lc %d ${quoted(from)})"`;

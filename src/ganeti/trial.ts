@@ -1,5 +1,6 @@
 /**
- * A copy of the state that a plan is tried on: what it refuses, the cluster would refuse, too, and in the same words.
+ * A copy of the state that a plan is tried on: what it refuses, the cluster would refuse, too, and in the
+ * same words.
  */
 import type { Command } from '../config/commands.ts';
 import { cluster_key } from '../config/keys.ts';
@@ -20,7 +21,9 @@ export interface Present {
 
 type Added = Extract<Command, { type: 'network-add' | 'group-add' | 'instance-add' }>;
 type Undated<C> = C extends Command ? Omit<C, 'time' | 'boot'> : never;
-/** As OP_CLUSTER_IMPORT takes them: when, and in which boot of a node, is for the moment of the entry to say. */
+/**
+ * As OP_CLUSTER_IMPORT takes them: when, and in which boot of a node, is for the moment of the entry to say.
+ */
 export type Addition = Undated<Added>;
 export type InstanceAddition = Extract<Addition, { type: 'instance-add' }>;
 type NewFilter = Undated<Extract<Command, { type: 'filter-set' }>>;

@@ -17,7 +17,10 @@ const volumesOf = (disks: readonly Placed[]): string =>
     ]),
   );
 
-/** What has changed since the takeover, so that Ganeti might not start the instance or would use outdated data. */
+/**
+ * What has changed since the takeover, so that Ganeti might not start the instance or would use outdated
+ * data.
+ */
 export function wayBackProblems(
   document: GanetiDocument,
   present: Present,

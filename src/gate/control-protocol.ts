@@ -1,16 +1,16 @@
 /**
- * The messages between the agent and the disk gate on the gate's control socket, with one JSON object on each line
- * (docs/internals/mirror.md). Every command has an `id` and gets one reply. Between replies, the gate sends events to
- * all connected clients.
+ * The messages between the agent and the disk gate on the gate's control socket, with one JSON object on each
+ * line (docs/internals/mirror.md). Every command has an `id` and gets one reply. Between replies, the gate
+ * sends events to all connected clients.
  *
- * A disk's epoch is a counter that fences outdated primaries. A release lets the guest write without its secondary
- * replica. The role `replica` is the secondary's, and `close-door` fences its replica.
+ * A disk's epoch is a counter that fences outdated primaries. A release lets the guest write without its
+ * secondary replica. The role `replica` is the secondary's, and `close-door` fences its replica.
  */
 import { gate_limits } from './limits.ts';
 
 /**
- * The gates of both hosts must agree on these fields exactly. A connection between them begins with these fields and a
- * version.
+ * The gates of both hosts must agree on these fields exactly. A connection between them begins with these
+ * fields and a version.
  */
 export interface DiskIdentity {
   readonly cluster: string;
@@ -44,8 +44,8 @@ export interface ReplicaSpec extends DiskIdentity {
   /** The fingerprint of the primary's certificate. */
   readonly peer_fingerprint: string;
   /**
-   * The local NBD export of the replica. No other process may ever have connected to it. A changed value tells the gate
-   * that the previous export has ended.
+   * The local NBD export of the replica. No other process may ever have connected to it. A changed value
+   * tells the gate that the previous export has ended.
    */
   readonly export: { readonly socket: string; readonly name: string };
   /** The gate must refuse connections with this epoch and all lower ones. It is 0 if none is fenced. */
@@ -183,8 +183,8 @@ type Fields = Readonly<Record<string, unknown>>;
 type AnyShape = { readonly [key: string]: Check<unknown> | AnyShape };
 
 /**
- * Describes the first field that does not match the shape, or that the shape does not have. It returns '' if there is
- * none.
+ * Describes the first field that does not match the shape, or that the shape does not have. It returns '' if
+ * there is none.
  */
 function firstFault(fields: Fields, shape: AnyShape, prefix: string): string {
   for (const [key, value] of Object.entries(fields)) {

@@ -1,10 +1,12 @@
 /**
- * On the secondary node, this relays one connection from the primary's gate to the local NBD export of the replica.
+ * On the secondary node, this relays one connection from the primary's gate to the local NBD export of the
+ * replica.
  *
- * Once `cut` has resolved with true, no request from this connection can reach the disk any more. Requests that the
- * export has begun cannot be canceled, so `cut` waits for their replies. An incomplete request is discarded with the
- * connection. A small write that is the only request in flight is written directly to the file, and `cut` waits for it
- * even if the export has ended. The same holds for all writes once the fast path has the connection.
+ * Once `cut` has resolved with true, no request from this connection can reach the disk any more. Requests
+ * that the export has begun cannot be canceled, so `cut` waits for their replies. An incomplete request is
+ * discarded with the connection. A small write that is the only request in flight is written directly to the
+ * file, and `cut` waits for it even if the export has ended. The same holds for all writes once the fast path
+ * has the connection.
  */
 import { connect, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -26,8 +28,8 @@ export interface OpenExport {
 }
 
 /**
- * Connects to the export and performs the handshake. It rejects if the export is unsuitable, or does not answer in
- * time.
+ * Connects to the export and performs the handshake. It rejects if the export is unsuitable, or does not
+ * answer in time.
  */
 export async function openExport(at: {
   readonly socket: string;
@@ -149,7 +151,10 @@ export class ExportSession {
     if (this.alive) this.#file ??= ReplicaFile.forWriting(path);
   }
 
-  /** Zeros that fall into a hole are answered at once. Like a comparison, this needs a replica that was synced. */
+  /**
+   * Zeros that fall into a hole are answered at once. Like a comparison, this needs a replica that was
+   * synced.
+   */
   skipHoles(path: string): void {
     this.#holes = new HoleFilter(path, (in_holes, others) => {
       const { requests, replies } = this.#sums;
@@ -171,9 +176,9 @@ export class ExportSession {
   }
 
   /**
-   * Accepts no more requests from the primary. It resolves with true when the export has answered all that it has
-   * received. It resolves with false if the export closed the connection before that, in which case it may still
-   * execute a write. Until one of the two happens, it does not resolve.
+   * Accepts no more requests from the primary. It resolves with true when the export has answered all that it
+   * has received. It resolves with false if the export closed the connection before that, in which case it
+   * may still execute a write. Until one of the two happens, it does not resolve.
    */
   cut(reason: string): Promise<boolean> {
     if (this.#cut_reason === null) {
@@ -183,7 +188,8 @@ export class ExportSession {
       for (const zeros of [...(this.#holes?.cancel() ?? []), ...this.#sums.requests.withdraw()])
         this.#withhold(zeros);
       this.#link.destroy();
-      // Backpressure from the destroyed link may have paused this socket, but the remaining replies must be read.
+      // Backpressure from the destroyed link may have paused this socket, but the remaining replies must be
+      // read.
       this.#socket.resume();
       this.#endIfSettled();
     }
@@ -222,8 +228,8 @@ export class ExportSession {
   }
 
   /**
-   * Starts a small write directly to the file, which takes two thread wake-ups instead of the export's six. It returns
-   * false if the export must do the write.
+   * Starts a small write directly to the file, which takes two thread wake-ups instead of the export's six.
+   * It returns false if the export must do the write.
    */
   #writeDirectly(pieces: readonly Buffer[], bytes: number): boolean {
     const write = this.#guard.only_write;
@@ -253,8 +259,8 @@ export class ExportSession {
   }
 
   /**
-   * The connection to the export is closed only after its last reply. If it were closed earlier, the export would still
-   * execute its requests, and the gate could not tell when they had ended.
+   * The connection to the export is closed only after its last reply. If it were closed earlier, the export
+   * would still execute its requests, and the gate could not tell when they had ended.
    */
   #endIfSettled(): void {
     if (this.#cut_reason !== null && this.#guard.settled) this.#socket.destroy();

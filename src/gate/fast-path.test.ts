@@ -1,6 +1,6 @@
 /**
- * The fast path between two gates. The secondary's thread writes to a file, whose syncs the tests control. The export
- * keeps its data in memory, and stands for what was written durably.
+ * The fast path between two gates. The secondary's thread writes to a file, whose syncs the tests control.
+ * The export keeps its data in memory, and stands for what was written durably.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

@@ -1,6 +1,6 @@
 /**
- * Hands an idle connection between two gates over to native threads (`native/`), with which the secondary caches writes
- * until the guest flushes. The connection cannot be taken back, so it is closed when they end.
+ * Hands an idle connection between two gates over to native threads (`native/`), with which the secondary
+ * caches writes until the guest flushes. The connection cannot be taken back, so it is closed when they end.
  */
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -26,7 +26,10 @@ export interface FastPathStatus {
 interface Native {
   /** @param fds the link, and on the primary QEMU's connections for writes and for flushes */
   start(onEnd: () => void, key: Buffer, path: string, size_bytes: number, ...fds: number[]): object;
-  /** Shuts down all sockets but that for flushes. @param waits whether it blocks until the thread has ended */
+  /**
+   * Shuts down all sockets but that for flushes.
+   * @param waits whether it blocks until the thread has ended
+   */
   stop(thread: object, waits: boolean): void;
   status(thread: object): FastPathStatus;
   holeEnd(path: string, offset: number): Promise<number>;
@@ -59,7 +62,10 @@ const native = loaded as Native;
 /** Why this gate has no fast path, or null if it has one. */
 export const fast_path_problem: string | null = typeof loaded === 'string' ? loaded : null;
 
-/** Where the hole at `offset` ends, or `offset` if none is known there. It uses a thread of the pool, and never rejects. */
+/**
+ * Where the hole at `offset` ends, or `offset` if none is known there. It uses a thread of the pool, and
+ * never rejects.
+ */
 export const holeEnd = async (path: string, offset: number): Promise<number> =>
   fast_path_problem === null && Number.isSafeInteger(offset) ? await native.holeEnd(path, offset) : offset;
 
@@ -79,7 +85,10 @@ const fastPathKey = (link: TLSSocket): Buffer =>
 
 export class FastPath {
   readonly #thread: object;
-  /** It resolves when the threads have ended. On the secondary, they have then synced the replica, or failed to. */
+  /**
+   * It resolves when the threads have ended. On the secondary, they have then synced the replica, or failed
+   * to.
+   */
   readonly ended: Promise<FastPathStatus>;
 
   /**

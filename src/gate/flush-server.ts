@@ -1,7 +1,7 @@
 /**
- * The NBD server to which QEMU sends a guest's flushes, because its mirror job does not forward them. A flush is
- * answered when all earlier writes are durable on the secondary, or when the guest may continue without that replica.
- * No other request is served, and no error is ever sent.
+ * The NBD server to which QEMU sends a guest's flushes, because its mirror job does not forward them. A flush
+ * is answered when all earlier writes are durable on the secondary, or when the guest may continue without
+ * that replica. No other request is served, and no error is ever sent.
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { HeaderScanner } from '../drivers/mirror/gate/header-scanner.ts';
@@ -21,7 +21,9 @@ export interface FlushParts {
   readonly disk: string;
   /** Whether flushes may be answered now. */
   mayAnswer(): boolean;
-  /** QEMU has connected, or its last connection has ended. A QEMU that waits for a flush reconnects at once. */
+  /**
+   * QEMU has connected, or its last connection has ended. A QEMU that waits for a flush reconnects at once.
+   */
   onGuest(runs: boolean): void;
 }
 

@@ -1,7 +1,7 @@
 /**
- * The disk gate of one node. It holds the node's primary and secondary disks, and executes the agent's commands for
- * them (docs/internals/mirror.md). The gate stores no configuration. After its restart, the agent configures every
- * disk again, including the epochs that are fenced.
+ * The disk gate of one node. It holds the node's primary and secondary disks, and executes the agent's
+ * commands for them (docs/internals/mirror.md). The gate stores no configuration. After its restart, the
+ * agent configures every disk again, including the epochs that are fenced.
  */
 import type { Env } from '../runtime/env.ts';
 import {
@@ -21,7 +21,10 @@ import type { TlsIdentity } from './tls-identity.ts';
 export interface GateOptions {
   /** Path of the control socket. */
   readonly control: string;
-  /** The address to which the gates of other nodes connect. If it is null, this gate serves no secondary replicas. */
+  /**
+   * The address to which the gates of other nodes connect. If it is null, this gate serves no secondary
+   * replicas.
+   */
   readonly listen: Address | null;
   readonly identity: TlsIdentity;
   /** Listening descriptors that a supervisor holds, by the path of their socket. */
@@ -110,7 +113,9 @@ export async function startGate(options: GateOptions): Promise<Gate> {
     return disk.status();
   }
 
-  /** A descriptor is closed when its disk is removed, so it must not be used again if the disk is added later. */
+  /**
+   * A descriptor is closed when its disk is removed, so it must not be used again if the disk is added later.
+   */
   function inherit(path: string): number | undefined {
     const fd = inherited.get(path);
     inherited.delete(path);

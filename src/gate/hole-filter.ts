@@ -1,8 +1,9 @@
 /**
- * On the secondary, this finds the requests for zeros whose range is a hole already. A resync sends one for every 16 MiB
- * of the primary's holes, and the export would sync each of them.
+ * On the secondary, this finds the requests for zeros whose range is a hole already. A resync sends one for
+ * every 16 MiB of the primary's holes, and the export would sync each of them.
  *
- * A request is judged only by a search that began after it had arrived, so every earlier write to its range is seen.
+ * A request is judged only by a search that began after it had arrived, so every earlier write to its range
+ * is seen.
  */
 import { holeEnd } from './fast-path.ts';
 import { returnThread, takeThread } from './thread-pool.ts';

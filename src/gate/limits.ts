@@ -1,12 +1,14 @@
-/** The limits and timeouts of the disk gate, except those of its fast path. A guest's requests never time out. */
+/**
+ * The limits and timeouts of the disk gate, except those of its fast path. A guest's requests never time out.
+ */
 export const gate_limits = {
   /** The number of primary disks, and also the number of secondary disks. */
   max_disks: 1024,
   /** The number of unanswered requests of one disk. QEMU's client sends at most 16. */
   max_in_flight: 256,
   /**
-   * Writes up to this size take the gate's paths for low latency. Larger ones are limited by throughput, and would gain
-   * nothing.
+   * Writes up to this size take the gate's paths for low latency. Larger ones are limited by throughput, and
+   * would gain nothing.
    */
   max_small_write_bytes: 128 << 10,
   /** How much of an incomplete write is collected before it is passed to the export. */
@@ -14,8 +16,8 @@ export const gate_limits = {
   /** A disk's socket serves one connection at a time, and this many others may wait. QEMU needs only one. */
   max_waiting: 4,
   /**
-   * The number of connections from other gates. It allows two for each disk, because a peer may reconnect before its
-   * old connection has ended.
+   * The number of connections from other gates. It allows two for each disk, because a peer may reconnect
+   * before its old connection has ended.
    */
   max_links: 2048,
   /** The size of the first message of a connection between gates, and of its answer. */
@@ -23,8 +25,8 @@ export const gate_limits = {
   /** Another gate has this long after connecting to send its first message. */
   greeting_timeout_ms: 5_000,
   /**
-   * The time for one attempt of the primary's gate to connect. It covers TCP, TLS and the answer, before which the
-   * secondary may wait for `settle_timeout_ms`.
+   * The time for one attempt of the primary's gate to connect. It covers TCP, TLS and the answer, before
+   * which the secondary may wait for `settle_timeout_ms`.
    */
   link_timeout_ms: 12_000,
   /** The time to connect to the local NBD export and to complete the handshake. */
@@ -33,7 +35,10 @@ export const gate_limits = {
   settle_timeout_ms: 8_000,
   /** The time that a destroyed socket may take to close. */
   close_timeout_ms: 2_000,
-  /** After the fast path has failed, it is not tried for this long, so that a lasting fault cannot stall the guest. */
+  /**
+   * After the fast path has failed, it is not tried for this long, so that a lasting fault cannot stall the
+   * guest.
+   */
   fast_path_retry_ms: 5_000,
   retry_min_ms: 100,
   retry_max_ms: 2_000,

@@ -1,6 +1,6 @@
 /**
- * The messages that two disk gates exchange before NBD begins: the primary's preamble, which names the disk, and the
- * secondary's answer. Each is one JSON object, preceded by its length. This file does no I/O.
+ * The messages that two disk gates exchange before NBD begins: the primary's preamble, which names the disk,
+ * and the secondary's answer. Each is one JSON object, preceded by its length. This file does no I/O.
  */
 import type { DiskIdentity } from './control-protocol.ts';
 
@@ -81,7 +81,10 @@ export function preambleRefusal(
     : { code: 'mismatch', reason: `${count} fields, expected ${identity_fields.length + 1}` };
 }
 
-/** Returns the secondary's refusal, or null if it accepts the connection. @throws Error if the answer is malformed */
+/**
+ * Returns the secondary's refusal, or null if it accepts the connection.
+ * @throws Error if the answer is malformed
+ */
 export function readAnswer(answer: Readonly<Record<string, unknown>>, size_bytes: number): Refusal | null {
   if (answer['v'] !== preamble_version)
     throw new Error(`answer has version ${shown(answer['v'])}, expected ${preamble_version}`);

@@ -1,16 +1,18 @@
 /**
- * One mirrored disk on the node that runs its guest. QEMU sends the requests for the secondary replica to a Unix
- * socket, and the mode decides what happens to them:
+ * One mirrored disk on the node that runs its guest. QEMU sends the requests for the secondary replica to a
+ * Unix socket, and the mode decides what happens to them:
  *
  * - `relay` forwards them to the secondary's gate. A newly configured disk begins in this mode.
  * - `hold` leaves them unanswered, so the guest's writes wait.
  * - `release` answers them with EIO, so QEMU stops mirroring and the guest continues with one replica.
  *
- * QEMU must never see an error in another mode than `release`, because it would then acknowledge writes that the
- * secondary lacks. On any failure, the gate therefore closes both connections instead, and the guest waits.
+ * QEMU must never see an error in another mode than `release`, because it would then acknowledge writes that
+ * the secondary lacks. On any failure, the gate therefore closes both connections instead, and the guest
+ * waits.
  *
- * The guest's flushes arrive on a second socket (flush-server.ts). Writes that the secondary has not synced when a
- * connection ends are sent again before any other request, whether or not QEMU has reconnected (resend.ts).
+ * The guest's flushes arrive on a second socket (flush-server.ts). Writes that the secondary has not synced
+ * when a connection ends are sent again before any other request, whether or not QEMU has reconnected
+ * (resend.ts).
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -61,14 +63,23 @@ export class PrimaryDisk {
   #relay: PrimaryRelay | null = null;
   /** Why the last connection was dropped, or why there is none. */
   #reason = '';
-  /** It aborts the attempts to connect to the secondary. It is null while no connection exists or is attempted. */
+  /**
+   * It aborts the attempts to connect to the secondary. It is null while no connection exists or is
+   * attempted.
+   */
   #search: AbortController | null = null;
-  /** The last connection to the secondary failed while it was in use, so the next attempt begins after a delay. */
+  /**
+   * The last connection to the secondary failed while it was in use, so the next attempt begins after a
+   * delay.
+   */
   #link_failed = false;
   #removed = false;
   #compares = false;
   #path: string | null = null;
-  /** QEMU's connection for flushes has ended. Until it returns or the mode changes, the gate does not connect by itself. */
+  /**
+   * QEMU's connection for flushes has ended. Until it returns or the mode changes, the gate does not connect
+   * by itself.
+   */
   #guest_ended = false;
   #resending = false;
   /** The primary replica has returned an I/O error to the gate since the disk was last reconfigured. */
@@ -161,7 +172,10 @@ export class PrimaryDisk {
     };
   }
 
-  /** Applies a new epoch, secondary node or address. @throws CommandError, in which case nothing has changed */
+  /**
+   * Applies a new epoch, secondary node or address.
+   * @throws CommandError, in which case nothing has changed
+   */
   update(spec: PrimarySpec): void {
     if (spec.socket !== this.#spec.socket)
       throw new CommandError(`socket is ${spec.socket}, expected ${this.#spec.socket} as before`);
@@ -184,7 +198,8 @@ export class PrimaryDisk {
   }
 
   /**
-   * Resolves when the mode is in effect. If the previous mode was `release`, no further EIO can reach QEMU by then.
+   * Resolves when the mode is in effect. If the previous mode was `release`, no further EIO can reach QEMU by
+   * then.
    * @throws CommandError
    */
   async setMode(mode: Mode, epoch: number): Promise<void> {
@@ -206,7 +221,9 @@ export class PrimaryDisk {
     );
   }
 
-  /** Sets whether checksums are compared before a large write is sent, if the secondary's gate offers that. */
+  /**
+   * Sets whether checksums are compared before a large write is sent, if the secondary's gate offers that.
+   */
   compare(on: boolean): void {
     this.#compares = on;
     if (on && this.#relay?.fast_path !== undefined) this.#restart('a resync begins');
@@ -220,7 +237,8 @@ export class PrimaryDisk {
   }
 
   /**
-   * Stops serving the disk. The kernel then refuses QEMU's attempts to reconnect, so the guest waits and sees no error.
+   * Stops serving the disk. The kernel then refuses QEMU's attempts to reconnect, so the guest waits and sees
+   * no error.
    */
   async close(): Promise<void> {
     const down = new Promise((resolve) => this.#server.close(resolve));
@@ -258,9 +276,9 @@ export class PrimaryDisk {
   }
 
   /**
-   * Closes the connection to the secondary, and applies the current mode and peer. If QEMU's handshake has not begun,
-   * its connection is kept. Otherwise it is closed without an error, and QEMU reconnects and repeats its unanswered
-   * requests.
+   * Closes the connection to the secondary, and applies the current mode and peer. If QEMU's handshake has
+   * not begun, its connection is kept. Otherwise it is closed without an error, and QEMU reconnects and
+   * repeats its unanswered requests.
    * @param broke whether the connection to the secondary has failed
    */
   #restart(reason: string, broke = false): void {
@@ -397,8 +415,8 @@ export class PrimaryDisk {
       onAnswered: (more) => {
         this.#watch.answered(more);
         this.#backoff.reset();
-        // The requests that the previous connection left have been answered. Its failure must not be reported as the
-        // reason for a later stall.
+        // The requests that the previous connection left have been answered. Its failure must not be reported
+        // as the reason for a later stall.
         if (!more || ++answers > gate_limits.max_in_flight) this.#reason = '';
       },
       onFault: (reason, in_fast_path) => {

@@ -1,6 +1,7 @@
 /**
- * Passes the requests of QEMU's mirror job to the secondary's gate, and the replies back, for one connection. The
- * secondary syncs each of these writes. When the connection is idle and qualifies, it is handed over to the fast path.
+ * Passes the requests of QEMU's mirror job to the secondary's gate, and the replies back, for one connection.
+ * The secondary syncs each of these writes. When the connection is idle and qualifies, it is handed over to
+ * the fast path.
  */
 import { ChecksumClient } from '../drivers/mirror/gate/checksums.ts';
 import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
@@ -42,8 +43,8 @@ export class PrimaryRelay {
   readonly #link: Link;
   readonly #parts: RelayParts;
   /**
-   * It sees only QEMU's requests, so the exchange of checksums does not count as progress. Otherwise a secondary that
-   * can be read but not written would never appear to be stalled.
+   * It sees only QEMU's requests, so the exchange of checksums does not count as progress. Otherwise a
+   * secondary that can be read but not written would never appear to be stalled.
    */
   readonly #guard = new TransmissionGuard({ max_in_flight: gate_limits.max_in_flight, errors: 'refuse' });
   readonly #sums: ChecksumClient;
@@ -123,8 +124,8 @@ export class PrimaryRelay {
   }
 
   /**
-   * A resync copies data that the guest has flushed long ago, so it is never cached. Without the primary replica's path,
-   * lost writes could not be sent again.
+   * A resync copies data that the guest has flushed long ago, so it is never cached. Without the primary
+   * replica's path, lost writes could not be sent again.
    */
   #mayCache(): boolean {
     const { compares, path, mayTryFastPath } = this.#parts;
@@ -149,9 +150,9 @@ export class PrimaryRelay {
   }
 
   /**
-   * QEMU has already written its own replica, but syncs it only after the secondary has answered. A sync that starts now
-   * leaves little for that one to do. No acknowledgement depends on it. It would not help with a block device, whose
-   * page cache QEMU bypasses.
+   * QEMU has already written its own replica, but syncs it only after the secondary has answered. A sync that
+   * starts now leaves little for that one to do. No acknowledgement depends on it. It would not help with a
+   * block device, whose page cache QEMU bypasses.
    */
   #syncEarly(): void {
     const path = this.#parts.path();

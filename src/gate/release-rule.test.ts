@@ -5,7 +5,10 @@ import { changeMode, initialRelease, raiseWithdrawn } from './release-rule.ts';
 
 const disk_epoch = 4;
 
-/** Where commands like `release 5, relay 5` lead from the start: mode, epoch released, epoch withdrawn; or the error of the last. */
+/**
+ * Where commands like `release 5, relay 5` lead from the start: mode, epoch released, epoch withdrawn; or the
+ * error of the last.
+ */
 function after(commands: string): string {
   let state = initialRelease(0);
   try {

@@ -1,8 +1,8 @@
 /**
- * Decides which commands may change the mode of a disk on the primary's gate (docs/internals/mirror.md). The mode
- * `release` lets the guest write without its secondary replica, and is given for one epoch of the disk. Leaving that
- * mode withdraws the release. It is then never accepted again for that epoch or a lower one, so a delayed command
- * cannot stop the mirroring to a replica that is in sync again. This file does no I/O.
+ * Decides which commands may change the mode of a disk on the primary's gate (docs/internals/mirror.md). The
+ * mode `release` lets the guest write without its secondary replica, and is given for one epoch of the disk.
+ * Leaving that mode withdraws the release. It is then never accepted again for that epoch or a lower one, so
+ * a delayed command cannot stop the mirroring to a replica that is in sync again. This file does no I/O.
  */
 import { CommandError, type Mode } from './control-protocol.ts';
 
@@ -19,7 +19,8 @@ export function initialRelease(withdrawn_epoch: number): ReleaseState {
 }
 
 /**
- * Returns the state after a command for `epoch`. @throws {@link CommandError} if that epoch is outdated or withdrawn
+ * Returns the state after a command for `epoch`.
+ * @throws {@link CommandError} if that epoch is outdated or withdrawn
  */
 export function changeMode(state: ReleaseState, mode: Mode, epoch: number, disk_epoch: number): ReleaseState {
   const known = Math.max(disk_epoch, state.released_epoch);

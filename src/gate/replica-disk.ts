@@ -1,9 +1,10 @@
 /**
- * One mirrored disk on its secondary node. It decides which primary may write to the local NBD export of the replica,
- * and fences outdated primaries by their epoch. The agent configures it, and runs the export as a separate process.
+ * One mirrored disk on its secondary node. It decides which primary may write to the local NBD export of the
+ * replica, and fences outdated primaries by their epoch. The agent configures it, and runs the export as a
+ * separate process.
  *
- * Only one connection at a time reaches the export. A new one is admitted only when no request of the previous one can
- * reach the disk any more, so an old write never overwrites a newer one.
+ * Only one connection at a time reaches the export. A new one is admitted only when no request of the
+ * previous one can reach the disk any more, so an old write never overwrites a newer one.
  */
 import type { TLSSocket } from 'node:tls';
 import type { Env } from '../runtime/env.ts';
@@ -26,31 +27,32 @@ export class ReplicaDisk {
   #closed_epoch: number;
   #session: ExportSession | null = null;
   /**
-   * The export closed its connection with unanswered requests, which it may still execute. No primary is admitted until
-   * the export is replaced.
+   * The export closed its connection with unanswered requests, which it may still execute. No primary is
+   * admitted until the export is replaced.
    */
   #unsettled = false;
   /**
-   * The agent has confirmed that reads from this export return what is on stable storage, so checksums may be compared.
+   * The agent has confirmed that reads from this export return what is on stable storage, so checksums may be
+   * compared.
    */
   #compares = false;
   /**
-   * This export has reported an error. Its cache may return data that it could not write, so checksums must not be
-   * compared. The gate no longer writes to its file directly.
+   * This export has reported an error. Its cache may return data that it could not write, so checksums must
+   * not be compared. The gate no longer writes to its file directly.
    */
   #failed = false;
   /** The file behind this export, if the agent has named it. */
   #path: string | null = null;
   /**
-   * A write that the gate made directly to the file has failed. The agent may have synced the file for the next export
-   * before that failure, so that export's checksums must not be compared either.
+   * A write that the gate made directly to the file has failed. The agent may have synced the file for the
+   * next export before that failure, so that export's checksums must not be compared either.
    */
   #write_failed = false;
   /** `#write_failed` was set when this export replaced the previous one. */
   #follows_failure = false;
   /**
-   * This counter rises when the configuration changes, the current epoch is fenced, an admission begins or the gate
-   * stops. An admission in progress is then refused.
+   * This counter rises when the configuration changes, the current epoch is fenced, an admission begins or
+   * the gate stops. An admission in progress is then refused.
    */
   #generation = 0;
   #bytes_received = 0;
@@ -165,9 +167,9 @@ export class ReplicaDisk {
   }
 
   /**
-   * Refuses all connections with this epoch or a lower one from now on. It resolves when none of their requests can
-   * reach the disk any more. If that is not proven in time, it rejects, but the epoch stays fenced, and another call
-   * waits again.
+   * Refuses all connections with this epoch or a lower one from now on. It resolves when none of their
+   * requests can reach the disk any more. If that is not proven in time, it rejects, but the epoch stays
+   * fenced, and another call waits again.
    */
   async fence(epoch: number, export_gone: boolean): Promise<void> {
     this.#closed_epoch = Math.max(this.#closed_epoch, epoch);

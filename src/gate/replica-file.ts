@@ -1,7 +1,7 @@
 /**
- * The gate's own descriptor of a replica, for the shortcuts of small writes (docs/internals/mirror.md, "Small writes").
- * Any operation may be declined, and the caller then does without it. Hung disks can therefore occupy the thread
- * pool without delaying any other disk.
+ * The gate's own descriptor of a replica, for the shortcuts of small writes (docs/internals/mirror.md, "Small
+ * writes"). Any operation may be declined, and the caller then does without it. Hung disks can therefore
+ * occupy the thread pool without delaying any other disk.
  */
 import fs from 'node:fs';
 import { returnThread, takeThread } from './thread-pool.ts';
@@ -13,8 +13,8 @@ export class ReplicaFile {
   readonly #flags: number;
   #fd: number | null = null;
   /**
-   * Only one operation runs at a time. Linux reports a writeback error once for each descriptor, so a concurrent write
-   * could consume the error of another one, which would then appear to have succeeded.
+   * Only one operation runs at a time. Linux reports a writeback error once for each descriptor, so a
+   * concurrent write could consume the error of another one, which would then appear to have succeeded.
    */
   #busy = false;
   #usable = true;
@@ -39,7 +39,10 @@ export class ReplicaFile {
     this.#withDescriptor(fs.fdatasync, () => undefined);
   }
 
-  /** Returns false if it declines. Otherwise it calls `done`, without an error only if the data is on stable storage. */
+  /**
+   * Returns false if it declines. Otherwise it calls `done`, without an error only if the data is on stable
+   * storage.
+   */
   write(data: Buffer, offset: number, done: Done): boolean {
     return this.#withDescriptor((fd, finish) => {
       fs.write(fd, data, 0, data.length, offset, (error, written) => {

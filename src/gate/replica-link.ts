@@ -1,6 +1,7 @@
 /**
- * Connects the primary's gate to the secondary's. Nothing is sent before the peer has proven that it has the expected
- * key. The connection is returned only after the secondary has accepted exactly this disk, epoch and size.
+ * Connects the primary's gate to the secondary's. Nothing is sent before the peer has proven that it has the
+ * expected key. The connection is returned only after the secondary has accepted exactly this disk, epoch and
+ * size.
  */
 import { connect, type TLSSocket } from 'node:tls';
 import { type BlockSum, keyedSum, sha256_sum } from '../drivers/mirror/gate/block-sums.ts';
@@ -73,8 +74,8 @@ async function openLink(spec: PrimarySpec, identity: TlsIdentity, signal: AbortS
   signal.addEventListener('abort', abort);
   try {
     await new Promise<void>((resolve, reject) => {
-      // This listener stays, so that a later error does not crash the process. The `close` event then reports the
-      // failure.
+      // This listener stays, so that a later error does not crash the process. The `close` event then reports
+      // the failure.
       socket.on('error', reject);
       socket.once('close', () => reject(new Error('the peer closed the connection')));
       socket.once('secureConnect', resolve);

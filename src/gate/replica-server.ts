@@ -1,7 +1,7 @@
 /**
- * Accepts the connections of other nodes' gates to the secondary replicas on this node. A peer whose key no disk
- * expects is disconnected before any of its data is read. No NBD byte is forwarded until the peer's first message, the
- * preamble, has exactly matched a disk that expects this peer.
+ * Accepts the connections of other nodes' gates to the secondary replicas on this node. A peer whose key no
+ * disk expects is disconnected before any of its data is read. No NBD byte is forwarded until the peer's
+ * first message, the preamble, has exactly matched a disk that expects this peer.
  */
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Env } from '../runtime/env.ts';
@@ -45,7 +45,10 @@ export class ReplicaServer {
     );
   }
 
-  /** Resolves with the address on which it listens. If port 0 was given, that has the port which the kernel chose. */
+  /**
+   * Resolves with the address on which it listens. If port 0 was given, that has the port which the kernel
+   * chose.
+   */
   async listen({ host, port }: Address): Promise<Address> {
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', reject);

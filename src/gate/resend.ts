@@ -1,7 +1,7 @@
 /**
- * Sends the unsynced ranges of an earlier connection again, because the secondary may have lost them. The data is read
- * from the primary replica, and the secondary syncs each write. QEMU's requests wait meanwhile. If the guest overwrites
- * a range during the read, QEMU therefore sends the newer data afterwards.
+ * Sends the unsynced ranges of an earlier connection again, because the secondary may have lost them. The
+ * data is read from the primary replica, and the secondary syncs each write. QEMU's requests wait meanwhile.
+ * If the guest overwrites a range during the read, QEMU therefore sends the newer data afterwards.
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';

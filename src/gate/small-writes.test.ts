@@ -1,4 +1,7 @@
-/** The shortcuts for small writes. The export keeps its data in memory, so the file shows what the gate wrote itself. */
+/**
+ * The shortcuts for small writes. The export keeps its data in memory, so the file shows what the gate wrote
+ * itself.
+ */
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import test, { type TestContext } from 'node:test';

@@ -7,8 +7,8 @@ import { gate_limits } from './limits.ts';
 import { encodeObject, parseObject } from './preamble.ts';
 
 /**
- * Writes the pieces in one call. If `to` cannot keep up, `from` is paused until `resumeOnDrain` resumes it. A single
- * piece is not copied.
+ * Writes the pieces in one call. If `to` cannot keep up, `from` is paused until `resumeOnDrain` resumes it. A
+ * single piece is not copied.
  */
 export function forward(pieces: readonly Buffer[], from: Socket, to: Socket): void {
   const [first] = pieces;
@@ -25,8 +25,8 @@ export const sendObject = (socket: Socket, value: object): void =>
   void socket.write(joinFrames([encodeObject(value)]));
 
 /**
- * Reads exactly one frame, and leaves the socket paused and without its listeners. It rejects if further bytes arrive
- * with the frame, or if the socket closes. The caller must apply a timeout.
+ * Reads exactly one frame, and leaves the socket paused and without its listeners. It rejects if further
+ * bytes arrive with the frame, or if the socket closes. The caller must apply a timeout.
  */
 export function receiveObject(socket: Socket): Promise<Readonly<Record<string, unknown>>> {
   return new Promise((resolve, reject) => {
@@ -81,8 +81,8 @@ export async function listenUnix(
 }
 
 /**
- * Like {@link listenUnix}, but it also passes a new socket to the keeper, the supervisor that started this gate. The
- * socket then stays open while the gate restarts.
+ * Like {@link listenUnix}, but it also passes a new socket to the keeper, the supervisor that started this
+ * gate. The socket then stays open while the gate restarts.
  */
 export async function listenHeld(
   server: Server,
@@ -90,19 +90,22 @@ export async function listenHeld(
   fd: number | undefined,
   onError: (error: Error) => void,
 ): Promise<void> {
-  // If the file is gone, the disk was removed after the gate inherited the descriptor, and no client could reach that
-  // socket.
+  // If the file is gone, the disk was removed after the gate inherited the descriptor, and no client could
+  // reach that socket.
   const held = existsSync(path) ? fd : undefined;
   await listenUnix(server, path, held, onError);
   if (held !== undefined) return;
-  // Only the raw handle is sent. If it were the server object, Node would also accept connections in the keeper.
+  // Only the raw handle is sent. If it were the server object, Node would also accept connections in the
+  // keeper.
   const { _handle: handle } = server as unknown as { readonly _handle: Server };
   process.send?.({ path, inode: statSync(path).ino }, handle, {}, (error) => {
     if (error !== null) onError(error);
   });
 }
 
-/** Resolves when the socket is closed. It checks first, because a closed socket does not emit the event again. */
+/**
+ * Resolves when the socket is closed. It checks first, because a closed socket does not emit the event again.
+ */
 export function closed(socket: Socket): Promise<void> {
   return socket.closed ? Promise.resolve() : new Promise((resolve) => socket.once('close', () => resolve()));
 }

@@ -1,21 +1,22 @@
 /**
- * Detects that a guest's requests to its secondary replica make no progress. It only reports that, and never acts.
- * Requests that a broken connection left unanswered still count, because QEMU repeats them. A connection that keeps
- * breaking is therefore a stall too.
+ * Detects that a guest's requests to its secondary replica make no progress. It only reports that, and never
+ * acts. Requests that a broken connection left unanswered still count, because QEMU repeats them. A
+ * connection that keeps breaking is therefore a stall too.
  */
 import type { Env } from '../runtime/env.ts';
 
 export interface StallHandlers {
   stalled(): void;
   /**
-   * The stall has ended. @param reason is empty after progress, and otherwise says why no request is waiting any more
+   * The stall has ended.
+   * @param reason is empty after progress, and otherwise says why no request is waiting any more
    */
   goesOn(reason: string): void;
 }
 
 /**
- * A clock that stops while the gate waits for the primary replica. If that time counted as a stall, a hung primary
- * replica would cause the healthy secondary one to be marked as out of sync.
+ * A clock that stops while the gate waits for the primary replica. If that time counted as a stall, a hung
+ * primary replica would cause the healthy secondary one to be marked as out of sync.
  */
 export interface StallClock extends Pick<Env, 'now_ms' | 'after'> {
   /** Stops the clock until `work` has settled. Calls must not overlap. */
@@ -97,7 +98,10 @@ export class StallWatch {
     this.#check('');
   }
 
-  /** QEMU no longer waits for the secondary, because it has disconnected or because this gate answers it directly. */
+  /**
+   * QEMU no longer waits for the secondary, because it has disconnected or because this gate answers it
+   * directly.
+   */
   idle(reason: string): void {
     this.#data_since_ms = null;
     this.#greeting_since_ms = null;

@@ -1,9 +1,9 @@
 /**
- * The ranges of a disk that the secondary may have had only in its cache when the fast path ended. QEMU's bitmap does
- * not have them, so the primary's gate must send them again.
+ * The ranges of a disk that the secondary may have had only in its cache when the fast path ended. QEMU's
+ * bitmap does not have them, so the primary's gate must send them again.
  *
- * The fast path records them in a file, which also outlives the gate. That file is never synced. If the host loses
- * power, the guest ends too, and its next start compares the whole disk.
+ * The fast path records them in a file, which also outlives the gate. That file is never synced. If the host
+ * loses power, the guest ends too, and its next start compares the whole disk.
  */
 import fs from 'node:fs';
 
@@ -33,7 +33,10 @@ export class UnsyncedRanges {
     return this.#ranges;
   }
 
-  /** Returns a path for the fast path to write, which names the file that `load` reads even if that is deleted. */
+  /**
+   * Returns a path for the fast path to write, which names the file that `load` reads even if that is
+   * deleted.
+   */
   open(): string {
     this.load();
     return `/proc/self/fd/${this.#fd}`;

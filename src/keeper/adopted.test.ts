@@ -1,4 +1,7 @@
-/** Programs of steps under a real keeper. That the agent stands still meanwhile: test/cluster/step-program.test.ts. */
+/**
+ * Programs of steps under a real keeper. That the agent stands still meanwhile:
+ * test/cluster/step-program.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

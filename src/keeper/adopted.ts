@@ -1,7 +1,7 @@
 /**
- * A program that a job step runs is the agent's child, because the agent reads its output. The keeper adopts it in
- * order to fence it. This file lets the keeper notice the program's exit, and makes the program die with the keeper,
- * whatever the agent does.
+ * A program that a job step runs is the agent's child, because the agent reads its output. The keeper adopts
+ * it in order to fence it. This file lets the keeper notice the program's exit, and makes the program die
+ * with the keeper, whatever the agent does.
  */
 import { spawn } from 'node:child_process';
 import { isRunning } from './proc-stat.ts';
@@ -11,8 +11,8 @@ const poll_ms = 50;
 const script = 'read -r _; kill -KILL "-$1"';
 
 /**
- * Watches the leader of a process group. Resolves when the leader has exited, or when the shell has, in which case the
- * caller must kill the group. Rejects if the shell cannot be started.
+ * Watches the leader of a process group. Resolves when the leader has exited, or when the shell has, in which
+ * case the caller must kill the group. Rejects if the shell cannot be started.
  */
 export function watchAdopted(pid: number, start_ticks: number): Promise<void> {
   return new Promise((resolve, reject) => {

@@ -1,8 +1,8 @@
 /**
- * Runs the agent as the keeper's child, with a duplex pipe on descriptor 3. The agent is restarted whenever it
- * exits. It is killed when it stops sending messages. At most one agent
- * runs at a time, and restart-policy.ts limits the rate of restarts. This code must never touch a guest, because guests
- * keep running when the agent dies.
+ * Runs the agent as the keeper's child, with a duplex pipe on descriptor 3. The agent is restarted whenever
+ * it exits. It is killed when it stops sending messages. At most one agent runs at a time, and
+ * restart-policy.ts limits the rate of restarts. This code must never touch a guest, because guests keep
+ * running when the agent dies.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
@@ -27,7 +27,9 @@ export interface AgentProcessOptions {
   readonly guests: () => GuardedGuests;
   /** Returns how long the agent may go without sending a message, given the time of its last one. */
   readonly patienceMs: (heard_ms: number) => number;
-  /** Returns how long a process has waited for a CPU. Only tests replace the default, {@link runQueueWaitMs}. */
+  /**
+   * Returns how long a process has waited for a CPU. Only tests replace the default, {@link runQueueWaitMs}.
+   */
   readonly waitedMs?: (pid: number) => number;
   /** Called when bytes have arrived, before any of them is looked at. */
   readonly beforeInput: () => void;
@@ -40,11 +42,13 @@ export interface AgentProcessOptions {
 /** After this time without a message, the agent's heartbeat is overdue. */
 export const quiet_ms = 2_000;
 /**
- * A new agent that has no lease yet is not killed within this time. It may have to read a large Raft log first, and the
- * next agent would be no faster.
+ * A new agent that has no lease yet is not killed within this time. It may have to read a large Raft log
+ * first, and the next agent would be no faster.
  */
 export const agent_start_timeout_ms = 60_000;
-/** An agent that leaves more than this unread is killed, so that the queue cannot fill the keeper's memory. */
+/**
+ * An agent that leaves more than this unread is killed, so that the queue cannot fill the keeper's memory.
+ */
 const max_queued_bytes = 8_388_608;
 
 interface Running {
@@ -64,8 +68,8 @@ export class AgentProcess {
   #timer: NodeJS.Timeout | null = null;
   #stopping = false;
   /**
-   * The message for the last exit, if an administrator must fix its cause. It is not logged again for the same cause,
-   * because that cause may be a full disk.
+   * The message for the last exit, if an administrator must fix its cause. It is not logged again for the
+   * same cause, because that cause may be a full disk.
    */
   #fixable_cause: string | null = null;
 
@@ -130,7 +134,10 @@ export class AgentProcess {
     running.pipe.write(encodeLine(line));
   }
 
-  /** Returns a `send` for the current agent only. Each agent numbers its requests from 1, so no other may get its replies. */
+  /**
+   * Returns a `send` for the current agent only. Each agent numbers its requests from 1, so no other may get
+   * its replies.
+   */
   replySender(): (line: KeeperOutput) => void {
     const asking = this.#running;
     return (line) => {
@@ -138,7 +145,9 @@ export class AgentProcess {
     };
   }
 
-  /** Returns the time at which the agent is considered hung unless it sends a message, or null if none runs. */
+  /**
+   * Returns the time at which the agent is considered hung unless it sends a message, or null if none runs.
+   */
   hungAtMs(): number | null {
     const running = this.#running;
     if (running === null || running.gone) return null;
@@ -154,7 +163,8 @@ export class AgentProcess {
   }
 
   /**
-   * Whether the agent is gone, starting or missing its heartbeats, so that it cannot be relied on to report anything.
+   * Whether the agent is gone, starting or missing its heartbeats, so that it cannot be relied on to report
+   * anything.
    */
   isQuiet(): boolean {
     const running = this.#running;
@@ -162,7 +172,10 @@ export class AgentProcess {
     return this.#options.now_ms() - running.heard_ms >= quiet_ms;
   }
 
-  /** Restarts the heartbeat timeout after the keeper itself was stalled and could not read the agent's messages. */
+  /**
+   * Restarts the heartbeat timeout after the keeper itself was stalled and could not read the agent's
+   * messages.
+   */
   restartTimeout(): void {
     if (this.#running !== null && this.#running.heard_ms !== null)
       this.#running.heard_ms = this.#options.now_ms();
@@ -177,8 +190,8 @@ export class AgentProcess {
   }
 
   /**
-   * Asks the agent to exit. It is then restarted from the installed files, which may be a new version. That version may
-   * fix what made the earlier agents fail, so their delays are forgotten.
+   * Asks the agent to exit. It is then restarted from the installed files, which may be a new version. That
+   * version may fix what made the earlier agents fail, so their delays are forgotten.
    */
   renew(): void {
     this.#options.log('restarting the agent', { pid: this.#running?.child.pid });

@@ -1,11 +1,14 @@
 /**
- * The host's boot-time clock and identity. `/proc/uptime` counts suspended time, which `process.hrtime` does not; its
- * resolution of 10 ms is far below every margin that is built on it.
+ * The host's boot-time clock and identity. `/proc/uptime` counts suspended time, which `process.hrtime` does
+ * not; its resolution of 10 ms is far below every margin that is built on it.
  */
 import { openSync, readFileSync, readSync } from 'node:fs';
 
 const buffer = Buffer.alloc(64);
-/** The file stays open, because the keeper reads it often and needs the time even if it runs out of descriptors. */
+/**
+ * The file stays open, because the keeper reads it often and needs the time even if it runs out of
+ * descriptors.
+ */
 let uptime_fd: number | null = null;
 
 /** Milliseconds since the host booted, suspended time included. */
@@ -17,7 +20,10 @@ export function bootTimeMs(): number {
   return ms;
 }
 
-/** Returns the kernel's boot id. A test host reads it from another file, which changes with each simulated reboot. */
+/**
+ * Returns the kernel's boot id. A test host reads it from another file, which changes with each simulated
+ * reboot.
+ */
 export function readBootId(env: Readonly<Record<string, string | undefined>>): string {
   const file = env.SKEIN_BOOT_ID_FILE || '/proc/sys/kernel/random/boot_id';
   const id = readFileSync(file, 'utf8').trim();

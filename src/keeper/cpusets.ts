@@ -1,7 +1,7 @@
 /**
- * Gives the guests' cgroups the cpuset controller of cgroup v2. The keeper writes a guest's first CPUs and its NUMA nodes
- * while the cgroup is still empty. The agent may change the CPUs later. Nobody changes the NUMA nodes, because the kernel
- * would then move the guest's pages, and a freeze could have to wait for that.
+ * Gives the guests' cgroups the cpuset controller of cgroup v2. The keeper writes a guest's first CPUs and
+ * its NUMA nodes while the cgroup is still empty. The agent may change the CPUs later. Nobody changes the
+ * NUMA nodes, because the kernel would then move the guest's pages, and a freeze could have to wait for that.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -11,7 +11,10 @@ import type { Freezer } from './freezer.ts';
 const read = (dir: string, file: string): string => readFileSync(join(dir, file), 'latin1').trim();
 const isOffered = (dir: string): boolean => read(dir, 'cgroup.controllers').split(' ').includes('cpuset');
 
-/** Call it before the keeper starts any process. @returns `on`, or why guests are bound by their affinity alone */
+/**
+ * Call it before the keeper starts any process.
+ * @returns `on`, or why guests are bound by their affinity alone
+ */
 export function enableCpusets({ kind, base, former_base }: Freezer): string {
   if (kind !== 'cgroup-v2') return 'off: no cgroup v2';
   try {
@@ -20,7 +23,8 @@ export function enableCpusets({ kind, base, former_base }: Freezer): string {
     const is_in_unit = former_base !== undefined;
     if (is_in_unit && isOffered(dirname(base))) enableInUnit(dirname(base), allowed);
     if (!isOffered(base)) return 'off: the controller is not available';
-    // With processes of its own, the cgroup would become the root of a threaded tree, and no guest could start in it.
+    // With processes of its own, the cgroup would become the root of a threaded tree, and no guest could
+    // start in it.
     if (read(base, 'cgroup.procs') !== '') return `off: ${base} contains processes`;
     writeFileSync(join(base, 'cpuset.cpus'), allowed);
     writeFileSync(join(base, 'cgroup.subtree_control'), '+cpuset');
@@ -40,7 +44,10 @@ function enableInUnit(unit: string, allowed: string): void {
   writeFileSync(join(own, 'cpuset.cpus'), allowed);
 }
 
-/** Does nothing without the controller. An empty list means all, and clears what an earlier guest of that name left. */
+/**
+ * Does nothing without the controller. An empty list means all, and clears what an earlier guest of that name
+ * left.
+ */
 export function setCpuset(dir: string, { cpus, mems }: Cpuset = { cpus: '', mems: '' }): void {
   if (dir === '' || !existsSync(join(dir, 'cpuset.cpus'))) return;
   writeFileSync(join(dir, 'cpuset.cpus'), `${cpus}\n`);

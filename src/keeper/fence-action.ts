@@ -1,20 +1,23 @@
 /**
- * Pure functions that decide how the keeper fences processes (docs/internals/fencing.md, "Rules for the node").
+ * Pure functions that decide how the keeper fences processes (docs/internals/fencing.md, "Rules for the
+ * node").
  *
- * A protected process, such as an HA-managed guest, may run only under the host's lease, because another host may take
- * over afterwards. The fence time is the lease's deadline plus half of the grace period. From then on, every protected
- * process is frozen if it is proven to be paused, and killed otherwise. While HA is disarmed, the keeper passes no
- * process to `fenceAction`. Thawing needs a valid lease. The decisions must rely only on what the agent has proved,
- * never on what it intended.
+ * A protected process, such as an HA-managed guest, may run only under the host's lease, because another host
+ * may take over afterwards. The fence time is the lease's deadline plus half of the grace period. From then
+ * on, every protected process is frozen if it is proven to be paused, and killed otherwise. While HA is
+ * disarmed, the keeper passes no process to `fenceAction`. Thawing needs a valid lease. The decisions must
+ * rely only on what the agent has proved, never on what it intended.
  */
 
 export interface FenceLease {
   /**
-   * When the lease expires on the host's boot-time clock: the time at which the last granted renewal was sent, plus the
-   * lease's length. It is 0 if this keeper has never had a lease.
+   * When the lease expires on the host's boot-time clock: the time at which the last granted renewal was
+   * sent, plus the lease's length. It is 0 if this keeper has never had a lease.
    */
   readonly deadline_ms: number;
-  /** The grace period after the deadline, within which the keeper must have fenced all protected processes. */
+  /**
+   * The grace period after the deadline, within which the keeper must have fenced all protected processes.
+   */
   readonly guard_slack_ms: number;
 }
 
@@ -22,14 +25,14 @@ export interface FenceProcess {
   readonly name: string;
   readonly protected: boolean;
   /**
-   * The process is proven to be paused: the agent has reported that the guest is stopped, or the kernel has confirmed
-   * the freeze of a held guest, whose I/O need not be drained.
+   * The process is proven to be paused: the agent has reported that the guest is stopped, or the kernel has
+   * confirmed the freeze of a held guest, whose I/O need not be drained.
    */
   readonly paused_proven: boolean;
   readonly frozen: boolean;
   /**
-   * The process was frozen at the agent's request or because the agent was missing, and may run as soon as it is thawed.
-   * A valid lease is therefore not enough to thaw it: the agent must ask for that.
+   * The process was frozen at the agent's request or because the agent was missing, and may run as soon as it
+   * is thawed. A valid lease is therefore not enough to thaw it: the agent must ask for that.
    */
   readonly held: boolean;
 }
@@ -56,8 +59,9 @@ export function leaseIsLive(now_ms: number, lease: FenceLease): boolean {
 }
 
 /**
- * Applies the agent's word that a guest is paused, or that it is about to be resumed. If a frozen guest's proof is
- * withdrawn, a resume command may be waiting in its monitor socket. It is then held, so that a lease alone does not thaw it.
+ * Applies the agent's word that a guest is paused, or that it is about to be resumed. If a frozen guest's
+ * proof is withdrawn, a resume command may be waiting in its monitor socket. It is then held, so that a lease
+ * alone does not thaw it.
  * @param may_hold the agent thaws held guests; otherwise `fenceAction` kills such a guest
  */
 export function afterProof(
@@ -71,13 +75,13 @@ export function afterProof(
 }
 
 /**
- * An agent that sends no message for this long, not counting its wait for a CPU, is killed. A healthy one sends a
- * message about every second.
+ * An agent that sends no message for this long, not counting its wait for a CPU, is killed. A healthy one
+ * sends a message about every second.
  */
 export const agent_timeout_ms = 10_000;
 /**
- * The shorter timeout while protected guests exist and fencing is on, if it ends before the fence time. It leaves the
- * next agent time to renew their lease.
+ * The shorter timeout while protected guests exist and fencing is on, if it ends before the fence time. It
+ * leaves the next agent time to renew their lease.
  */
 export const hung_ms = 4_000;
 
@@ -108,8 +112,8 @@ export function fenceAction(
       if (!p.paused_proven) kill.push(p.name);
       else if (!p.frozen) freeze.push(p.name);
     } else if (p.frozen && !p.paused_proven && !p.held) {
-      // The agent withdrew its proof of the pause after the freeze. A resume command may be waiting in the guest's
-      // monitor socket, so thawing is not safe.
+      // The agent withdrew its proof of the pause after the freeze. A resume command may be waiting in the
+      // guest's monitor socket, so thawing is not safe.
       kill.push(p.name);
     } else {
       if (p.frozen && live && !p.held) thaw.push(p.name);
@@ -120,8 +124,8 @@ export function fenceAction(
 }
 
 /**
- * Applies a lease message from the agent. An earlier deadline is accepted only with `reset`. A deadline that is more
- * than `max_ahead_ms` away must be a mistake, and is ignored.
+ * Applies a lease message from the agent. An earlier deadline is accepted only with `reset`. A deadline that
+ * is more than `max_ahead_ms` away must be a mistake, and is ignored.
  */
 export function nextLease(
   now_ms: number,
@@ -134,7 +138,7 @@ export function nextLease(
 }
 
 /**
- * Deadlines of the lease or the master IP that are further away than this are ignored. Otherwise a mistake by the
- * leader, such as a wrong unit of time, would turn off fencing on this host.
+ * Deadlines of the lease or the master IP that are further away than this are ignored. Otherwise a mistake by
+ * the leader, such as a wrong unit of time, would turn off fencing on this host.
  */
 export const max_ahead_ms = 600_000;

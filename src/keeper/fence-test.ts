@@ -1,7 +1,8 @@
 /**
- * Proves that the watchdog resets this host in time (`skein node fence-test`). The keeper pets the watchdog once, and
- * then keeps writing the elapsed time to disk until the host is reset. The next boot reads the last value. If that
- * value is not close to the watchdog's timeout, as after a manual reboot, the test proves nothing.
+ * Proves that the watchdog resets this host in time (`skein node fence-test`). The keeper pets the watchdog
+ * once, and then keeps writing the elapsed time to disk until the host is reset. The next boot reads the last
+ * value. If that value is not close to the watchdog's timeout, as after a manual reboot, the test proves
+ * nothing.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +15,9 @@ import type { WatchdogFacts } from './watchdog-device.ts';
 export interface FenceTest extends Pick<WatchdogFacts, 'identity' | 'timeout_ms'> {
   /** The number of the boot in which the test ran. */
   readonly boot: number;
-  /** The last recorded time since the pet. The reset came at most {@link stamp_ms} and one disk write later. */
+  /**
+   * The last recorded time since the pet. The reset came at most {@link stamp_ms} and one disk write later.
+   */
   readonly lived_ms: number;
 }
 
@@ -22,8 +25,8 @@ const stamp_ms = 100;
 /** The reset may come this much too early, because some drivers count in whole seconds. */
 const early_ms = 1_000;
 /**
- * The reset may come this much too late. The failover timeout includes two watchdog timeouts, and its default margin
- * covers twice this delay. With a slower watchdog, a guest could fail over while it still runs here.
+ * The reset may come this much too late. The failover timeout includes two watchdog timeouts, and its default
+ * margin covers twice this delay. With a slower watchdog, a guest could fail over while it still runs here.
  */
 const late_ms = 1_000;
 /** The test fails if the host is still up after twice the watchdog's timeout plus this time. */
@@ -97,7 +100,10 @@ export function readFenceTest(data_dir: string, boot: number): FenceTest | null 
   return asProof(found, boot);
 }
 
-/** Returns the record if it is from an earlier boot and the reset came close to the timeout, and otherwise null. */
+/**
+ * Returns the record if it is from an earlier boot and the reset came close to the timeout, and otherwise
+ * null.
+ */
 export function asProof(found: FenceTest, boot: number): FenceTest | null {
   const late_by_ms = found.lived_ms - found.timeout_ms;
   return found.boot < boot && late_by_ms >= -early_ms && late_by_ms <= late_ms ? found : null;

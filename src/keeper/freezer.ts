@@ -1,10 +1,10 @@
 /**
- * Freezes and kills all processes of a guest together. It uses a cgroup if the host has a writable hierarchy (version
- * 2, or else version 1), and otherwise sends signals to the process group. Everything is synchronous, because the
- * keeper must fence the guests before it handles the agent's next message.
+ * Freezes and kills all processes of a guest together. It uses a cgroup if the host has a writable hierarchy
+ * (version 2, or else version 1), and otherwise sends signals to the process group. Everything is
+ * synchronous, because the keeper must fence the guests before it handles the agent's next message.
  *
- * The directories are `skein-<hash of the data directory>/<name>`. They are below the cgroup of the keeper's systemd
- * unit if that is delegated, and otherwise at the root of the hierarchy.
+ * The directories are `skein-<hash of the data directory>/<name>`. They are below the cgroup of the keeper's
+ * systemd unit if that is delegated, and otherwise at the root of the hierarchy.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
@@ -18,15 +18,15 @@ export interface Freezer {
   /** The directory that contains this keeper's cgroups. It is an empty string if `kind` is `signals`. */
   readonly base: string;
   /**
-   * If `base` is inside a systemd unit, this is the directory at the root where an earlier keeper may have left
-   * cgroups.
+   * If `base` is inside a systemd unit, this is the directory at the root where an earlier keeper may have
+   * left cgroups.
    */
   readonly former_base?: string;
 }
 
 /**
- * The group of a guest, or of any other process that the keeper starts or adopts. `leader` is its first process. It is
- * null until that exists, and for a leftover cgroup.
+ * The group of a guest, or of any other process that the keeper starts or adopts. `leader` is its first
+ * process. It is null until that exists, and for a leftover cgroup.
  */
 export interface FreezerGroup {
   readonly kind: FreezerKind;
@@ -94,9 +94,10 @@ export function joinGroup(group: FreezerGroup, pid: number): void {
 }
 
 /**
- * Older kernels, Debian 12's 6.1 among them, put the worker threads of KVM and vhost into the guest's cgroup. Kernel threads
- * never freeze, so the group would never report `frozen 1`. They run no guest code and write to no disk. They must leave
- * before each freeze: hotplug adds new ones, and the kernel does not recount when one leaves a freezing group.
+ * Older kernels, Debian 12's 6.1 among them, put the worker threads of KVM and vhost into the guest's cgroup.
+ * Kernel threads never freeze, so the group would never report `frozen 1`. They run no guest code and write
+ * to no disk. They must leave before each freeze: hotplug adds new ones, and the kernel does not recount when
+ * one leaves a freezing group.
  */
 function moveKernelThreadsOut(dir: string): void {
   for (const pid of groupMembers({ dir })) {
@@ -117,7 +118,10 @@ function kernelThreadsGroup(base: string): string {
   return dir;
 }
 
-/** The agent calls this for a keeper that does not move kernel threads itself. Such a keeper has its groups at the root. */
+/**
+ * The agent calls this for a keeper that does not move kernel threads itself. Such a keeper has its groups at
+ * the root.
+ */
 export function prepareFreeze(data_dir: string, name: string): void {
   const v2 = v2Root();
   if (v2 !== undefined) moveKernelThreadsOut(join(v2, baseName(data_dir), groupDirName(name)));
@@ -165,9 +169,10 @@ export function isGroupFrozen(group: FreezerGroup): boolean {
 }
 
 /**
- * For a cgroup that was told to freeze: whether none of its threads can run its own code before it is thawed. A thread that
- * waits for a device keeps the group from reporting that it is frozen. But every sleeping thread is in the kernel, which
- * freezes it on its way out. This proves nothing about the requests that such a thread waits for.
+ * For a cgroup that was told to freeze: whether none of its threads can run its own code before it is thawed.
+ * A thread that waits for a device keeps the group from reporting that it is frozen. But every sleeping
+ * thread is in the kernel, which freezes it on its way out. This proves nothing about the requests that such
+ * a thread waits for.
  */
 export function isGroupInKernel(group: FreezerGroup): boolean {
   if (group.kind === 'signals') return false;
@@ -216,14 +221,16 @@ export function isGroupGone(group: FreezerGroup): boolean {
   });
 }
 
-/** Returns true once the cgroup is removed. It stays busy briefly while the kernel cleans up killed processes. */
+/**
+ * Returns true once the cgroup is removed. It stays busy briefly while the kernel cleans up killed processes.
+ */
 export function removeGroup(group: FreezerGroup): boolean {
   return group.kind === 'signals' || removeDir(group.dir);
 }
 
 /**
- * Kills the processes in all cgroups of this data directory, such as those that an earlier keeper left, and tries to
- * remove the cgroups. Returns how many it found.
+ * Kills the processes in all cgroups of this data directory, such as those that an earlier keeper left, and
+ * tries to remove the cgroups. Returns how many it found.
  */
 export function sweepGroups(freezer: Freezer): number {
   if (freezer.kind === 'signals') return 0;
@@ -271,7 +278,9 @@ function removeDir(dir: string): boolean {
   return true;
 }
 
-/** Signals the leader's whole process group, unless the leader is gone or another process has reused its pid. */
+/**
+ * Signals the leader's whole process group, unless the leader is gone or another process has reused its pid.
+ */
 function signalLeader(group: FreezerGroup, name: NodeJS.Signals): void {
   const { leader } = group;
   if (leader === null || procStat(leader.pid)?.start_ticks !== leader.start_ticks) return;
@@ -294,8 +303,8 @@ function everyMember(session: number, holds: (state: string) => boolean): boolea
 }
 
 /**
- * Lists the processes in the session and process group of a guest's first process. The kernel does not reuse that pid
- * while the group exists. This reads all of /proc, so it is used only on hosts without cgroups.
+ * Lists the processes in the session and process group of a guest's first process. The kernel does not reuse
+ * that pid while the group exists. This reads all of /proc, so it is used only on hosts without cgroups.
  */
 function sessionMembers(leader_pid: number): readonly number[] {
   return readdirSync('/proc')

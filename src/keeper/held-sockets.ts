@@ -1,7 +1,8 @@
 /**
- * Keeps the listening Unix sockets of a child process open while it restarts, so that clients wait and are not refused.
- * The child sends each socket to the keeper over Node's IPC channel. The next process with the same name inherits them,
- * with the arguments `--fd N=PATH`. The keeper has only raw handles, so it never accepts a connection.
+ * Keeps the listening Unix sockets of a child process open while it restarts, so that clients wait and are
+ * not refused. The child sends each socket to the keeper over Node's IPC channel. The next process with the
+ * same name inherits them, with the arguments `--fd N=PATH`. The keeper has only raw handles, so it never
+ * accepts a connection.
  */
 import { statSync } from 'node:fs';
 
@@ -47,7 +48,10 @@ export class HeldSockets {
     };
   }
 
-  /** Closes sockets whose file was removed or replaced. No client can reach them, so a listener would wait forever. */
+  /**
+   * Closes sockets whose file was removed or replaced. No client can reach them, so a listener would wait
+   * forever.
+   */
   #prune(): void {
     for (const [path, { inode, handle }] of this.#held) {
       if (statSync(path, { throwIfNoEntry: false })?.ino === inode) continue;

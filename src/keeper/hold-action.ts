@@ -1,7 +1,8 @@
 /**
- * Decides when the keeper holds (freezes) guests on its own (docs/internals/fencing.md, "A missing agent"). Protected
- * guests that still run at the fence time are killed, and an agent that has crashed, hangs or is still starting pauses
- * none. The keeper does not try to find out why a guest still runs, and holds every one shortly before the lease expires.
+ * Decides when the keeper holds (freezes) guests on its own (docs/internals/fencing.md, "A missing agent").
+ * Protected guests that still run at the fence time are killed, and an agent that has crashed, hangs or is
+ * still starting pauses none. The keeper does not try to find out why a guest still runs, and holds every one
+ * shortly before the lease expires.
  */
 import type { FenceLease, FenceProcess } from './fence-action.ts';
 
@@ -15,9 +16,9 @@ export interface HoldActions {
 const earliest_share = 0.75;
 
 /**
- * Guests are held one grace period before the lease expires. They would be killed half a period after it, so the kernel
- * has one and a half periods to freeze them. A grace period that is long beside the lease must not pause guests between
- * two renewals, so they are held later then.
+ * Guests are held one grace period before the lease expires. They would be killed half a period after it, so
+ * the kernel has one and a half periods to freeze them. A grace period that is long beside the lease must not
+ * pause guests between two renewals, so they are held later then.
  * @param leased_ms when the keeper accepted this lease
  */
 export function holdAtMs(lease: FenceLease, leased_ms: number): number {

@@ -1,7 +1,7 @@
 /**
- * The agent's end of the pipe to its keeper. Messages leave in the order of the calls, so that a spawn or a lease is
- * judged by what was known when it was asked for. Every request ends with an answer, a timeout or the closing of the
- * pipe.
+ * The agent's end of the pipe to its keeper. Messages leave in the order of the calls, so that a spawn or a
+ * lease is judged by what was known when it was asked for. Every request ends with an answer, a timeout or
+ * the closing of the pipe.
  */
 import type { Duplex } from 'node:stream';
 import { DriverError } from '../drivers/types.ts';

@@ -1,6 +1,6 @@
 /**
- * The agent's client of its keeper, the supervisor process that fences the guests when the host's lease expires. An
- * agent whose keeper is gone must exit (`onClosed`), because nothing would enforce its lease.
+ * The agent's client of its keeper, the supervisor process that fences the guests when the host's lease
+ * expires. An agent whose keeper is gone must exit (`onClosed`), because nothing would enforce its lease.
  */
 
 import { Socket } from 'node:net';
@@ -25,56 +25,77 @@ export interface KeeperClient extends ProcessKeeper {
   readonly is_outdated?: boolean;
   readonly watchdog: Welcome['watchdog'];
   readonly fence_test: Welcome['fence_test'];
-  /** The ownership epochs of guests that the keeper has given up for failover, and refuses to start in this boot. */
+  /**
+   * The ownership epochs of guests that the keeper has given up for failover, and refuses to start in this
+   * boot.
+   */
   readonly released: Welcome['released'];
   readonly armed: boolean;
-  /** The processes that earlier agents had left when this one connected: guests, and others such as the disk gate. */
+  /**
+   * The processes that earlier agents had left when this one connected: guests, and others such as the disk
+   * gate.
+   */
   readonly processes_at_start: readonly KeptProcess[];
   /**
-   * Tells the keeper when the lease expires on the boot-time clock, and the grace period for fencing after that. The
-   * keeper accepts an earlier deadline than its current one only with `reset`.
+   * Tells the keeper when the lease expires on the boot-time clock, and the grace period for fencing after
+   * that. The keeper accepts an earlier deadline than its current one only with `reset`.
    */
   setLease(deadline_ms: number, guard_slack_ms: number, reset: boolean): void;
   /**
-   * Tells the keeper that this host may hold the master IP until the deadline. The agent may add the address only after
-   * this resolves, when the keeper has saved it and no removal is under way. A deadline of 0 means that the agent no
-   * longer leads and has removed the address.
+   * Tells the keeper that this host may hold the master IP until the deadline. The agent may add the address
+   * only after this resolves, when the keeper has saved it and no removal is under way. A deadline of 0 means
+   * that the agent no longer leads and has removed the address.
    */
   setMaster(deadline_ms: number, params: MasterIpParams | null): Promise<void>;
   /**
-   * Extends the deadline of `setMaster` without waiting. If the address is already removed, `onMasterDropped` says so.
+   * Extends the deadline of `setMaster` without waiting. If the address is already removed, `onMasterDropped`
+   * says so.
    */
   extendMaster(deadline_ms: number, params: MasterIpParams): void;
   /**
-   * Tells the keeper whether the guest is proven to be paused. A call with `false` must resolve before the guest is
-   * resumed. Otherwise the keeper could freeze a running guest as if it were paused, and thawing would let it run.
+   * Tells the keeper whether the guest is proven to be paused. A call with `false` must resolve before the
+   * guest is resumed. Otherwise the keeper could freeze a running guest as if it were paused, and thawing
+   * would let it run.
    */
   setPaused(name: string, proven: boolean): Promise<void>;
   /**
-   * Makes the keeper kill this child of the agent, and its future children, when the agent or keeper dies, or the lease
-   * expires while fencing is on. Rejects without a valid lease.
+   * Makes the keeper kill this child of the agent, and its future children, when the agent or keeper dies, or
+   * the lease expires while fencing is on. Rejects without a valid lease.
    */
   adopt(pid: number): Promise<void>;
   /**
-   * Freezes a guest that the hypervisor cannot pause reliably. Resolves when none of its processes can run its own
-   * code.
+   * Freezes a guest that the hypervisor cannot pause reliably. Resolves when none of its processes can run
+   * its own code.
    */
   hold(name: string, fenced_io?: boolean): Promise<void>;
   /** Thaws a guest that `hold` froze. Returns false if it was not held, and rejects without a valid lease. */
   letGo(name: string): Promise<boolean>;
-  /** Turns fencing on or off. Turn it on only under a valid lease, or the keeper kills HA-managed guests at once. */
+  /**
+   * Turns fencing on or off. Turn it on only under a valid lease, or the keeper kills HA-managed guests at
+   * once.
+   */
   setArmed(armed: boolean): Promise<void>;
-  /** Tells the keeper this node's UUID, and the URLs at which to report killed guests if this agent is gone. */
+  /**
+   * Tells the keeper this node's UUID, and the URLs at which to report killed guests if this agent is gone.
+   */
   setPeers(node: string, urls: readonly string[]): void;
-  /** Raises the boot number for the next agent. Rejects while there are guests, and if the keeper is too old. */
+  /**
+   * Raises the boot number for the next agent. Rejects while there are guests, and if the keeper is too old.
+   */
   raiseBoot(above: number): Promise<void>;
-  /** Lets the watchdog reset this host, so it never resolves. Rejects if the test is refused or no reset happens. */
+  /**
+   * Lets the watchdog reset this host, so it never resolves. Rejects if the test is refused or no reset
+   * happens.
+   */
   fenceTest(): Promise<void>;
   onFenced(handler: (fenced: Fenced) => void): void;
   onThawed(handler: (names: readonly string[]) => void): void;
   /** The keeper has removed the master IP on its own. An agent that still leads must add it again. */
   onMasterDropped(handler: (params: MasterIpParams, error: string) => void): void;
-  /** The pipe to the keeper has closed, so the agent must exit. The keeper, or the next one, removes the master IP. */
+  /**
+   * The pipe to the keeper has closed, so the agent must exit. The keeper, or the next one, removes the
+   * master IP.
+   */
   onClosed(handler: (reason: string) => void): void;
   close(): void;
 }
@@ -91,12 +112,16 @@ export interface KeeperConnection {
 }
 
 /**
- * The idle time before a heartbeat is sent. Any message serves as one, so this is longer than the usual interval of
- * lease messages. It is shorter than `quiet_ms`, after which the keeper considers a heartbeat overdue.
+ * The idle time before a heartbeat is sent. Any message serves as one, so this is longer than the usual
+ * interval of lease messages. It is shorter than `quiet_ms`, after which the keeper considers a heartbeat
+ * overdue.
  */
 const default_beat_ms = 1_400;
 const request_timeout_ms = 30_000;
-/** A `sync` waits for any removal of the master IP. One attempt may take 30 s, and the check after it another 30 s. */
+/**
+ * A `sync` waits for any removal of the master IP. One attempt may take 30 s, and the check after it another
+ * 30 s.
+ */
 const sync_timeout_ms = 70_000;
 /** This is more than twice the longest watchdog timeout, which is how long a failing test takes. */
 const fence_test_timeout_ms = 150_000;
@@ -109,7 +134,10 @@ class KeeperEvents {
   readonly dropped: ((params: MasterIpParams, error: string) => void)[] = [];
   released: Welcome['released'] = {};
   readonly #exit: ExitHandler[] = [];
-  /** Exits are kept until there is a listener, because a missed one would leave a guest believed to be running. */
+  /**
+   * Exits are kept until there is a listener, because a missed one would leave a guest believed to be
+   * running.
+   */
   readonly #early_exits: Parameters<ExitHandler>[0][] = [];
 
   onExit(handler: ExitHandler): void {
@@ -147,7 +175,10 @@ class KeeperEvents {
   }
 }
 
-/** Greets the keeper on the given descriptor (SKEIN_KEEPER_FD). @throws Error when it does not answer in time. */
+/**
+ * Greets the keeper on the given descriptor (SKEIN_KEEPER_FD).
+ * @throws Error when it does not answer in time.
+ */
 export async function connectKeeper(connection: KeeperConnection): Promise<KeeperClient> {
   const { stream: end, beat_ms = default_beat_ms, welcome_timeout_ms = 10_000 } = connection;
   const stream = typeof end === 'number' ? new Socket({ fd: end, readable: true, writable: true }) : end;
@@ -180,8 +211,8 @@ function createClient(
     channel.request(build, timeout_ms);
   const sync = () => request((id) => ({ type: 'sync', id }), sync_timeout_ms).then(() => undefined);
 
-  // A keeper of revision 1 neither resets its guests' OOM scores nor moves kernel threads out of their cgroups before a
-  // freeze, so the agent does both.
+  // A keeper of revision 1 neither resets its guests' OOM scores nor moves kernel threads out of their
+  // cgroups before a freeze, so the agent does both.
   const revision = welcome.revision ?? 1;
   if (revision === 1) for (const { pid } of welcome.processes) dropOomProtection(pid);
   function beforeFreeze(name: string): void {
@@ -189,7 +220,8 @@ function createClient(
     try {
       prepareFreeze(data_dir, name);
     } catch {
-      // The keeper must be asked all the same. If it then cannot prove the guest frozen, it kills it and logs that.
+      // The keeper must be asked all the same. If it then cannot prove the guest frozen, it kills it and logs
+      // that.
     }
   }
 
@@ -250,8 +282,8 @@ function createClient(
     setPaused(name, proven) {
       if (proven) beforeFreeze(name);
       send({ type: 'paused', name, proven });
-      // The keeper handles messages in order, so any reply shows that `paused` has taken effect. A `sync` would also
-      // wait for the master IP.
+      // The keeper handles messages in order, so any reply shows that `paused` has taken effect. A `sync`
+      // would also wait for the master IP.
       return request((id) => ({ type: 'list', id })).then(() => undefined);
     },
     adopt: (pid) => add((id) => ({ type: 'adopt', id, pid })).then(() => undefined),

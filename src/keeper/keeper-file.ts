@@ -1,9 +1,9 @@
 /**
- * Reads and writes `keeper.json`, the state that must survive the keeper's death. Each change is written to a new file,
- * synced and renamed, and the directory is synced, before the change is announced.
+ * Reads and writes `keeper.json`, the state that must survive the keeper's death. Each change is written to a
+ * new file, synced and renamed, and the directory is synced, before the change is announced.
  *
- * An unreadable file stops the keeper. Guests are owned by one numbered boot of a host, so a guessed boot number that
- * is too low could revive an old ownership and let a guest run twice.
+ * An unreadable file stops the keeper. Guests are owned by one numbered boot of a host, so a guessed boot
+ * number that is too low could revive an old ownership and let a guest run twice.
  */
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
@@ -18,7 +18,10 @@ export interface KeeperFile {
   readonly boot_id: string;
   /** The master address that this host may hold; null when it certainly does not. */
   readonly master: MasterIpParams | null;
-  /** The ownership epochs of guests that were given up for failover in this boot. It is absent if there are none. */
+  /**
+   * The ownership epochs of guests that were given up for failover in this boot. It is absent if there are
+   * none.
+   */
   readonly released?: Released;
 }
 
@@ -61,8 +64,8 @@ export function writeKeeperFile(path: string, file: KeeperFile): void {
 }
 
 /**
- * Writes the file without blocking. A sync on a busy disk takes seconds, and the watchdog would reset the host if the
- * keeper were blocked for that long. Calls must not overlap.
+ * Writes the file without blocking. A sync on a busy disk takes seconds, and the watchdog would reset the
+ * host if the keeper were blocked for that long. Calls must not overlap.
  */
 export function saveKeeperFile(path: string, file: KeeperFile): Promise<void> {
   return withReserve(path, () => replaceFile(path, file));
@@ -86,7 +89,9 @@ async function replaceFile(path: string, file: KeeperFile): Promise<void> {
   }
 }
 
-/** Writes a small JSON file atomically and durably. It blocks, so do not use it while guests may need fencing. */
+/**
+ * Writes a small JSON file atomically and durably. It blocks, so do not use it while guests may need fencing.
+ */
 export function writeWhole(path: string, value: object): void {
   const temporary = `${path}.new`;
   const fd = openSync(temporary, 'w', 0o600);
@@ -126,7 +131,9 @@ export function withRaisedBoot<File extends Pick<KeeperFile, 'boot' | 'released'
   return { ...file, boot, released: {} };
 }
 
-/** Opens the file for this boot: the number rises exactly when the boot id changed. Durable when it returns. */
+/**
+ * Opens the file for this boot: the number rises exactly when the boot id changed. Durable when it returns.
+ */
 export function beginBoot(
   data_dir: string,
   boot_id: string,

@@ -1,9 +1,9 @@
 /**
  * Allows only one keeper for each data directory, because two would not know of each other's guests.
  *
- * The lock file holds the pid, the process's start time and the kernel's boot id, so that a stale file never blocks a
- * new keeper. The start time detects a reused pid. The boot id is needed because a host may give out the same pid at
- * the same moment of every boot.
+ * The lock file holds the pid, the process's start time and the kernel's boot id, so that a stale file never
+ * blocks a new keeper. The start time detects a reused pid. The boot id is needed because a host may give out
+ * the same pid at the same moment of every boot.
  */
 import { linkSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { readBootId } from './boot-clock.ts';
@@ -43,8 +43,8 @@ export function takeKeeperLock(path: string): () => void {
 }
 
 /**
- * Another keeper may have replaced the stale file since it was read, so it is compared and removed under a second lock.
- * If a keeper dies while it holds that lock, the next one removes it in the same way.
+ * Another keeper may have replaced the stale file since it was read, so it is compared and removed under a
+ * second lock. If a keeper dies while it holds that lock, the next one removes it in the same way.
  */
 function removeStale(path: string, holder: string): void {
   const unlock = takeKeeperLock(`${path}.removal`);

@@ -1,13 +1,14 @@
 /**
- * The messages on the pipe between the agent and the keeper, one JSON object per line. The keeper is the parent of the
- * agent and of the guests. When the host's lease expires, it fences (freezes or kills) the protected guests, unless
- * fencing is turned off.
+ * The messages on the pipe between the agent and the keeper, one JSON object per line. The keeper is the
+ * parent of the agent and of the guests. When the host's lease expires, it fences (freezes or kills) the
+ * protected guests, unless fencing is turned off.
  *
- * To hold a guest is to freeze it until the agent asks to thaw it. A release is the keeper's promise that a guest is
- * gone and will not start here again under the same ownership epoch, so that it can fail over at once.
+ * To hold a guest is to freeze it until the agent asks to thaw it. A release is the keeper's promise that a
+ * guest is gone and will not start here again under the same ownership epoch, so that it can fail over at
+ * once.
  *
- * Deadlines are milliseconds on the host's boot-time clock, which includes suspended time. They are never durations
- * from receipt, so a delayed message extends nothing.
+ * Deadlines are milliseconds on the host's boot-time clock, which includes suspended time. They are never
+ * durations from receipt, so a delayed message extends nothing.
  */
 
 import type { MasterIpParams } from '../drivers/master-ip/types.ts';
@@ -18,9 +19,10 @@ import type { WatchdogFacts } from './watchdog-device.ts';
 
 export const keeper_protocol_version = 1;
 /**
- * Rises when keepers learn something that an older one, which outlives an upgrade, cannot do. 2: it moves kernel threads out
- * of a guest's cgroup, resets the OOM score of guests, keeps them in its unit, and can use an IPMI watchdog.
- * 3: it holds the guests during a slow reload. 4: it holds them whenever the agent is missing.
+ * Rises when keepers learn something that an older one, which outlives an upgrade, cannot do. 2: it moves
+ * kernel threads out of a guest's cgroup, resets the OOM score of guests, keeps them in its unit, and can use
+ * an IPMI watchdog. 3: it holds the guests during a slow reload. 4: it holds them whenever the agent is
+ * missing.
  */
 export const keeper_revision = 4;
 
@@ -29,8 +31,9 @@ export type ToKeeper =
   /** With `thaws`, the agent declares that it also thaws guests that the keeper holds after this greeting. */
   | { readonly type: 'hello'; readonly v: number; readonly pid: number; readonly thaws?: true }
   /**
-   * Sets the lease's deadline and the grace period for fencing after it. The deadline is the time at which the last
-   * granted renewal was sent, plus the lease's length. An earlier deadline than before is accepted only with `reset`.
+   * Sets the lease's deadline and the grace period for fencing after it. The deadline is the time at which
+   * the last granted renewal was sent, plus the lease's length. An earlier deadline than before is accepted
+   * only with `reset`.
    */
   | {
       readonly type: 'lease';
@@ -39,16 +42,16 @@ export type ToKeeper =
       readonly reset: boolean;
     }
   /**
-   * The keeper removes the master IP when this deadline passes or the agent dies. A deadline of 0 means that this node
-   * does not lead and no longer has the address, so the keeper only forgets it.
+   * The keeper removes the master IP when this deadline passes or the agent dies. A deadline of 0 means that
+   * this node does not lead and no longer has the address, so the keeper only forgets it.
    */
   | { readonly type: 'master'; readonly deadline_ms: number; readonly params: MasterIpParams | null }
   | { readonly type: 'spawn'; readonly id: number; readonly spec: ProcessSpec }
   | { readonly type: 'kill'; readonly id: number; readonly name: string; readonly timeout_ms: number }
   | { readonly type: 'list'; readonly id: number }
   /**
-   * Gives or withdraws the agent's proof that the guest is stopped: the hypervisor has paused it and drained its I/O,
-   * or it is the source of a post-copy migration.
+   * Gives or withdraws the agent's proof that the guest is stopped: the hypervisor has paused it and drained
+   * its I/O, or it is the source of a post-copy migration.
    */
   | { readonly type: 'paused'; readonly name: string; readonly proven: boolean }
   /** A heartbeat. The keeper kills and restarts an agent that sends no message for too long. */
@@ -63,7 +66,10 @@ export type FromKeeper =
       readonly revision?: number;
       /** The keeper can fence Xen domains. An older keeper would ignore `ProcessSpec.domain`. */
       readonly domains?: true;
-      /** The boot number. It rises when the kernel's boot id changes or with `raise-boot`, and is on disk before it is sent. */
+      /**
+       * The boot number. It rises when the kernel's boot id changes or with `raise-boot`, and is on disk
+       * before it is sent.
+       */
       readonly boot: number;
       readonly boot_id: string;
       readonly processes: readonly KeptProcess[];
@@ -94,16 +100,16 @@ export type FromKeeper =
       readonly killed?: 'keeper' | number;
     }
   /**
-   * The keeper froze or killed protected processes because the lease ran out, or killed a frozen one whose proof of a
-   * pause was withdrawn.
+   * The keeper froze or killed protected processes because the lease ran out, or killed a frozen one whose
+   * proof of a pause was withdrawn.
    */
   | { readonly type: 'fenced'; readonly frozen: readonly string[]; readonly killed: readonly string[] }
   | { readonly type: 'thawed'; readonly names: readonly string[] };
 
 /**
- * A barrier. It is answered once the keeper has read all earlier lines, saved the master IP's record, and finished any
- * removal of that address. The record must be on disk before the address is added. It does not wait for other requests,
- * such as `spawn` or `kill`.
+ * A barrier. It is answered once the keeper has read all earlier lines, saved the master IP's record, and
+ * finished any removal of that address. The record must be on disk before the address is added. It does not
+ * wait for other requests, such as `spawn` or `kill`.
  */
 export type SyncRequest = { readonly type: 'sync'; readonly id: number };
 
@@ -125,16 +131,16 @@ export type PeersLine = { readonly type: 'peers'; readonly node: string; readonl
 export type ArmRequest = { readonly type: 'arm'; readonly id: number; readonly armed: boolean };
 
 /**
- * Freezes a guest until `let-go`, for example while the agent starts, or because pausing would wait for a write to an
- * unreachable replica. The reply comes when none of the guest's processes is executing.
+ * Freezes a guest until `let-go`, for example while the agent starts, or because pausing would wait for a
+ * write to an unreachable replica. The reply comes when none of the guest's processes is executing.
  */
 export type HoldRequest = {
   readonly type: 'hold';
   readonly id: number;
   readonly name: string;
   /**
-   * The guest's storage prevents its pending writes from reaching the next owner's disks, so threads that wait for them
-   * need not be frozen.
+   * The guest's storage prevents its pending writes from reaching the next owner's disks, so threads that
+   * wait for them need not be frozen.
    */
   readonly fenced_io?: boolean;
 };
@@ -143,15 +149,15 @@ export type HoldRequest = {
 export type LetGoRequest = { readonly type: 'let-go'; readonly id: number; readonly name: string };
 
 /**
- * Asks the keeper to fence a job step's program like a guest, which needs a valid lease. The program does nothing until
- * the reply has come.
+ * Asks the keeper to fence a job step's program like a guest, which needs a valid lease. The program does
+ * nothing until the reply has come.
  */
 export type AdoptRequest = { readonly type: 'adopt'; readonly id: number; readonly pid: number };
 
 /**
- * Gives this boot a number above `above` and above its present one, because the data directory has gone back in time.
- * It is refused while there are guests, because a higher number proves to the cluster that they are gone. The reply
- * comes when the number is on disk. The agent must then restart.
+ * Gives this boot a number above `above` and above its present one, because the data directory has gone back
+ * in time. It is refused while there are guests, because a higher number proves to the cluster that they are
+ * gone. The reply comes when the number is on disk. The agent must then restart.
  */
 export type RaiseBootRequest = { readonly type: 'raise-boot'; readonly id: number; readonly above: number };
 

@@ -1,12 +1,13 @@
 /**
- * The keeper supervises the agent and the guests, and enforces the deadlines of the host's lease and of the master IP.
- * It holds (freezes) the protected guests that still run shortly before the lease expires, so that a missing agent does
- * not kill them. Shortly after the lease expires, it fences (freezes or kills) every protected process, whatever the agent does,
- * unless HA is disarmed. It checks the lease before it handles any message, and must never wait for the agent.
+ * The keeper supervises the agent and the guests, and enforces the deadlines of the host's lease and of the
+ * master IP. It holds (freezes) the protected guests that still run shortly before the lease expires, so that
+ * a missing agent does not kill them. Shortly after the lease expires, it fences (freezes or kills) every
+ * protected process, whatever the agent does, unless HA is disarmed. It checks the lease before it handles
+ * any message, and must never wait for the agent.
  *
- * A guest's tag is `uuid:epoch`, which names one ownership of an instance. A release is the keeper's signed promise
- * that the guest is gone and that its tag will not start here again. It lets other nodes start the instance without
- * waiting for the failover timeout.
+ * A guest's tag is `uuid:epoch`, which names one ownership of an instance. A release is the keeper's signed
+ * promise that the guest is gone and that its tag will not start here again. It lets other nodes start the
+ * instance without waiting for the failover timeout.
  */
 import { dirname } from 'node:path';
 import type { MasterIpDriver } from '../drivers/master-ip/types.ts';
@@ -55,11 +56,13 @@ export interface KeeperOptions {
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
 }
 
-/** The limit on exits that are queued while no agent is connected. The list in `welcome` reveals any others. */
+/**
+ * The limit on exits that are queued while no agent is connected. The list in `welcome` reveals any others.
+ */
 const max_kept_exits = 1000;
 /**
- * The longest time between checks while a deadline for fencing or for the master IP is ahead. Timers stop while the
- * host is suspended, but deadlines still pass.
+ * The longest time between checks while a deadline for fencing or for the master IP is ahead. Timers stop
+ * while the host is suspended, but deadlines still pass.
  */
 const guarded_poll_ms = 1000;
 const idle_poll_ms = 5000;
@@ -68,11 +71,14 @@ const stalled_ms = 2000;
 const agent_stop_timeout_ms = 10_000;
 const end_timeout_ms = 5000;
 /**
- * How long a shutdown waits for a killed guest to exit. Freeing a large guest's memory is slow, and the watchdog resets
- * the host if a protected guest remains.
+ * How long a shutdown waits for a killed guest to exit. Freeing a large guest's memory is slow, and the
+ * watchdog resets the host if a protected guest remains.
  */
 const last_kill_timeout_ms = 20_000;
-/** How long a shutdown tries to deliver its release. If this host was the leader, an election must finish first. */
+/**
+ * How long a shutdown tries to deliver its release. If this host was the leader, an election must finish
+ * first.
+ */
 const last_release_timeout_ms = 10_000;
 
 export class Keeper {
@@ -82,7 +88,10 @@ export class Keeper {
   readonly #agent: AgentProcess;
   readonly #master: MasterGuard;
   readonly #watchdog: Watchdog;
-  /** It is false while an agent of release 0.1.0 is connected, which would never thaw a guest that is held from now on. */
+  /**
+   * It is false while an agent of release 0.1.0 is connected, which would never thaw a guest that is held
+   * from now on.
+   */
   #agent_thaws = true;
   /** When a lease message was last accepted. */
   #leased_ms = 0;
@@ -94,7 +103,10 @@ export class Keeper {
   #lease: FenceLease = no_lease;
   #connected = false;
   #exits: ProcessExit[] = [];
-  /** Maps each process whose freeze the kernel has not confirmed yet to the time at which it is killed instead. */
+  /**
+   * Maps each process whose freeze the kernel has not confirmed yet to the time at which it is killed
+   * instead.
+   */
   readonly #unproven = new Map<string, number>();
   #timer: NodeJS.Timeout | null = null;
   #planned_ms: number | null = null;
@@ -104,8 +116,8 @@ export class Keeper {
    */
   readonly #given_up = new Set<string>();
   /**
-   * The tags of guests from `#given_up` that exited without a responsive agent. A tag is removed when its release
-   * begins, even if that then fails.
+   * The tags of guests from `#given_up` that exited without a responsive agent. A tag is removed when its
+   * release begins, even if that then fails.
    */
   readonly #gone: string[] = [];
   #is_sending_release = false;
@@ -175,7 +187,8 @@ export class Keeper {
   }
 
   /**
-   * Restarts the agent, for example after an upgrade. Protected guests are paused if the new agent is slow to start.
+   * Restarts the agent, for example after an upgrade. Protected guests are paused if the new agent is slow to
+   * start.
    */
   renewAgent(): void {
     if (this.#ending) return;
@@ -184,8 +197,8 @@ export class Keeper {
   }
 
   /**
-   * Stops the agent, removes the master IP, and kills the guests, which would die with the keeper anyway. It then
-   * releases the protected guests, so that other nodes can start them at once.
+   * Stops the agent, removes the master IP, and kills the guests, which would die with the keeper anyway. It
+   * then releases the protected guests, so that other nodes can start them at once.
    */
   async end(): Promise<void> {
     if (this.#ending) return;
@@ -203,7 +216,8 @@ export class Keeper {
           .catch((error: Error) => this.#options.log('cannot stop a process', { error: error.message })),
       ),
     );
-    // This stops the watchdog, unless a protected process has survived. In that case the watchdog resets the host.
+    // This stops the watchdog, unless a protected process has survived. In that case the watchdog resets the
+    // host.
     this.#watchdog.tend();
     const guarded = left.filter(isGuardedGuest).map(({ tag }) => tag);
     if (guarded.length > 0 && this.#peers.urls.length > 0)
@@ -271,8 +285,8 @@ export class Keeper {
   }
 
   /**
-   * Freezes the protected guests that still run shortly before the lease expires, so that they are not killed. Returns
-   * the time of the next check, which is before fencing is due, or null if none is needed.
+   * Freezes the protected guests that still run shortly before the lease expires, so that they are not
+   * killed. Returns the time of the next check, which is before fencing is due, or null if none is needed.
    */
   #holdGuests(now_ms: number): number | null {
     if (!this.#armed || !this.#agent_thaws) return null;
@@ -298,7 +312,10 @@ export class Keeper {
     this.#table.killNow(name);
   }
 
-  /** Saves the release of these tags to disk and returns it. Tags that were started again meanwhile are left out. */
+  /**
+   * Saves the release of these tags to disk and returns it. Tags that were started again meanwhile are left
+   * out.
+   */
   async #release(tags: readonly string[]): Promise<Release> {
     const present = new Set(this.#table.list().map(({ tag }) => tag));
     const over = tags.filter((tag) => !present.has(tag));
@@ -313,7 +330,8 @@ export class Keeper {
     } finally {
       for (const tag of over) this.#releasing_tags.delete(tag);
     }
-    // Without this message, an agent that recovers from a hang would keep trying to start the released epochs.
+    // Without this message, an agent that recovers from a hang would keep trying to start the released
+    // epochs.
     this.#agent.send({ type: 'released', released: this.#file.released ?? {} });
     return { node: this.#peers.node, boot: this.#file.boot, epochs: gone };
   }
@@ -563,8 +581,8 @@ export class Keeper {
 }
 
 /**
- * Excludes the programs of job steps, which have no tag. They have no epoch to release, and die with their agent, so a
- * quick restart of the agent does not help them.
+ * Excludes the programs of job steps, which have no tag. They have no epoch to release, and die with their
+ * agent, so a quick restart of the agent does not help them.
  */
 function isGuardedGuest(process: KeptProcess): boolean {
   return process.protected && process.tag !== '';

@@ -1,10 +1,11 @@
 /**
  * Starts a guest's process so that it dies with the keeper, which must be there to fence it. `setpriv` sets a
- * parent-death signal. A shell then checks that the keeper was still alive at that point, joins the guest's cgroup,
- * drops the keeper's protection from the OOM killer, and executes the guest's program.
+ * parent-death signal. A shell then checks that the keeper was still alive at that point, joins the guest's
+ * cgroup, drops the keeper's protection from the OOM killer, and executes the guest's program.
  *
- * The parent-death signal survives these execs, because none of them changes privileges. A sandbox, which does change
- * them, sets the signal again. Any other program that changes them loses the signal (see `isUntied`).
+ * The parent-death signal survives these execs, because none of them changes privileges. A sandbox, which
+ * does change them, sets the signal again. Any other program that changes them loses the signal (see
+ * `isUntied`).
  */
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -14,8 +15,8 @@ import { commandLine } from './proc-stat.ts';
 const script_name = 'skein-launch';
 
 /**
- * Nothing variable is inserted into this script. $1 is the keeper's pid, $2 is the path of `cgroup.procs` or empty, and
- * the other arguments are the guest's command.
+ * Nothing variable is inserted into this script. $1 is the keeper's pid, $2 is the path of `cgroup.procs` or
+ * empty, and the other arguments are the guest's command.
  */
 const script = `${launch_marker}[ "$PPID" = "$1" ] || exit 125
 if [ -n "$2" ]; then echo 0 > "$2" || exit 125; fi
@@ -68,9 +69,10 @@ export function isLaunched(pid: number): boolean {
 const at_secure = 23n;
 
 /**
- * Whether the last exec of the process has cleared its parent-death signal, so that it would outlive the keeper. Only a
- * process itself can read that signal, so this reads the kernel's reason to clear it: set-user-ID, set-group-ID, file
- * capabilities, or a security module. It returns false if the process is gone.
+ * Whether the last exec of the process has cleared its parent-death signal, so that it would outlive the
+ * keeper. Only a process itself can read that signal, so this reads the kernel's reason to clear it:
+ * set-user-ID, set-group-ID, file capabilities, or a security module. It returns false if the process is
+ * gone.
  */
 export function isUntied(pid: number): boolean {
   try {
@@ -78,7 +80,8 @@ export function isUntied(pid: number): boolean {
     return words.some((key, at) => at % 2 === 0 && key === at_secure && words[at + 1] !== 0n);
   } catch (error) {
     if (!['ENOENT', 'ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
-    // If the process is alive but its auxiliary vector is unreadable, its privileges differ from the keeper's.
+    // If the process is alive but its auxiliary vector is unreadable, its privileges differ from the
+    // keeper's.
     return isLaunched(pid);
   }
 }

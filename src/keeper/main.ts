@@ -1,9 +1,10 @@
 /**
  * The entry point of `skeind`: keeper --data DIR --run DIR -- AGENT_ARGV...
  *
- * The keeper is the parent of the agent and of the guests. On SIGTERM it gives the agent 10 s to stop, removes the
- * master IP and kills the guests, which must not outlive it. On SIGHUP it restarts the agent from the installed files,
- * and the guests keep running, unless a slow restart forces it to pause the HA-managed ones.
+ * The keeper is the parent of the agent and of the guests. On SIGTERM it gives the agent 10 s to stop,
+ * removes the master IP and kills the guests, which must not outlive it. On SIGHUP it restarts the agent from
+ * the installed files, and the guests keep running, unless a slow restart forces it to pause the HA-managed
+ * ones.
  */
 import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -69,8 +70,8 @@ function watchdogSeconds(env: NodeJS.ProcessEnv): number {
 }
 
 /**
- * Kills the processes that an earlier keeper left behind. If some survive and that keeper's watchdog is still running,
- * this throws, so that the watchdog is not taken over and resets the host.
+ * Kills the processes that an earlier keeper left behind. If some survive and that keeper's watchdog is still
+ * running, this throws, so that the watchdog is not taken over and resets the host.
  */
 function sweepLeftovers(freezer: Freezer, watchdog_runs: boolean): number {
   const swept = sweepGroups(freezer);
@@ -99,7 +100,8 @@ async function run({ data_dir, run_dir, agent_argv }: Arguments): Promise<void> 
   const path = process.env['SKEIN_WATCHDOG'] || '/dev/watchdog';
   const swept = sweepLeftovers(freezer, isLeftRunning(path));
   const cpusets = enableCpusets(freezer);
-  // Leftover Xen domains must be destroyed first, because `findWatchdog` stops the watchdog that would fence them.
+  // Leftover Xen domains must be destroyed first, because `findWatchdog` stops the watchdog that would fence
+  // them.
   await new DomainRecords(data_dir, boot.file.boot).sweep(log);
   const watchdog = findWatchdog(path, watchdogSeconds(process.env));
   log('keeper started', {

@@ -1,7 +1,8 @@
 /**
- * Ensures that a host that no longer leads the cluster gives up the master IP. The address is recorded on disk before
- * the agent may add it. The keeper removes it when its deadline passes or the agent is gone, and retries until that
- * succeeds. If the keeper dies, the next keeper finds the record and removes the address. The keeper never adds it.
+ * Ensures that a host that no longer leads the cluster gives up the master IP. The address is recorded on
+ * disk before the agent may add it. The keeper removes it when its deadline passes or the agent is gone, and
+ * retries until that succeeds. If the keeper dies, the next keeper finds the record and removes the address.
+ * The keeper never adds it.
  */
 import type { MasterIpDriver, MasterIpParams } from '../drivers/master-ip/types.ts';
 import { sleep } from '../runtime/sleep.ts';
@@ -27,13 +28,16 @@ const last_retry_ms = 10_000;
 export class MasterGuard {
   readonly #options: MasterGuardOptions;
   #params: MasterIpParams | null;
-  /** The address that is recorded, or being recorded, for the next keeper. It is undefined after a failed write. */
+  /**
+   * The address that is recorded, or being recorded, for the next keeper. It is undefined after a failed
+   * write.
+   */
   #recorded: MasterIpParams | null | undefined;
   /** Resolves when all writes of the record so far have succeeded or failed. */
   #recording: Promise<unknown> = Promise.resolve();
   /**
-   * Why the address from the last call of `set` must not be added: it could not be recorded, or its deadline is too far
-   * away. Otherwise it is empty.
+   * Why the address from the last call of `set` must not be added: it could not be recorded, or its deadline
+   * is too far away. Otherwise it is empty.
    */
   #refusal = '';
   #deadline_ms = 0;
@@ -47,12 +51,16 @@ export class MasterGuard {
     this.#recorded = held;
   }
 
-  /** Allows the address until `deadline_ms`. A deadline of 0 or null parameters mean that the agent has removed it. */
+  /**
+   * Allows the address until `deadline_ms`. A deadline of 0 or null parameters mean that the agent has
+   * removed it.
+   */
   set(deadline_ms: number, params: MasterIpParams | null): void {
     this.#refusal = '';
     if (params === null || deadline_ms === 0) {
       this.#deadline_ms = 0;
-      // A removal that is under way clears the record itself. Until it ends, the address may still be present.
+      // A removal that is under way clears the record itself. Until it ends, the address may still be
+      // present.
       if (this.#removing === null) this.#forget();
       return;
     }
@@ -90,8 +98,8 @@ export class MasterGuard {
   }
 
   /**
-   * Waits for all removals and writes. Rejects if the address was refused or could not be recorded: the agent must then
-   * not add it.
+   * Waits for all removals and writes. Rejects if the address was refused or could not be recorded: the agent
+   * must then not add it.
    */
   async settled(): Promise<void> {
     // A write may begin during the wait for a removal, and the other way round.
@@ -109,8 +117,8 @@ export class MasterGuard {
   }
 
   /**
-   * Writes the record in the background. A slow disk must not block the keeper, and a failed write must not crash it,
-   * because the guests would die with it.
+   * Writes the record in the background. A slow disk must not block the keeper, and a failed write must not
+   * crash it, because the guests would die with it.
    */
   #record(params: MasterIpParams | null): void {
     if (this.#recorded !== undefined && isSame(params, this.#recorded)) return;
@@ -129,7 +137,10 @@ export class MasterGuard {
     this.#recording = Promise.all([this.#recording, recording]);
   }
 
-  /** Clears the record. A failure is harmless, because the next keeper then only removes the address once more. */
+  /**
+   * Clears the record. A failure is harmless, because the next keeper then only removes the address once
+   * more.
+   */
   #forget(): void {
     this.#params = null;
     this.#record(null);
@@ -150,8 +161,8 @@ export class MasterGuard {
       if (error !== '')
         this.#options.log('error while removing the master IP', { ip: params.ip, gone, error });
       if (gone) {
-        // If the agent has called `set` again meanwhile, the record stays, because the agent is about to add the
-        // address.
+        // If the agent has called `set` again meanwhile, the record stays, because the agent is about to add
+        // the address.
         if (this.#params === params && this.#deadline_ms <= this.#options.now_ms()) this.#forget();
         this.#options.onDropped(params, error);
         return;

@@ -1,6 +1,6 @@
 /**
- * Validates the agent's messages. It uses no schema library, because the keeper must stay small. An invalid message
- * changes nothing, and the error says what is wrong with it.
+ * Validates the agent's messages. It uses no schema library, because the keeper must stay small. An invalid
+ * message changes nothing, and the error says what is wrong with it.
  */
 import type { MasterIpParams } from '../drivers/master-ip/types.ts';
 import type { Cpuset, KeptDomain, ProcessSpec } from '../drivers/process/types.ts';

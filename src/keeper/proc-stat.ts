@@ -1,6 +1,6 @@
 /**
- * Reads a process's state from /proc. `kill(pid, 0)` is no proof: a zombie answers it, and a process id may have been
- * given to another since.
+ * Reads a process's state from /proc. `kill(pid, 0)` is no proof: a zombie answers it, and a process id may
+ * have been given to another since.
  */
 import { readFileSync } from 'node:fs';
 
@@ -55,7 +55,10 @@ export function commandLine(pid: number): string {
   }
 }
 
-/** How long the main thread of a process has been runnable without a processor, in all. 0 if the kernel does not tell. */
+/**
+ * How long the main thread of a process has been runnable without a processor, in all. 0 if the kernel does
+ * not tell.
+ */
 export function runQueueWaitMs(pid: number): number {
   try {
     return Number(readFileSync(`/proc/${pid}/schedstat`, 'latin1').split(' ')[1]) / 1e6 || 0;

@@ -1,7 +1,7 @@
 /**
- * The processes that the keeper has started or adopted. A protected process may run only under the host's lease, and is
- * fenced (frozen or killed) when the lease expires, unless HA is disarmed. For a Xen guest, the process monitors a
- * domain, which must be paused or destroyed with it.
+ * The processes that the keeper has started or adopted. A protected process may run only under the host's
+ * lease, and is fenced (frozen or killed) when the lease expires, unless HA is disarmed. For a Xen guest, the
+ * process monitors a domain, which must be paused or destroyed with it.
  *
  * - Each name has at most one process.
  * - No protected process starts without a valid lease.
@@ -50,14 +50,15 @@ interface Entry {
   paused_proven: boolean;
   frozen: boolean;
   /**
-   * `hold` was called, although the freeze may be unconfirmed. Only `letGo` ends the hold; a renewed lease does not.
+   * `hold` was called, although the freeze may be unconfirmed. Only `letGo` ends the hold; a renewed lease
+   * does not.
    */
   held: boolean;
   /** The keeper is draining the guest's I/O. A thaw now could be followed by its `stop`. */
   is_being_held?: boolean;
   /**
-   * The held guest was seen to run no code, although some threads still wait for I/O in the kernel. This is accepted as
-   * frozen only with `fenced_io`.
+   * The held guest was seen to run no code, although some threads still wait for I/O in the kernel. This is
+   * accepted as frozen only with `fenced_io`.
    */
   in_kernel: boolean;
   dying: boolean;
@@ -69,7 +70,10 @@ export interface ProcessTableOptions {
   readonly domains: DomainRecords;
   readonly run_dir: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Returns why no protected process may start now, or an empty string. It is called at the moment of each start. */
+  /**
+   * Returns why no protected process may start now, or an empty string. It is called at the moment of each
+   * start.
+   */
   readonly refusal: () => string;
   readonly onExit: (exit: ProcessExit) => void;
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
@@ -78,9 +82,15 @@ export interface ProcessTableOptions {
 /** No host runs this many guests. The limit keeps a runaway loop of starts from overloading the host. */
 export const max_processes = 1024;
 const launch_timeout_ms = 10_000;
-/** The longest interval between checks that a process is gone. It is short, because a restart waits for the result. */
+/**
+ * The longest interval between checks that a process is gone. It is short, because a restart waits for the
+ * result.
+ */
 const longest_poll_ms = 50;
-/** How long `hold` waits. Regardless of this, a guest that is not proven to be paused is killed when fencing is due. */
+/**
+ * How long `hold` waits. Regardless of this, a guest that is not proven to be paused is killed when fencing
+ * is due.
+ */
 const hold_timeout_ms = 5_000;
 const hold_poll_ms = 5;
 const log_tail_bytes = 2048;
@@ -104,7 +114,9 @@ export class ProcessTable {
     this.#options = options;
   }
 
-  /** Rejects with a readable message if the name is taken, the lease or setpriv is missing, or the exec fails. */
+  /**
+   * Rejects with a readable message if the name is taken, the lease or setpriv is missing, or the exec fails.
+   */
   spawn(spec: ProcessSpec): Promise<{ readonly pid: number }> {
     const present = this.#entries.get(spec.name);
     if (present !== undefined) {
@@ -124,7 +136,8 @@ export class ProcessTable {
   }
 
   /**
-   * Makes a job step's program a protected process, with all its future children. It must have no children yet.
+   * Makes a job step's program a protected process, with all its future children. It must have no children
+   * yet.
    * @throws Error without a lease, or if the process does not exist
    */
   adopt(pid: number): void {
@@ -149,7 +162,10 @@ export class ProcessTable {
     group.joinGroup(entry.group, pid);
   }
 
-  /** Kills the programs of job steps after their agent has gone, because the next agent may run those steps again. */
+  /**
+   * Kills the programs of job steps after their agent has gone, because the next agent may run those steps
+   * again.
+   */
   killAdopted(): void {
     for (const [name, entry] of this.#entries) if (name.startsWith(step_prefix)) this.#kill(entry);
   }
@@ -231,7 +247,10 @@ export class ProcessTable {
     return sockets;
   }
 
-  /** Resolves when the exec has succeeded. It polls, because no event reports that, and it takes only milliseconds. */
+  /**
+   * Resolves when the exec has succeeded. It polls, because no event reports that, and it takes only
+   * milliseconds.
+   */
   async #launched(spec: ProcessSpec, pid: number, exited: Promise<void>): Promise<{ readonly pid: number }> {
     let over = false;
     void exited.then(() => {
@@ -271,7 +290,8 @@ export class ProcessTable {
     let waited_ms = 0;
     for (let step_ms = 2; this.#entries.get(name) === entry; step_ms = Math.min(step_ms * 2, 100)) {
       if (waited_ms >= timeout_ms) {
-        // Callers take the "after SIGKILL" error below to mean that the guest runs no code, which is not certain here.
+        // Callers take the "after SIGKILL" error below to mean that the guest runs no code, which is not
+        // certain here.
         if (entry.domain?.halted === false)
           throw new Error(
             `the Xen domain of ${name} was not destroyed within ${timeout_ms / 1000} s, and may be running`,
@@ -316,7 +336,10 @@ export class ProcessTable {
     return this.fenceView().filter(({ name }) => this.#entries.get(name)?.spec.tag !== '');
   }
 
-  /** Counts protected processes for the watchdog. A killed one is unproven until the kernel shows that it is gone. */
+  /**
+   * Counts protected processes for the watchdog. A killed one is unproven until the kernel shows that it is
+   * gone.
+   */
   guarded(): Guarded {
     const present = [...this.#entries.values()].filter(({ spec }) => spec.protected);
     const unproven = present.filter(
@@ -331,7 +354,9 @@ export class ProcessTable {
     if (entry !== undefined) Object.assign(entry, afterProof(entry, proven, may_hold));
   }
 
-  /** Holds a guest without the agent's help. It counts as held at once, so that the agent later resumes it. */
+  /**
+   * Holds a guest without the agent's help. It counts as held at once, so that the agent later resumes it.
+   */
   async holdUnasked(name: string): Promise<void> {
     const entry = this.#entries.get(name);
     if (entry === undefined) return;
@@ -355,7 +380,10 @@ export class ProcessTable {
     }
   }
 
-  /** Freezes a guest until `letGo`. Resolves, and marks it as paused, when the kernel shows that it runs no code. */
+  /**
+   * Freezes a guest until `letGo`. Resolves, and marks it as paused, when the kernel shows that it runs no
+   * code.
+   */
   async hold(name: string, fenced_io = false): Promise<void> {
     const entry = this.#entries.get(name);
     if (entry === undefined) throw new Error(`${name} is not running`);
@@ -415,7 +443,8 @@ export class ProcessTable {
   }
 
   /**
-   * Whether the kernel confirms the freeze. It is also true for a gone, killed or thawed process, which needs no proof.
+   * Whether the kernel confirms the freeze. It is also true for a gone, killed or thawed process, which needs
+   * no proof.
    */
   isProvenFrozen(name: string): boolean {
     const entry = this.#entries.get(name);
@@ -437,7 +466,9 @@ export class ProcessTable {
     }
   }
 
-  /** Kills the guest if pausing or resuming its Xen domain fails, because the domain's state is then unknown. */
+  /**
+   * Kills the guest if pausing or resuming its Xen domain fails, because the domain's state is then unknown.
+   */
   #orKill(entry: Entry, change: Promise<void> | undefined): void {
     change?.catch((error: Error) => {
       if (entry.dying) return;

@@ -1,6 +1,6 @@
 /**
- * Extends the agent's heartbeat timeout by the time that it has waited for a processor. Such an agent is not hung, and
- * a replacement would wait as well and add to the load.
+ * Extends the agent's heartbeat timeout by the time that it has waited for a processor. Such an agent is not
+ * hung, and a replacement would wait as well and add to the load.
  */
 
 /** The heartbeat timeout is extended by at most this much. */

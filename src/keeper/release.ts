@@ -1,11 +1,11 @@
 /**
- * A release is the keeper's promise that it has killed some guests and will never start them again under the same
- * ownership epochs. It lets them fail over without waiting for the failover timeout (docs/internals/fencing.md,
- * "Evidence").
+ * A release is the keeper's promise that it has killed some guests and will never start them again under the
+ * same ownership epochs. It lets them fail over without waiting for the failover timeout
+ * (docs/internals/fencing.md, "Evidence").
  *
- * Before a release is sent, the processes are gone, their writes are flushed, and the promise is on disk. The local
- * agent may be dead, so the keeper signs the release with the host's key and posts it to other agents, on the HTTP port
- * where they publish their identity.
+ * Before a release is sent, the processes are gone, their writes are flushed, and the promise is on disk. The
+ * local agent may be dead, so the keeper signs the release with the host's key and posts it to other agents,
+ * on the HTTP port where they publish their identity.
  */
 import { execFile } from 'node:child_process';
 import { createPrivateKey, sign } from 'node:crypto';
@@ -29,8 +29,8 @@ export interface SignedRelease {
 }
 
 /**
- * Maps an instance's UUID to its highest released epoch. The keeper refuses that epoch and earlier ones. A reboot
- * clears the map, because an ownership is valid for only one boot.
+ * Maps an instance's UUID to its highest released epoch. The keeper refuses that epoch and earlier ones. A
+ * reboot clears the map, because an ownership is valid for only one boot.
  */
 export type Released = Readonly<Record<string, number>>;
 
@@ -46,8 +46,8 @@ export function isReleased(released: Released, tag: string): boolean {
 }
 
 /**
- * Flushes the shared file systems. A killed guest may have left writes in the page cache, and they must reach the
- * server before the instance starts on another host.
+ * Flushes the shared file systems. A killed guest may have left writes in the page cache, and they must reach
+ * the server before the instance starts on another host.
  * @throws Error if the flush fails or times out
  */
 export async function flushDisks(
@@ -61,7 +61,8 @@ export async function flushDisks(
       if (error === null) resolve();
       else reject(new Error(`the disks could not be flushed: ${error.message}`));
     });
-    // The timeout of `execFile` waits for the exit, but no signal ends a `sync` that waits for an unreachable server.
+    // The timeout of `execFile` waits for the exit, but no signal ends a `sync` that waits for an unreachable
+    // server.
     const timer = setTimeout(() => {
       sync.kill('SIGKILL');
       reject(new Error(`the disks could not be flushed within ${timeout_ms / 1000} s`));
@@ -69,7 +70,10 @@ export async function flushDisks(
   });
 }
 
-/** The types of file system that other hosts may mount too. Local ones need no flush, as no other host reads them. */
+/**
+ * The types of file system that other hosts may mount too. Local ones need no flush, as no other host reads
+ * them.
+ */
 const shared_types =
   /^(nfs|cifs|smb|ceph|fuse|gluster|ocfs2|gfs2|lustre|beegfs|gpfs|panfs|orangefs|afs|9p|virtiofs)/;
 
@@ -86,7 +90,9 @@ const flush_timeout_ms = 10_000;
 
 /** DER of an Ed25519 private key in PKCS #8, up to its 32 bytes. */
 const pkcs8_head = Buffer.from('302e020100300506032b657004220420', 'hex');
-/** The length of the private and the public key together. They end identity.key, which is a libp2p protobuf. */
+/**
+ * The length of the private and the public key together. They end identity.key, which is a libp2p protobuf.
+ */
 const key_bytes = 64;
 
 export function signRelease(data_dir: string, release: Release): SignedRelease {
@@ -102,10 +108,14 @@ const first_pause_ms = 200;
 const longest_pause_ms = 1_000;
 const request_timeout_ms = 3_000;
 /**
- * The delay before more agents are tried. A healthy agent normally commits a release to the Raft log within this time.
+ * The delay before more agents are tried. A healthy agent normally commits a release to the Raft log within
+ * this time.
  */
 const wave_interval_ms = 250;
-/** With the default timings, the failover timeout has long passed by this time, so the release is no longer needed. */
+/**
+ * With the default timings, the failover timeout has long passed by this time, so the release is no longer
+ * needed.
+ */
 const give_up_ms = 120_000;
 
 /** Sends the release to other agents. Resolves to whether one of them has committed it to the Raft log. */
@@ -128,10 +138,11 @@ export async function tellRelease(
     });
   const until_ms = performance.now() + timeout_ms;
   let is_over = false;
-  // Each agent has its own retry loop, so an unreachable one does not delay the retry of one that briefly had no
-  // leader.
+  // Each agent has its own retry loop, so an unreachable one does not delay the retry of one that briefly had
+  // no leader.
   const tell = async (url: string, at: number): Promise<void> => {
-    // Agents are tried in waves of one, two, four and so on, because each that accepts adds an entry to the Raft log.
+    // Agents are tried in waves of one, two, four and so on, because each that accepts adds an entry to the
+    // Raft log.
     await sleep(timers, Math.floor(Math.log2(at + 1)) * wave_interval_ms);
     for (let pause_ms = first_pause_ms; ; pause_ms = Math.min(2 * pause_ms, longest_pause_ms)) {
       if (!is_over && (await post(url))) return;

@@ -1,6 +1,7 @@
 /**
- * Finds the cgroup of the systemd service that this keeper is the main process of. Only with `Delegate=yes` does systemd
- * leave the groups below it alone; in any other unit it may move their processes, which would take them out of the freezer.
+ * Finds the cgroup of the systemd service that this keeper is the main process of. Only with `Delegate=yes`
+ * does systemd leave the groups below it alone; in any other unit it may move their processes, which would
+ * take them out of the freezer.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -9,8 +10,8 @@ import { basename } from 'node:path';
 const systemctl_timeout_ms = 10_000;
 
 /**
- * Returns the service's cgroup, relative to the root of the version 2 hierarchy. It returns null if this is not the
- * main process of a service with `Delegate=yes`, or if that cannot be determined.
+ * Returns the service's cgroup, relative to the root of the version 2 hierarchy. It returns null if this is
+ * not the main process of a service with `Delegate=yes`, or if that cannot be determined.
  */
 export function delegatedCgroup(): string | null {
   try {
@@ -25,7 +26,8 @@ export function delegatedCgroup(): string | null {
         stdio: ['ignore', 'pipe', 'ignore'],
       },
     ).split('\n');
-    // A test cluster that another service started is in that service's cgroup too, but is not its main process.
+    // A test cluster that another service started is in that service's cgroup too, but is not its main
+    // process.
     return properties.includes('Delegate=yes') && properties.includes(`MainPID=${process.pid}`) ? path : null;
   } catch {
     // Groups at the root of the hierarchy fence just as well. The keeper logs which place it uses.

@@ -1,7 +1,8 @@
 /**
- * Finds the host's watchdog device, sets its timeout, and judges whether fencing can rely on it. Opening the device
- * starts the watchdog, which then resets the host unless it is petted (written to) within each timeout. A watchdog that
- * cannot be stopped again (nowayout) is not used, because it would reset the host whenever skeind is stopped.
+ * Finds the host's watchdog device, sets its timeout, and judges whether fencing can rely on it. Opening the
+ * device starts the watchdog, which then resets the host unless it is petted (written to) within each
+ * timeout. A watchdog that cannot be stopped again (nowayout) is not used, because it would reset the host
+ * whenever skeind is stopped.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -22,8 +23,8 @@ export interface WatchdogFacts {
   /** The timeout that the driver reports, which may differ from the requested one. */
   readonly timeout_ms: number;
   /**
-   * Why this watchdog may fail to reset a host that hangs or is paused as a whole, even if it has passed a test. It is
-   * empty if there is no such reason.
+   * Why this watchdog may fail to reset a host that hangs or is paused as a whole, even if it has passed a
+   * test. It is empty if there is no such reason.
    */
   readonly time_only: string;
 }
@@ -43,13 +44,18 @@ export type FoundWatchdog =
   | { readonly device: null; readonly reason: string };
 
 const wdctl_timeout_ms = 3_000;
-/** Failover waits for the watchdog, so a longer timeout would delay every failover from this node by minutes. */
+/**
+ * Failover waits for the watchdog, so a longer timeout would delay every failover from this node by minutes.
+ */
 const longest_timeout_ms = 60_000;
 
 const ipmi_parameters = '/sys/module/ipmi_watchdog/parameters';
 /** The values of the module's `action` that end everything on the host. */
 const ipmi_actions = ['reset', 'power_cycle', 'power_off'];
-/** Limits the rate of pets. The keeper pets on every message of the agent, and an IPMI pet waits for the controller. */
+/**
+ * Limits the rate of pets. The keeper pets on every message of the agent, and an IPMI pet waits for the
+ * controller.
+ */
 const least_pet_interval_ms = 100;
 
 const none = (reason: string): FoundWatchdog => ({ device: null, reason });
@@ -73,13 +79,17 @@ export function findWatchdog(path: string, wanted_s: number): FoundWatchdog {
     );
   if (about('nowayout') !== '0') return cannotBeStopped(path);
   const trouble = requestTimeout(path, wanted_s);
-  // Setting the timeout stops a watchdog that a dead keeper left running. If it still runs, another process has it.
+  // Setting the timeout stops a watchdog that a dead keeper left running. If it still runs, another process
+  // has it.
   if (isLeftRunning(path))
     return none(`${path} is in use, perhaps by systemd's RuntimeWatchdogSec${trouble}`);
   return usable(path, about('identity') ?? basename(sysfsDirectory(path)), about('timeout'), trouble);
 }
 
-/** `ipmi_watchdog` bypasses the kernel's watchdog framework and has no sysfs directory: its module parameters stand in. */
+/**
+ * `ipmi_watchdog` bypasses the kernel's watchdog framework and has no sysfs directory: its module parameters
+ * stand in.
+ */
 function findIpmiWatchdog(path: string, wanted_s: number): FoundWatchdog {
   const parameter = (name: string) => read(join(ipmi_parameters, name));
   if (parameter('nowayout') !== 'N') return cannotBeStopped(path);
@@ -127,16 +137,17 @@ function isIpmi(path: string): boolean {
 }
 
 /**
- * Whether the watchdog may be running before this keeper has opened it, because an earlier keeper died without stopping
- * it or another process uses it. The IPMI driver does not report this, so its watchdog is assumed to run.
+ * Whether the watchdog may be running before this keeper has opened it, because an earlier keeper died
+ * without stopping it or another process uses it. The IPMI driver does not report this, so its watchdog is
+ * assumed to run.
  */
 export function isLeftRunning(path: string): boolean {
   return isIpmi(path) || read(join(sysfsDirectory(path), 'state')) === 'active';
 }
 
 /**
- * Uses `wdctl`, because Node has no ioctl. Returns the text of an error, or an empty string. Not every driver accepts
- * every value, so the caller must read the timeout back.
+ * Uses `wdctl`, because Node has no ioctl. Returns the text of an error, or an empty string. Not every driver
+ * accepts every value, so the caller must read the timeout back.
  */
 function requestTimeout(path: string, wanted_s: number): string {
   try {
@@ -215,7 +226,8 @@ class KernelWatchdog implements WatchdogDevice {
     if (this.#fd === null) return;
     const fd = this.#fd;
     this.#fd = null;
-    // An IPMI watchdog starts with the first pet after it is opened, so the rate limit must not skip that pet.
+    // An IPMI watchdog starts with the first pet after it is opened, so the rate limit must not skip that
+    // pet.
     this.#petted_ms = Number.NEGATIVE_INFINITY;
     try {
       // Without this "magic close" character, the watchdog keeps running after the device is closed.

@@ -1,13 +1,13 @@
 /**
- * Decides when the keeper pets the watchdog, which otherwise resets the host (docs/internals/fencing.md, "Rules for the
- * node"). Protected processes are those that may run only under the host's lease.
+ * Decides when the keeper pets the watchdog, which otherwise resets the host (docs/internals/fencing.md,
+ * "Rules for the node"). Protected processes are those that may run only under the host's lease.
  *
- * Unless HA is disarmed, the watchdog runs from before the first protected process starts until the last one is proven
- * to be gone. Once the lease and its grace period have expired, it is petted only while every protected process is
- * proven to be frozen.
+ * Unless HA is disarmed, the watchdog runs from before the first protected process starts until the last one
+ * is proven to be gone. Once the lease and its grace period have expired, it is petted only while every
+ * protected process is proven to be frozen.
  *
- * Each pet directly follows a reading of the clock, so a keeper that stalls between the two pets too late at most once.
- * The failover timeout includes a second watchdog timeout for that case.
+ * Each pet directly follows a reading of the clock, so a keeper that stalls between the two pets too late at
+ * most once. The failover timeout includes a second watchdog timeout for that case.
  */
 import type { FenceLease } from './fence-action.ts';
 import type { WatchdogDevice, WatchdogFacts } from './watchdog-device.ts';
@@ -19,7 +19,10 @@ export interface Guarded {
   readonly unproven: number;
 }
 
-/** `idle` means to stop the watchdog. `starve` means to leave it running without pets, so that it resets the host. */
+/**
+ * `idle` means to stop the watchdog. `starve` means to leave it running without pets, so that it resets the
+ * host.
+ */
 export function watchdogAction(
   now_ms: number,
   lease: FenceLease,
@@ -79,7 +82,9 @@ export class Watchdog {
     this.#wait();
   }
 
-  /** Pets, starves or stops the watchdog. It runs on a timer, and whenever a process starts, freezes or exits. */
+  /**
+   * Pets, starves or stops the watchdog. It runs on a timer, and whenever a process starts, freezes or exits.
+   */
   tend(): void {
     if (!this.#runs || this.#testing) return;
     const { now_ms, lease, guarded, device, log } = this.#options;
@@ -124,7 +129,10 @@ export class Watchdog {
     this.#testing = false;
   }
 
-  /** An IPMI controller fails requests while it restarts. That must not end the keeper, and all guests with it. */
+  /**
+   * An IPMI controller fails requests while it restarts. That must not end the keeper, and all guests with
+   * it.
+   */
   #try(action: 'pet' | 'stop'): void {
     try {
       this.#options.device?.[action]();

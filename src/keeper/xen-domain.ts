@@ -1,7 +1,8 @@
 /**
- * Pauses and destroys Xen domains for the keeper (docs/internals/fencing.md, "Xen domains"). A domain is not a process,
- * so it does not die with the keeper or with its monitor, the process that creates it. Only Xen's own list is proof
- * that it is gone. While `xl` hangs or fails nothing is proven, and the watchdog resets the host if the lease expires.
+ * Pauses and destroys Xen domains for the keeper (docs/internals/fencing.md, "Xen domains"). A domain is not
+ * a process, so it does not die with the keeper or with its monitor, the process that creates it. Only Xen's
+ * own list is proof that it is gone. While `xl` hangs or fails nothing is proven, and the watchdog resets the
+ * host if the lease expires.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -39,8 +40,8 @@ export class XenDomain {
   /** What the last {@link pause} has proved. `unpause` and `destroy` clear it. */
   #proof = { paused: false, drained: false };
   /**
-   * The domains that the keeper has paused. Xen counts pauses, so the keeper pauses and unpauses each exactly once, and
-   * leaves other programs' pauses in place.
+   * The domains that the keeper has paused. Xen counts pauses, so the keeper pauses and unpauses each exactly
+   * once, and leaves other programs' pauses in place.
    */
   readonly #paused_ids = new Set<number>();
   /** A pause must not overtake an earlier `xl unpause`. */
@@ -69,9 +70,10 @@ export class XenDomain {
   }
 
   /**
-   * Pauses the domain. Resolves when its disk requests are drained, or a later call has superseded this one. If it
-   * rejects, the domain must be destroyed.
-   * @param isMonitorFrozen is awaited first, because a running monitor could replace the domain with a running one
+   * Pauses the domain. Resolves when its disk requests are drained, or a later call has superseded this one.
+   * If it rejects, the domain must be destroyed.
+   * @param isMonitorFrozen is awaited first, because a running monitor could replace the domain with a
+   * running one
    */
   pause(isMonitorFrozen: () => boolean): Promise<void> {
     const proof = { paused: false, drained: false };
@@ -95,7 +97,10 @@ export class XenDomain {
     });
   }
 
-  /** Resumes the domain. `paused` and `drained` become false at once. If it rejects, the domain must be destroyed. */
+  /**
+   * Resumes the domain. `paused` and `drained` become false at once. If it rejects, the domain must be
+   * destroyed.
+   */
   unpause(): Promise<void> {
     this.#proof = { paused: false, drained: false };
     return this.#inTurn(async () => {
@@ -105,7 +110,8 @@ export class XenDomain {
   }
 
   /**
-   * Resolves when Xen no longer knows the domain, which is only after dom0 has completed its disk requests. It keeps trying.
+   * Resolves when Xen no longer knows the domain, which is only after dom0 has completed its disk requests.
+   * It keeps trying.
    * @param isMonitorGone until then, one of the monitor's programs could still create a domain
    */
   async destroy(isMonitorGone: () => boolean): Promise<void> {
@@ -138,7 +144,10 @@ export class XenDomain {
 
 const longer = (wait_ms: number): number => Math.min(2 * wait_ms, longest_look_ms);
 
-/** The domains that this host's keepers may have left in this boot, as empty files. They need no sync: no domain outlives the boot. */
+/**
+ * The domains that this host's keepers may have left in this boot, as empty files. They need no sync: no
+ * domain outlives the boot.
+ */
 export class DomainRecords {
   readonly #dir: string;
   #prefix: string;
@@ -166,7 +175,10 @@ export class DomainRecords {
     }
   }
 
-  /** Destroys what an earlier keeper left. @throws Error if it cannot: this keeper would not know that they are running */
+  /**
+   * Destroys what an earlier keeper left.
+   * @throws Error if it cannot: this keeper would not know that they are running
+   */
   async sweep(log: Log, tools: XenTools = real_tools): Promise<void> {
     if (!existsSync(this.#dir)) return;
     const own = readdirSync(this.#dir).filter((name) => name.startsWith(this.#prefix));

@@ -1,7 +1,7 @@
 /**
- * Console streams: raw bytes between two members after a hello. They travel in frames, joined like all others, with
- * flow control from end to end: a reader that pauses holds the writer back, whose `write` then says so. A writer that
- * goes on regardless loses the stream, not the agent its memory.
+ * Console streams: raw bytes between two members after a hello. They travel in frames, joined like all
+ * others, with flow control from end to end: a reader that pauses holds the writer back, whose `write` then
+ * says so. A writer that goes on regardless loses the stream, not the agent its memory.
  */
 
 import type { CarrierStream, MeshEnv } from './carrier.ts';

@@ -1,7 +1,7 @@
 /**
- * What the mesh needs from below: authenticated connections that carry ordered byte streams. libp2p is one carrier,
- * the simulated network another; everything above (framing, calls, pings, redialling) is the same code for both.
- * A carrier proves who the remote peer is; it decides nothing about who may do what.
+ * What the mesh needs from below: authenticated connections that carry ordered byte streams. libp2p is one
+ * carrier, the simulated network another; everything above (framing, calls, pings, redialling) is the same
+ * code for both. A carrier proves who the remote peer is; it decides nothing about who may do what.
  */
 import type { ReplicaEnv } from '../consensus/types.ts';
 import type { MeshProtocol } from './limits.ts';
@@ -11,8 +11,8 @@ import type { MeshNetwork } from './mesh-types.ts';
 export type MeshEnv = Pick<ReplicaEnv, 'now_ms' | 'after' | 'random' | 'log'>;
 
 /**
- * An ordered, reliable, flow-controlled byte stream. Each handler is set once; data and the close that came before are
- * kept for it and delivered soon after.
+ * An ordered, reliable, flow-controlled byte stream. Each handler is set once; data and the close that came
+ * before are kept for it and delivered soon after.
  */
 export interface CarrierStream {
   /** Whether more may be sent now; when false, wait for `onDrain`. */
@@ -54,14 +54,20 @@ export interface CarrierEvents {
 export interface Carrier {
   readonly peer_id: string;
   readonly addresses: readonly string[];
-  /** Always a new connection. A dial does not wait for one on the other network. Rejects with {@link DialError}. */
+  /**
+   * Always a new connection. A dial does not wait for one on the other network. Rejects with
+   * {@link DialError}.
+   */
   dial(
     peer_id: string,
     address: string,
     signal: AbortSignal,
     network?: MeshNetwork,
   ): Promise<CarrierConnection>;
-  /** Whether a host accepts connections at the address. It needs no work from the process there. Never rejects. */
+  /**
+   * Whether a host accepts connections at the address. It needs no work from the process there. Never
+   * rejects.
+   */
   probe(address: string, timeout_ms: number): Promise<boolean>;
   /** Ends every connection with a peer, tracked by the mesh or not. */
   disconnect(peer_id: string, reason: string): void;

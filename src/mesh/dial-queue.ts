@@ -1,6 +1,7 @@
 /**
- * Limits how many connections a host sets up at a time, because hundreds of handshakes at once would stall its event loop.
- * A dial that hangs gives up its slot early, so that dead hosts do not hold up the others for a whole timeout.
+ * Limits how many connections a host sets up at a time, because hundreds of handshakes at once would stall
+ * its event loop. A dial that hangs gives up its slot early, so that dead hosts do not hold up the others for
+ * a whole timeout.
  */
 import type { MeshEnv } from './carrier.ts';
 import { mesh_limits } from './limits.ts';

@@ -1,7 +1,8 @@
 /**
- * Frames over one carrier stream. All frames sent in one turn leave in one write: each write costs an encryption, a
- * muxer frame and a system call, and joining was measured to be worth a factor of seven. The queue in front of the
- * stream is bounded; what happens when it is full is the owner's choice. Never holds more than one batch in the stream.
+ * Frames over one carrier stream. All frames sent in one turn leave in one write: each write costs an
+ * encryption, a muxer frame and a system call, and joining was measured to be worth a factor of seven. The
+ * queue in front of the stream is bounded; what happens when it is full is the owner's choice. Never holds
+ * more than one batch in the stream.
  */
 
 import { FrameError, FrameReader, frame_header_bytes, joinFrames } from '../runtime/frame-reader.ts';
@@ -55,8 +56,8 @@ export class FrameChannel {
   }
 
   /**
-   * Queues a frame. Returns false, having done nothing, when it is over the frame limit, the queue would exceed
-   * `queue_bytes` (or `limit_bytes`), or the channel has ended.
+   * Queues a frame. Returns false, having done nothing, when it is over the frame limit, the queue would
+   * exceed `queue_bytes` (or `limit_bytes`), or the channel has ended.
    */
   send(frame: Uint8Array, limit_bytes: number = this.#options.queue_bytes): boolean {
     if (this.#ended || this.#closing) return false;

@@ -1,7 +1,7 @@
 /**
- * `/skein/join/1`: the one protocol that answers strangers. One request, one answer, small, few at a time, few per
- * address and minute, and only while somebody holds an open token. What is in the request is judged by the handler;
- * this file only makes sure that asking is cheap to refuse.
+ * `/skein/join/1`: the one protocol that answers strangers. One request, one answer, small, few at a time,
+ * few per address and minute, and only while somebody holds an open token. What is in the request is judged
+ * by the handler; this file only makes sure that asking is cheap to refuse.
  */
 
 import { deadlineSignal } from '../runtime/deadline.ts';

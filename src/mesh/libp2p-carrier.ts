@@ -1,7 +1,7 @@
 /**
- * The real carrier: libp2p over TCP with noise and yamux. Everything libp2p would decide by itself about keeping,
- * pruning, pinging or redialling connections is switched off here; the mesh above does it. The limits that remain
- * guard against strangers only.
+ * The real carrier: libp2p over TCP with noise and yamux. Everything libp2p would decide by itself about
+ * keeping, pruning, pinging or redialling connections is switched off here; the mesh above does it. The
+ * limits that remain guard against strangers only.
  */
 
 import type { Connection, PrivateKey, Stream } from '@libp2p/interface';
@@ -32,7 +32,10 @@ import type { MeshNetwork } from './mesh-types.ts';
 import { probeTcp } from './tcp-probe.ts';
 import { errorText } from './wire.ts';
 
-/** Inbound streams of one protocol per connection; libp2p resets what is above without a word, so it must not be near. */
+/**
+ * Inbound streams of one protocol per connection; libp2p resets what is above without a word, so it must not
+ * be near.
+ */
 const max_inbound_streams: Readonly<Record<MeshProtocol, number>> = {
   [raft_protocol]: 4,
   [rpc_protocol]: 4,
@@ -143,8 +146,9 @@ class Libp2pCarrier implements Carrier {
   ): Promise<CarrierConnection> {
     let connection: Connection;
     try {
-      // libp2p merges dials that name the same peer, and tries their addresses in turn. A dial on the secondary network
-      // would then wait for one that hangs on the primary network, so it names no peer and is checked below.
+      // libp2p merges dials that name the same peer, and tries their addresses in turn. A dial on the
+      // secondary network would then wait for one that hangs on the primary network, so it names no peer and
+      // is checked below.
       const target = multiaddr(network === 'primary' ? `${address}/p2p/${peer_id}` : address);
       // force: a connection that stands may be the one being replaced.
       connection = await this.#node.dial(target, { signal, force: true });

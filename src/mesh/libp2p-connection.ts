@@ -41,8 +41,9 @@ export class Libp2pStream implements CarrierStream {
   }
 
   onDrain(handler: () => void): void {
-    // Not at once: libp2p says "idle" while it still counts as sending, and takes what is written then into its buffer
-    // without ever looking at it again, until a later write. One that waits for room here would wait for ever.
+    // Not at once: libp2p says "idle" while it still counts as sending, and takes what is written then into
+    // its buffer without ever looking at it again, until a later write. One that waits for room here would
+    // wait for ever.
     const later = () => queueMicrotask(handler);
     this.#stream.addEventListener('drain', later);
     this.#stream.addEventListener('idle', later);
@@ -128,7 +129,8 @@ export class Libp2pConnection implements CarrierConnection {
     try {
       this.#connection.abort(new Error(reason));
     } catch (error) {
-      // The muxer wanted to say goodbye on a dead transport; the second time it is past that and closes the socket.
+      // The muxer wanted to say goodbye on a dead transport; the second time it is past that and closes the
+      // socket.
       this.#env.log('debug', 'a connection did not end cleanly', { error: errorText(error) });
       this.#connection.abort(new Error(reason));
     }

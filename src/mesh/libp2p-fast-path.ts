@@ -1,12 +1,14 @@
 /**
  * A short path through libp2p for the common message: one small yamux data frame on an idle connection.
  *
- * libp2p passes every message through three buffered streams (TCP, Noise and yamux) with an event for each, and answers it
- * with a window update. That costs several times as much CPU as the encryption and the system call. This path sends and
- * accepts the same bytes, with the library's keys and flow control. It applies only while no layer has anything buffered,
- * so it cannot reorder data, and it leaves every other case to the library.
+ * libp2p passes every message through three buffered streams (TCP, Noise and yamux) with an event for each,
+ * and answers it with a window update. That costs several times as much CPU as the encryption and the system
+ * call. This path sends and accepts the same bytes, with the library's keys and flow control. It applies only
+ * while no layer has anything buffered, so it cannot reorder data, and it leaves every other case to the
+ * library.
  *
- * The interfaces below name private fields of the pinned versions. libp2p-fast-path.test.ts checks them after an upgrade.
+ * The interfaces below name private fields of the pinned versions. libp2p-fast-path.test.ts checks them after
+ * an upgrade.
  */
 import type { Socket } from 'node:net';
 import type { MessageStream, Stream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface';
@@ -51,11 +53,17 @@ interface Yamux {
 const length_bytes = 2;
 const tag_bytes = 16;
 const max_record_bytes = 0xffff;
-/** A yamux header is 32 bits of version, type and flags (all zero for plain data), the stream's ID, and the length. */
+/**
+ * A yamux header is 32 bits of version, type and flags (all zero for plain data), the stream's ID, and the
+ * length.
+ */
 const header_bytes = 12;
 /** yamux's `StreamState.Established`: no flag is waiting to be sent. */
 const established = 3;
-/** A stream returns credit in steps of this size. Its window is 256 KiB, so the sender never waits for the last step. */
+/**
+ * A stream returns credit in steps of this size. Its window is 256 KiB, so the sender never waits for the
+ * last step.
+ */
 const window_step_bytes = 32 * 1024;
 
 /** Gives each connection of a yamux factory the short path. The connections must be Noise over TCP. */
@@ -169,7 +177,10 @@ function receiveRecords(noise: NoiseLayer, muxer: Yamux, chunk: Uint8Array): num
   }
 }
 
-/** Returns false, having done nothing, unless `plain` is exactly one data frame without flags for an open stream. */
+/**
+ * Returns false, having done nothing, unless `plain` is exactly one data frame without flags for an open
+ * stream.
+ */
 function receiveFrame(noise: NoiseLayer, muxer: Yamux, plain: Uint8Array): boolean {
   const length = plain.length - header_bytes;
   if (length <= 0 || !readsAtOnce(noise) || muxer.decoder.buffer.byteLength > 0) return false;

@@ -13,12 +13,18 @@ export interface CreateMeshOptions {
   /** Multiaddrs; port 0 takes a free one (see `RawMesh.addresses`). */
   readonly listen: readonly string[];
   readonly env: MeshEnv;
-  /** A number that rises with every life of this host's agent (its boot and restart count, or its start time in ms). */
+  /**
+   * A number that rises with every life of this host's agent (its boot and restart count, or its start time
+   * in ms).
+   */
   readonly generation: number;
   readonly cluster?: MeshCluster;
 }
 
-/** Listens at once and lets nobody in until `setPeers` or `serveJoin`. Rejects when an address cannot be listened on. */
+/**
+ * Listens at once and lets nobody in until `setPeers` or `serveJoin`. Rejects when an address cannot be
+ * listened on.
+ */
 export async function createMesh(options: CreateMeshOptions): Promise<RawMesh> {
   const core = new MeshCore(options);
   core.start(await createLibp2pCarrier(options, core));

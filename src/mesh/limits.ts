@@ -1,14 +1,20 @@
 /**
- * Every size, count and time of the mesh, in one table. Nothing in the mesh grows or waits without one of these.
+ * Every size, count and time of the mesh, in one table. Nothing in the mesh grows or waits without one of
+ * these.
  */
 export const mesh_limits = {
   /** Largest frame on the raft and rpc streams. Snapshot chunks are at most 1 MiB; the rest is headroom. */
   max_frame_bytes: 4 * 1024 * 1024,
-  /** Unsent raft frames per peer; beyond it the oldest go (Raft repeats what matters, and newer is worth more). */
+  /**
+   * Unsent raft frames per peer; beyond it the oldest go (Raft repeats what matters, and newer is worth
+   * more).
+   */
   raft_queue_bytes: 8 * 1024 * 1024,
   /** Unsent rpc requests and notes per peer; beyond it calls fail with `busy` and notes are dropped. */
   rpc_queue_bytes: 8 * 1024 * 1024,
-  /** Unsent rpc frames of any kind; a peer that lets answers pile up this high is not reading: it is cut off. */
+  /**
+   * Unsent rpc frames of any kind; a peer that lets answers pile up this high is not reading: it is cut off.
+   */
   rpc_hard_queue_bytes: 32 * 1024 * 1024,
   /** Frames are joined into writes of about this size. */
   write_batch_bytes: 256 * 1024,
@@ -16,13 +22,18 @@ export const mesh_limits = {
   max_calls: 1000,
   /** Longest timeout a call may ask for: one day, the longest a storage step is given. */
   max_call_timeout_ms: 86_400_000,
-  /** One attempt to connect: TCP, handshake, both streams. Two lost SYNs (1 s + 2 s) would not fit, one does. */
+  /**
+   * One attempt to connect: TCP, handshake, both streams. Two lost SYNs (1 s + 2 s) would not fit, one does.
+   */
   dial_timeout_ms: 2500,
   /** An attempt of that age that has not connected is given up when the peer shows that it is there. */
   young_dial_ms: 500,
   redial_min_ms: 50,
   redial_max_ms: 2000,
-  /** A standing link that nobody needs is redialled after this share of the time that it has been down, up to a limit. */
+  /**
+   * A standing link that nobody needs is redialled after this share of the time that it has been down, up to
+   * a limit.
+   */
   slow_redial_share: 1 / 8,
   slow_redial_max_ms: 60_000,
   /** For each member, the dials of standing links are spread over this much more time. */
@@ -35,7 +46,10 @@ export const mesh_limits = {
   ring_neighbours: 2,
   /** Raft frames that wait for a link to open. */
   backlog_frames: 8,
-  /** A link on demand is closed after this long without use. It must exceed `linger_ms` and the heartbeat of relays. */
+  /**
+   * A link on demand is closed after this long without use. It must exceed `linger_ms` and the heartbeat of
+   * relays.
+   */
   idle_close_ms: 15_000,
   /** A link that was up this long starts again with the shortest redial delay. */
   stable_ms: 1000,
@@ -56,11 +70,20 @@ export const mesh_limits = {
   idle_ping_after_ms: 60_000,
   /** Nothing heard this long, or nothing of raft's taken: the connection is torn down and dialled again. */
   silence_ms: 6000,
-  /** With long leases, the dial, hello and silence timeouts of a non-voter's links are up to this many times longer. */
+  /**
+   * With long leases, the dial, hello and silence timeouts of a non-voter's links are up to this many times
+   * longer.
+   */
   max_timeout_factor: 3,
-  /** With two networks, both connections are tested when a frame has had no reply for this long. It exceeds the renewal interval. */
+  /**
+   * With two networks, both connections are tested when a frame has had no reply for this long. It exceeds
+   * the renewal interval.
+   */
   doubt_ms: 1200,
-  /** The same between voters. It exceeds Raft's heartbeat, and leaves time to switch within an election timeout. */
+  /**
+   * The same between voters. It exceeds Raft's heartbeat, and leaves time to switch within an election
+   * timeout.
+   */
   voter_doubt_ms: 400,
   /** The pause between two pings of that test. */
   network_look_ms: 100,
@@ -88,7 +111,9 @@ export const mesh_limits = {
   max_byte_streams: 256,
   byte_stream_hello_bytes: 64 * 1024,
   byte_stream_hello_ms: 5000,
-  /** Bytes a console may have unsent; a user of the stream should stop its source long before (see `onDrain`). */
+  /**
+   * Bytes a console may have unsent; a user of the stream should stop its source long before (see `onDrain`).
+   */
   byte_stream_queue_bytes: 4 * 1024 * 1024,
   /** A console write is split into frames of this size. */
   byte_stream_frame_bytes: 64 * 1024,
@@ -103,7 +128,10 @@ export const raft_protocol = '/skein/raft/1';
 export const rpc_protocol = '/skein/rpc/1';
 export const stream_protocol = '/skein/stream/1';
 export const join_protocol = '/skein/join/1';
-/** The secondary network has its own names, so that release 0.2.0 refuses them instead of replacing its connection. */
+/**
+ * The secondary network has its own names, so that release 0.2.0 refuses them instead of replacing its
+ * connection.
+ */
 export const link_protocols = {
   primary: { raft: raft_protocol, rpc: rpc_protocol },
   secondary: { raft: '/skein/secondary/raft/1', rpc: '/skein/secondary/rpc/1' },

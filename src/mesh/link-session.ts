@@ -1,12 +1,13 @@
 /**
- * One connection to a member with its two long-lived streams, raft and rpc. It is *open* once the peer's hello has
- * come; it ends once, with everything that hung on it, when either stream or the connection closes, when the peer
- * breaks the protocol, when nothing was heard from it for too long, or when its raft stream took nothing for as long
- * although something waits for it: the rpc stream may go on answering meanwhile. A peer of another generation of the cluster is
- * *refused*: both hear each other's greeting, and nothing else.
+ * One connection to a member with its two long-lived streams, raft and rpc. It is *open* once the peer's
+ * hello has come; it ends once, with everything that hung on it, when either stream or the connection closes,
+ * when the peer breaks the protocol, when nothing was heard from it for too long, or when its raft stream
+ * took nothing for as long although something waits for it: the rpc stream may go on answering meanwhile. A
+ * peer of another generation of the cluster is *refused*: both hear each other's greeting, and nothing else.
  *
- * It has one timer, which is set to its next deadline, so an idle session costs nearly nothing. An idle session on demand is
- * *released*: this side stops using it and asks the peer, which closes it unless it still needs it. No call is lost that way.
+ * It has one timer, which is set to its next deadline, so an idle session costs nearly nothing. An idle
+ * session on demand is *released*: this side stops using it and asks the peer, which closes it unless it
+ * still needs it. No call is lost that way.
  */
 
 import type { CarrierConnection, CarrierStream, MeshEnv } from './carrier.ts';
@@ -265,7 +266,8 @@ export class LinkSession {
     this.#cancelCheck = env.after(Math.max(0, due_ms - env.now_ms()) + 1, () => {
       const now_ms = env.now_ms();
       this.#check_ms = Infinity;
-      // This process was paused: what came meanwhile waits in the socket, and must be read before the peer is judged.
+      // This process was paused: what came meanwhile waits in the socket, and must be read before the peer is
+      // judged.
       const own_pause = now_ms - due_ms > 2 * mesh_limits.tick_ms;
       this.#checkBy(
         Math.min(

@@ -1,7 +1,7 @@
 /**
- * The links to one member: one on the primary network, and one on the secondary network if both hosts have that
- * (docs/internals/mesh.md, "Two networks"). The member is up while either is connected, and both always lead to the
- * same agent process. Calls and frames that find neither open wait here.
+ * The links to one member: one on the primary network, and one on the secondary network if both hosts have
+ * that (docs/internals/mesh.md, "Two networks"). The member is up while either is connected, and both always
+ * lead to the same agent process. Calls and frames that find neither open wait here.
  */
 import type { CarrierConnection, CarrierStream } from './carrier.ts';
 import { type LinkProtocol, link_protocols, mesh_limits } from './limits.ts';
@@ -92,7 +92,8 @@ export class MemberLinks {
 
   setPeer(peer: MeshPeer): void {
     if (peer === this.#peer) return;
-    // An open connection to the former address would keep reporting a network that is no longer the secondary one.
+    // An open connection to the former address would keep reporting a network that is no longer the secondary
+    // one.
     if (peer.secondary_address !== this.#peer.secondary_address) this.#dropSecondary();
     this.#peer = peer;
     this.#planNetworks();
@@ -112,7 +113,10 @@ export class MemberLinks {
     else if (this.#mayWait()) this.#backlog.addFrame(frame);
   }
 
-  /** Asks for one attempt to connect. The secondary network is dialled only if the primary one does not answer at once. */
+  /**
+   * Asks for one attempt to connect. The secondary network is dialled only if the primary one does not answer
+   * at once.
+   */
   want(): void {
     this.#primary.want();
     if (this.#secondary === null || this.session !== null) return;
@@ -162,7 +166,10 @@ export class MemberLinks {
     return this.#secondary !== null && this.#parts.env.now_ms() - session.heard_ms > this.#doubt_ms;
   }
 
-  /** A call that is sent into a failed network has an unknown outcome, and would fail its job. A ping costs less. */
+  /**
+   * A call that is sent into a failed network has an unknown outcome, and would fail its job. A ping costs
+   * less.
+   */
   #confirmFirst<T>(session: LinkSession, options: CallOptions, use: SessionUse<T>): Promise<T> {
     if (this.#unconfirmed.empty) session.confirm(() => this.#sendUnconfirmed());
     this.#choice.test();
@@ -255,7 +262,9 @@ export class MemberLinks {
     else this.#separateNetworks();
   }
 
-  /** A former primary address may have become the secondary one. Both connections would then fail together. */
+  /**
+   * A former primary address may have become the secondary one. Both connections would then fail together.
+   */
   #separateNetworks(): void {
     const { addresses, secondary_address = '' } = this.#peer;
     if (this.#primary.isDialledAt(secondary_address) && addresses.some((each) => each !== secondary_address))

@@ -1,7 +1,8 @@
 /**
- * The mesh over any carrier: who is let in, the links to each member, the calls, streams and joiners on top. Guarantees:
- * whoever is not in the last `setPeers` reaches nothing but the join protocol, and that only while it is open; a
- * member is reported up only while both its streams are open, and down at once when either fails.
+ * The mesh over any carrier: who is let in, the links to each member, the calls, streams and joiners on top.
+ * Guarantees: whoever is not in the last `setPeers` reaches nothing but the join protocol, and that only
+ * while it is open; a member is reported up only while both its streams are open, and down at once when
+ * either fails.
  */
 import type { Transport } from '../consensus/types.ts';
 import { deadlineSignal } from '../runtime/deadline.ts';
@@ -24,9 +25,14 @@ import { errorText } from './wire.ts';
 
 export interface MeshCoreOptions {
   readonly env: MeshEnv;
-  /** Own member number; 0 while this host is in no cluster. An entry of `setPeers` with the own peer id replaces it. */
+  /**
+   * Own member number; 0 while this host is in no cluster. An entry of `setPeers` with the own peer id
+   * replaces it.
+   */
   readonly self_member: number;
-  /** Rises with every life of this host's agent: of two connections from one peer the newer life's is kept. */
+  /**
+   * Rises with every life of this host's agent: of two connections from one peer the newer life's is kept.
+   */
   readonly generation: number;
   /** Absent: of the first generation of its cluster, and silent about others. */
   readonly cluster?: MeshCluster;
@@ -388,7 +394,9 @@ export class MeshCore implements RawMesh, CarrierEvents {
     this.#linkTo(to)?.sendRaft(bytes);
   }
 
-  /** The first address that answers decides. A secondary address counts only if the mesh could continue there. */
+  /**
+   * The first address that answers decides. A secondary address counts only if the mesh could continue there.
+   */
   #probe(member: number, timeout_ms: number): Promise<boolean> {
     const peer = this.#peers.find((each) => each.member === member);
     const secondary = this.#links.get(member)?.networks.secondary ? peer?.secondary_address : undefined;
@@ -417,7 +425,10 @@ interface PeerIndex {
   readonly by_id: Map<string, MeshPeer>;
 }
 
-/** Mostly what changed about a node concerns nobody's connections, and all its fellows are the very same objects. */
+/**
+ * Mostly what changed about a node concerns nobody's connections, and all its fellows are the very same
+ * objects.
+ */
 function samePeers(a: readonly MeshPeer[], b: readonly MeshPeer[]): boolean {
   return a.length === b.length && a.every((peer, at) => samePeer(peer, b[at]!));
 }
@@ -432,7 +443,10 @@ function samePeer(a: MeshPeer, b: MeshPeer): boolean {
   );
 }
 
-/** Throws, naming what is wrong: the list comes from the replicated state, so that a bad one is a broken invariant. */
+/**
+ * Throws, naming what is wrong: the list comes from the replicated state, so that a bad one is a broken
+ * invariant.
+ */
 function indexPeers(peers: readonly MeshPeer[]): PeerIndex {
   if (peers.length > mesh_limits.max_peers)
     throw new Error(`${peers.length} peers, expected at most ${mesh_limits.max_peers}`);

@@ -1,6 +1,6 @@
 /**
- * A number that rises with every life of this host's agent, so that a peer can tell a new connection from an old
- * one's remains. Wall-clock milliseconds: two lives are never closer than the keeper's back-off.
+ * A number that rises with every life of this host's agent, so that a peer can tell a new connection from an
+ * old one's remains. Wall-clock milliseconds: two lives are never closer than the keeper's back-off.
  */
 import type { Env } from '../runtime/env.ts';
 

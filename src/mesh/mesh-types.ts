@@ -1,6 +1,6 @@
 /**
- * The mesh as the agent sees it: authenticated connections between members, one long-lived stream per pair and
- * purpose, and a request/answer layer. Implemented over libp2p, and in memory for sim/ and tests.
+ * The mesh as the agent sees it: authenticated connections between members, one long-lived stream per pair
+ * and purpose, and a request/answer layer. Implemented over libp2p, and in memory for sim/ and tests.
  */
 import type { Transport } from '../consensus/types.ts';
 import type { Topology } from './standing-links.ts';
@@ -26,10 +26,16 @@ export interface PeerNetworks {
   readonly has_secondary_worked: boolean;
 }
 
-/** Which life of its cluster a host is a member of: `cluster recover` begins a new one (docs/internals/consensus.md). */
+/**
+ * Which life of its cluster a host is a member of: `cluster recover` begins a new one
+ * (docs/internals/consensus.md).
+ */
 export interface ClusterGeneration {
   readonly generation: number;
-  /** When and on which node this generation began, in whole Unix seconds; 0 and '': with the founding, or not known here. */
+  /**
+   * When and on which node this generation began, in whole Unix seconds; 0 and '': with the founding, or not
+   * known here.
+   */
   readonly recovered_s: number;
   readonly recovered_by: string;
 }
@@ -44,7 +50,10 @@ export interface HostClaim {
 
 export interface HostGreeting {
   readonly claim: HostClaim;
-  /** The boot ID of the host with the receiver's key to which the sender is already connected; '' if there is none. */
+  /**
+   * The boot ID of the host with the receiver's key to which the sender is already connected; '' if there is
+   * none.
+   */
   readonly connected_to: string;
 }
 
@@ -71,7 +80,9 @@ export interface MeshHosts {
   admit(arrival: Arrival): Verdict;
 }
 
-/** What a mesh says of its cluster in every greeting, and whom it tells of a peer that says something else. */
+/**
+ * What a mesh says of its cluster in every greeting, and whom it tells of a peer that says something else.
+ */
 export interface MeshCluster {
   own(): ClusterGeneration;
   /** `member` greeted from another generation: nothing else passes between the two. */
@@ -93,20 +104,25 @@ export interface RawMesh {
   readonly addresses: readonly string[];
   /** Raft's own stream. */
   readonly raft: Transport;
-  /** Only these are let in. Connections to others are closed. Called at start and whenever the nodes change. */
+  /**
+   * Only these are let in. Connections to others are closed. Called at start and whenever the nodes change.
+   */
   setPeers(peers: readonly MeshPeer[]): void;
   /** Which links are standing. It is the full mesh until this is called. */
   setTopology(topology: Topology): void;
   /** Whether a connection is open. Without one, a member is down only if its link is standing. */
   isUp(member: number): boolean;
   /**
-   * Over which networks this host reaches the member now. A network that is in use is known to have failed within 3 s.
-   * An idle one takes 6 s between voters and over a minute otherwise, unless it is tested.
+   * Over which networks this host reaches the member now. A network that is in use is known to have failed
+   * within 3 s. An idle one takes 6 s between voters and over a minute otherwise, unless it is tested.
    */
   networksTo(member: number): PeerNetworks;
   /** Dials and pings both networks. If only one of them works, `networksTo` shows that within 2 s. */
   testNetworks(member: number): void;
-  /** For this long, calls to the member go through `via` whenever it is not connected. Raft frames and byte streams do not. */
+  /**
+   * For this long, calls to the member go through `via` whenever it is not connected. Raft frames and byte
+   * streams do not.
+   */
   setRelay(member: number, via: number, duration_ms: number): void;
   /** The member through which calls to this one go now; null if they go directly. */
   relayTo(member: number): number | null;
@@ -116,12 +132,15 @@ export interface RawMesh {
   connect(member: number): void;
   /** The number of members to which a connection is open. */
   connectionCount(): number;
-  /** Reports each member that connects or changes networks, and each that fails. Closing an idle connection is not reported. */
+  /**
+   * Reports each member that connects or changes networks, and each that fails. Closing an idle connection is
+   * not reported.
+   */
   onPeer(handler: (member: number, up: boolean) => void): () => void;
   /**
-   * Calls `method` on a member (itself too, without the network). Rejects with {@link RpcError}. `onNote` gets what the
-   * handler sends before its answer. Every call has a timeout; notes extend nothing. It waits for one attempt to connect,
-   * unless the link is standing and known to be down.
+   * Calls `method` on a member (itself too, without the network). Rejects with {@link RpcError}. `onNote`
+   * gets what the handler sends before its answer. Every call has a timeout; notes extend nothing. It waits
+   * for one attempt to connect, unless the link is standing and known to be down.
    */
   call(member: number, method: string, params: unknown, options: CallOptions): Promise<unknown>;
   /** One handler a method. A thrown error with a `code` arrives with that code. */
@@ -129,7 +148,10 @@ export interface RawMesh {
   /** A raw duplex byte stream to `purpose` on a member (console). */
   openStream(member: number, purpose: string, hello: unknown, timeout_ms: number): Promise<ByteStream>;
   handleStream(purpose: string, handler: (from: number, hello: unknown, stream: ByteStream) => void): void;
-  /** Serves joiners that are no members: only this one method, only while the predicate says so, at most a few at a time. */
+  /**
+   * Serves joiners that are no members: only this one method, only while the predicate says so, at most a few
+   * at a time.
+   */
   serveJoin(open: () => boolean, handler: (peer_id: string, request: unknown) => Promise<unknown>): void;
   /** The joiner's side: connects to an address expecting exactly that peer id. */
   requestJoin(
@@ -155,7 +177,10 @@ export interface ByteStream {
 }
 
 export class RpcError extends Error {
-  /** `unreachable`: it was not sent. `broken`: the connection ended before the answer, the outcome is unknown. `timeout`: likewise. Others come from the handler. */
+  /**
+   * `unreachable`: it was not sent. `broken`: the connection ended before the answer, the outcome is unknown.
+   * `timeout`: likewise. Others come from the handler.
+   */
   readonly code: string;
   readonly data: unknown;
   constructor(code: string, message: string, data: unknown = null) {

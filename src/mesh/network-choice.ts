@@ -1,9 +1,10 @@
 /**
- * Chooses which of two connections to a member carries new frames and calls (docs/internals/mesh.md, "Two networks").
+ * Chooses which of two connections to a member carries new frames and calls (docs/internals/mesh.md, "Two
+ * networks").
  *
- * A connection is judged only by comparison: it has failed if it stays silent while the peer answers on the other one.
- * A stalled or dead peer answers on neither, so it causes no switch. A needless switch loses nothing, because the
- * connection that is left stays open for the calls that it carries.
+ * A connection is judged only by comparison: it has failed if it stays silent while the peer answers on the
+ * other one. A stalled or dead peer answers on neither, so it causes no switch. A needless switch loses
+ * nothing, because the connection that is left stays open for the calls that it carries.
  */
 import type { MeshEnv } from './carrier.ts';
 import { mesh_limits } from './limits.ts';
@@ -83,7 +84,10 @@ export class NetworkChoice {
     onSwitch(network);
   }
 
-  /** Call when a connection on the primary network has opened or has been silent. It must then prove itself again. */
+  /**
+   * Call when a connection on the primary network has opened or has been silent. It must then prove itself
+   * again.
+   */
   planReturn(): void {
     const { env, sessionOn } = this.#parts;
     this.#cancelReturn();

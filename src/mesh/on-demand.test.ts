@@ -1,4 +1,7 @@
-/** Standing links and links on demand, in virtual time. Member 1 is the only voter unless a test says otherwise. */
+/**
+ * Standing links and links on demand, in virtual time. Member 1 is the only voter unless a test says
+ * otherwise.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { mesh_limits } from './limits.ts';

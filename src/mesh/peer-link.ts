@@ -1,11 +1,12 @@
 /**
- * The link to one member on one network: it gets a connection when its kind or a caller asks for one (docs/internals/mesh.md).
+ * The link to one member on one network: it gets a connection when its kind or a caller asks for one
+ * (docs/internals/mesh.md).
  *
- * In a full mesh only the lower peer ID dials. The other side may *knock*: an authenticated connection that carries
- * nothing and means "dial me now", so that a restarted host does not wait for the end of a back-off. Otherwise either
- * side dials. If both do, the lower peer ID greets on only one of the connections, so only one ever carries a call.
- * A newer connection replaces the one in use, unless it is from before the peer restarted, or from a host that is not
- * admitted although it has the peer's key (`MeshHosts`).
+ * In a full mesh only the lower peer ID dials. The other side may *knock*: an authenticated connection that
+ * carries nothing and means "dial me now", so that a restarted host does not wait for the end of a back-off.
+ * Otherwise either side dials. If both do, the lower peer ID greets on only one of the connections, so only
+ * one ever carries a call. A newer connection replaces the one in use, unless it is from before the peer
+ * restarted, or from a host that is not admitted although it has the peer's key (`MeshHosts`).
  */
 
 import { Backoff } from '../runtime/backoff.ts';
@@ -32,7 +33,10 @@ export interface PeerLinkParts {
   readonly handlers: ReadonlyMap<string, RpcHandler>;
   readonly dials: DialQueue;
   readonly isVoter: (member: number) => boolean;
-  /** The mean delay before a `standing` link is dialled. It keeps the dials of many hosts, and of the two ends, apart. */
+  /**
+   * The mean delay before a `standing` link is dialled. It keeps the dials of many hosts, and of the two
+   * ends, apart.
+   */
   readonly spread_ms: () => number;
   readonly timeoutFactor: () => number;
   readonly onRaft: (member: number, frame: Uint8Array) => void;
@@ -161,8 +165,9 @@ export class PeerLink {
   arrived(connection: CarrierConnection): void {
     const now_ms = this.#parts.env.now_ms();
     if (this.#kind === 'full') {
-      // It comes only without a link, and its coming takes one dial at most. An older session therefore ended with the
-      // peer's former life. A younger one may be what it asks for; if it is not, the peer comes again.
+      // It comes only without a link, and its coming takes one dial at most. An older session therefore ended
+      // with the peer's former life. A younger one may be what it asks for; if it is not, the peer comes
+      // again.
       const session = this.#current;
       if (this.#lower && session !== null && now_ms - session.opened_ms > mesh_limits.dial_timeout_ms)
         session.end('the peer has restarted');
@@ -231,7 +236,8 @@ export class PeerLink {
     if (this.#lower) {
       const { env } = this.#parts;
       if (this.#outbound !== null && env.now_ms() - this.#outbound.since_ms <= this.#dial_timeout_ms) {
-        // Both sides have dialled. The peer drops this connection when ours opens; an earlier end would fail its calls.
+        // Both sides have dialled. The peer drops this connection when ours opens; an earlier end would fail
+        // its calls.
         connection.onClose(
           env.after(mesh_limits.knock_hold_ms, () => connection.abort('both sides dialled')),
         );
@@ -389,7 +395,10 @@ export class PeerLink {
     return this.#dialing !== null || this.#greeting.size > 0;
   }
 
-  /** A connection or an attempt has ended. Unless another is under way, callers are told and the next is planned. */
+  /**
+   * A connection or an attempt has ended. Unless another is under way, callers are told and the next is
+   * planned.
+   */
   #failed(): void {
     if (this.#closed || this.#current !== null || this.#connecting) return;
     const now_ms = this.#parts.env.now_ms();

@@ -1,7 +1,7 @@
 /**
- * Calls to a member that is reached only through a third one (docs/internals/mesh.md, "Calls through a peer"). The mesh
- * does not search for such a route: the agent names one that has just carried a granted lease renewal. A host that is
- * refused as a copy gets no lease, so it gets no route either.
+ * Calls to a member that is reached only through a third one (docs/internals/mesh.md, "Calls through a
+ * peer"). The mesh does not search for such a route: the agent names one that has just carried a granted
+ * lease renewal. A host that is refused as a copy gets no lease, so it gets no route either.
  */
 import { z } from 'zod';
 import type { MeshEnv } from './carrier.ts';

@@ -1,6 +1,6 @@
 /**
- * A connected socket as a byte stream with flow control. A writer that goes on although it was told to stop loses the
- * socket, not the agent its memory.
+ * A connected socket as a byte stream with flow control. A writer that goes on although it was told to stop
+ * loses the socket, not the agent its memory.
  */
 import type { Socket } from 'node:net';
 import type { FlowStream } from './flow.ts';

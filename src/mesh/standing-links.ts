@@ -1,6 +1,6 @@
 /**
- * Decides which links a host keeps open although it has nothing to send (docs/internals/mesh.md). The rule is symmetric,
- * so two hosts with the same members and voters agree about their link.
+ * Decides which links a host keeps open although it has nothing to send (docs/internals/mesh.md). The rule is
+ * symmetric, so two hosts with the same members and voters agree about their link.
  */
 import { mesh_limits } from './limits.ts';
 

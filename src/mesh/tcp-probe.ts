@@ -1,7 +1,13 @@
-/** Asks whether a host is reachable by opening a TCP connection, which its kernel accepts even if its agent is stalled. */
+/**
+ * Asks whether a host is reachable by opening a TCP connection, which its kernel accepts even if its agent is
+ * stalled.
+ */
 import { connect } from 'node:net';
 
-/** Any other error, such as a lack of file descriptors, is this host's own fault and says nothing against the peer. */
+/**
+ * Any other error, such as a lack of file descriptors, is this host's own fault and says nothing against the
+ * peer.
+ */
 const unreachable_codes: ReadonlySet<string> = new Set([
   'ECONNREFUSED',
   'EHOSTDOWN',

@@ -70,7 +70,10 @@ async function makeCluster(size = 3, topology: Topology = { kind: 'sparse', vote
     await time.run(duration_ms);
     return Promise.race([outcome, Promise.resolve('pending')]);
   }
-  /** Member 1 calls member 2 as often as a leader sends heartbeats. Returns the networks that it used, in order. */
+  /**
+   * Member 1 calls member 2 as often as a leader sends heartbeats. Returns the networks that it used, in
+   * order.
+   */
   async function talk(duration_ms: number): Promise<readonly (MeshNetwork | null)[]> {
     const used = [at(1).networksTo(2).in_use];
     for (let spent_ms = 0; spent_ms < duration_ms; spent_ms += 300) {

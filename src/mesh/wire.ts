@@ -1,6 +1,6 @@
 /**
- * The one encoding of the mesh: msgpack without records, so that every frame can be read by itself. Encoded bytes
- * own their memory.
+ * The one encoding of the mesh: msgpack without records, so that every frame can be read by itself. Encoded
+ * bytes own their memory.
  */
 import { Packr } from 'msgpackr';
 

@@ -1,6 +1,7 @@
 /**
- * How a guest has ended when no job asked for it. Its node reports that until the guest runs again. The repair job keeps it
- * in its reason trail, which is replicated and which every release accepts. Nothing here comes from the guest. Pure.
+ * How a guest has ended when no job asked for it. Its node reports that until the guest runs again. The
+ * repair job keeps it in its reason trail, which is replicated and which every release accepts. Nothing here
+ * comes from the guest. Pure.
  */
 import type { Instance, Job } from '../config/model.ts';
 import type { GuestCrash } from '../drivers/hypervisor/types.ts';

@@ -8,7 +8,9 @@ import type { GuestHalt } from '../drivers/hypervisor/types.ts';
 interface HaltTraits {
   /** It follows the name of the instance. */
   readonly text: string;
-  /** Its node resumes the guest after this time. Without it, whatever has paused the guest also resumes it. */
+  /**
+   * Its node resumes the guest after this time. Without it, whatever has paused the guest also resumes it.
+   */
   readonly resume_after_s?: number;
   /** The verb of `skein instance` that makes the guest run if nothing else does. */
   readonly remedy: 'startup' | 'reboot';
@@ -52,7 +54,10 @@ function isRepairOff(state: State, instance: Instance, time: number): boolean {
   return autorepairPolicy(cluster, group, instance, time, node) === 'off';
 }
 
-/** How long its node leaves the guest halted; null if the node does not resume it. @param time Unix seconds */
+/**
+ * How long its node leaves the guest halted; null if the node does not resume it.
+ * @param time Unix seconds
+ */
 export function resumeDelayS(state: State, instance: Instance, halt: GuestHalt, time: number): number | null {
   // Skein has caused this one, so ending it is no repair.
   if (halt !== 'freeze' && isRepairOff(state, instance, time)) return null;

@@ -1,4 +1,7 @@
-/** What the probes of a host find (docs/internals/probes.md). Nodes send it with their lease renewals, outside of the Raft log. */
+/**
+ * What the probes of a host find (docs/internals/probes.md). Nodes send it with their lease renewals, outside
+ * of the Raft log.
+ */
 
 export const host_problem_kinds = [
   'start-check-failing',
@@ -19,38 +22,58 @@ export interface HostProblem {
   readonly kind: HostProblemKind;
   /** `cluster verify` and `host check` fail on a critical problem. */
   readonly severity: 'warning' | 'critical';
-  /** The cause. It continues a sentence that begins with the node's name: `cannot reach TCP port 1822 of n2`. */
+  /**
+   * The cause. It continues a sentence that begins with the node's name: `cannot reach TCP port 1822 of n2`.
+   */
   readonly text: string;
   /** What to do, as a sentence. */
   readonly remedy: string;
   /** The UUID of the node at the other end of a path. The problem is not shown while that node is down. */
   readonly peer?: string;
-  /** The network that this path uses. If that has failed between the two nodes, the two are shown as one problem. */
+  /**
+   * The network that this path uses. If that has failed between the two nodes, the two are shown as one
+   * problem.
+   */
   readonly over?: 'primary' | 'secondary';
   /** The agents of these peers, by their UUIDs, can be reached only over the other network. */
   readonly network?: { readonly name: 'primary' | 'secondary'; readonly peers: readonly string[] };
-  /** Nothing has failed. `cluster verify` and `host check` show it, but it is no problem of the cluster's health. */
+  /**
+   * Nothing has failed. `cluster verify` and `host check` show it, but it is no problem of the cluster's
+   * health.
+   */
   readonly is_hint?: true;
-  /** The agents are connected although this path fails, for example because the peer opened the connection. */
+  /**
+   * The agents are connected although this path fails, for example because the peer opened the connection.
+   */
   readonly is_bypassed?: true;
   /** A failover prefers other nodes. */
   readonly avoid?: true;
   /** The UUIDs of networks in which guests on this node cannot reach all others. */
   readonly cuts_off?: readonly string[];
-  /** The key of a requirement that this node does not meet, and why. Guests with that requirement cannot start here. */
+  /**
+   * The key of a requirement that this node does not meet, and why. Guests with that requirement cannot start
+   * here.
+   */
   readonly unmet?: { readonly key: string; readonly reason: string };
-  /** The fault is this host's own, so repair migrates the running guests that `unmet` or `cuts_off` concerns. */
+  /**
+   * The fault is this host's own, so repair migrates the running guests that `unmet` or `cuts_off` concerns.
+   */
   readonly repels_guests?: true;
   /** `cluster verify` has a check of its own for this, whose error code scripts may rely on. */
   readonly has_verify_check?: true;
 }
 
-/** A bridge that has reached the other nodes before, and no longer does although they still reach each other. */
+/**
+ * A bridge that has reached the other nodes before, and no longer does although they still reach each other.
+ */
 export interface LostBridge {
   readonly bridge: string;
   /** A clause, such as `bridge "br1" is down`. */
   readonly reason: string;
-  /** Otherwise only the host's own frames may be affected, for example by a firewall or because they have no VLAN tag. */
+  /**
+   * Otherwise only the host's own frames may be affected, for example by a firewall or because they have no
+   * VLAN tag.
+   */
   readonly is_certain: boolean;
 }
 
@@ -59,7 +82,10 @@ export interface GuestNetworkFaults {
   readonly lost: readonly LostBridge[];
   /** The bridges that have never reached the other nodes, although those reach each other. */
   readonly unreached: readonly string[];
-  /** Present while this host alone has lost the primary network. It lists the bridges that still reach other nodes. */
+  /**
+   * Present while this host alone has lost the primary network. It lists the bridges that still reach other
+   * nodes.
+   */
   readonly working_without_primary?: readonly string[];
 }
 

@@ -1,9 +1,9 @@
 /**
- * Opcode parameters as a table: name, type, default. From the table comes the parser, which refuses what it does not
- * know, by name, with the value and what was expected; it never guesses and never ignores.
+ * Opcode parameters as a table: name, type, default. From the table comes the parser, which refuses what it
+ * does not know, by name, with the value and what was expected; it never guesses and never ignores.
  *
- * Ganeti's clients send every parameter, defaults included. A parameter of Ganeti's that Skein does not offer (yet) is
- * therefore accepted with the values that change nothing (`only`), and refused with any other.
+ * Ganeti's clients send every parameter, defaults included. A parameter of Ganeti's that Skein does not offer
+ * (yet) is therefore accepted with the values that change nothing (`only`), and refused with any other.
  */
 
 import type { Params } from '../config/model.ts';
@@ -164,7 +164,10 @@ const base: Table = {
 /** A key that no JSON has: a parser hands its table to the function under it. */
 const tell_table = Symbol('tell_table');
 
-/** The table that an opcode reads its input by: asked of its parser, so that there is no second one to keep alike. */
+/**
+ * The table that an opcode reads its input by: asked of its parser, so that there is no second one to keep
+ * alike.
+ */
 export function paramsOf(opcode: Opcode<unknown>): Table {
   const tables: Table[] = [];
   try {

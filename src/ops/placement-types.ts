@@ -73,13 +73,16 @@ export type ChoiceOf = (node: string, second: string | undefined) => Choice | nu
 
 export interface PlacementQueue {
   /**
-   * @param choiceOf is called with the first node of an answer that has one; what it returns counts until the job has
-   * recorded its plan, or its op has ended
+   * @param choiceOf is called with the first node of an answer that has one; what it returns counts until the
+   * job has recorded its plan, or its op has ended
    * @throws OpError when there is no answer, or too many wait for one
    */
   choose(ask: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer>;
   /** A job begins, or begins again: what it has chosen and not recorded is not to be in its own way. */
   forget(job: number): void;
-  /** Of the cluster as it is now or is `supposed` to be, with what was chosen. @throws OpError when there is no answer */
+  /**
+   * Of the cluster as it is now or is `supposed` to be, with what was chosen.
+   * @throws OpError when there is no answer
+   */
   report<R extends Report>(ask: R, supposed?: StateView): Promise<ReportOf<R>>;
 }

@@ -25,8 +25,9 @@ interface ObjectRights {
   readonly kind: NamedKind;
   readonly verb: RightVerb;
   /**
-   * The parameters that this right covers. Any other one needs `cluster:modify` unless it has its default value, because
-   * parameters can reach other objects (`instance_uuid`, `src_path`) and the hosts themselves (`hvparams`, `ndparams`).
+   * The parameters that this right covers. Any other one needs `cluster:modify` unless it has its default
+   * value, because parameters can reach other objects (`instance_uuid`, `src_path`) and the hosts themselves
+   * (`hvparams`, `ndparams`).
    */
   readonly params?: readonly string[];
   /** `new_name` names a copy, so the token needs `export` for the original instead of `remove`. */
@@ -43,7 +44,8 @@ interface CustomRights {
 }
 
 /**
- * What a token or a user needs in order to submit an opcode. Both `cluster` and `internal` need `cluster:modify`.
- * `POST /skein/v1/jobs` refuses an `internal` opcode, but one of Ganeti's routes may submit it.
+ * What a token or a user needs in order to submit an opcode. Both `cluster` and `internal` need
+ * `cluster:modify`. `POST /skein/v1/jobs` refuses an `internal` opcode, but one of Ganeti's routes may submit
+ * it.
  */
 export type OpRights = 'internal' | 'cluster' | ObjectRights | CustomRights;

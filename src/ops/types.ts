@@ -1,7 +1,7 @@
 /**
- * Opcodes as durable functions, and what the job engine needs from the world. An opcode runs on the leader; whatever
- * it does or learns goes through {@link OpContext}, is recorded in the log before the next step begins, and is not done
- * again when another leader runs the function from the top.
+ * Opcodes as durable functions, and what the job engine needs from the world. An opcode runs on the leader;
+ * whatever it does or learns goes through {@link OpContext}, is recorded in the log before the next step
+ * begins, and is not done again when another leader runs the function from the top.
  */
 
 import type { StateView } from '../config/api.ts';
@@ -31,7 +31,10 @@ export interface StepKey {
 
 type Queried = 'cluster' | 'os' | 'extstorage';
 
-/** A query of a job. `cells`: each value with its status; `values`: bare rows, and an unknown field is an error. */
+/**
+ * A query of a job. `cells`: each value with its status; `values`: bare rows, and an unknown field is an
+ * error.
+ */
 export type Question =
   | { readonly form: 'info' }
   | { readonly form: 'fields'; readonly what: Queried; readonly fields: readonly string[] | null }
@@ -48,7 +51,10 @@ export interface SitePorts {
   contact(site: string): Promise<string | null>;
   /** Whether these standbys of this site would work. */
   checkHere(questions: readonly StandbyQuestion[]): Promise<readonly StandbyCheck[]>;
-  /** The same for that site. Null if it runs an earlier release, which answers only `warnings` and `obstacles`. */
+  /**
+   * The same for that site. Null if it runs an earlier release, which answers only `warnings` and
+   * `obstacles`.
+   */
   checkThere(site: string, questions: SwitchQuestion[]): Promise<readonly StandbyCheck[] | null>;
   /** Those of the standbys at that site, by UUID. */
   warnings(site: string): Promise<ReadonlyMap<string, readonly string[]>>;
@@ -59,7 +65,9 @@ export interface SitePorts {
   ): Promise<readonly (string | null)[]>;
   /** Those of the instances that run at that site with a secondary replica out of sync. */
   outOfSync(site: string, instances: string[]): Promise<readonly string[]>;
-  /** Begins or continues the comparison of the standbys at that site. Null if its feature level is too low. */
+  /**
+   * Begins or continues the comparison of the standbys at that site. Null if its feature level is too low.
+   */
   verify(site: string, instances: string[], since: number | null): Promise<StandbyChecks | null>;
 }
 
@@ -77,7 +85,10 @@ export interface OpsPorts {
   /** The leader's own applied state; changes only between awaits. */
   readonly state: StateView;
   propose(command: Command): Promise<{ index: number; value: unknown }>;
-  /** Calls a verb on a node for a step that is open at `index`; resolves with its result. Rejects with {@link NodeCallError}. Retries by itself while the node is not lost; ends with `node-lost` when it is. */
+  /**
+   * Calls a verb on a node for a step that is open at `index`; resolves with its result. Rejects with
+   * {@link NodeCallError}. Retries by itself while the node is not lost; ends with `node-lost` when it is.
+   */
   call(
     node_uuid: string,
     key: StepKey,
@@ -87,11 +98,19 @@ export interface OpsPorts {
     onProgress: (p: Progress) => void,
     signal: AbortSignal,
   ): Promise<unknown>;
-  /** Asks a node for its report like {@link OpsPorts.call}, but without a step in the Raft log. It needs feature level 3. */
+  /**
+   * Asks a node for its report like {@link OpsPorts.call}, but without a step in the Raft log. It needs
+   * feature level 3.
+   */
   verifyNode(node_uuid: string, signal: AbortSignal): Promise<NodeVerifyReport>;
-  /** Resolves when the node's agent answers. It retries and rejects like {@link OpsPorts.call}, but needs no step. */
+  /**
+   * Resolves when the node's agent answers. It retries and rejects like {@link OpsPorts.call}, but needs no
+   * step.
+   */
   ping(node_uuid: string, signal: AbortSignal): Promise<void>;
-  /** Waits a few seconds for a node to apply the present filters, and says why it has not. It never rejects. */
+  /**
+   * Waits a few seconds for a node to apply the present filters, and says why it has not. It never rejects.
+   */
   filterProblems(node_uuid: string): Promise<readonly string[]>;
   /** Absent in tests without a second site. */
   readonly sites?: SitePorts | undefined;
@@ -103,13 +122,22 @@ export interface OpsPorts {
   query(question: Question): Promise<unknown>;
   /** Live data of nodes, as of their last lease renewal; undefined when the leader has none. */
   live(node_uuid: string): LiveNode | undefined;
-  /** Whether the leader, right now, may act on this node's loss (evidence), and by what; with `instance_uuid`, or on its having given up that instance. */
+  /**
+   * Whether the leader, right now, may act on this node's loss (evidence), and by what; with `instance_uuid`,
+   * or on its having given up that instance.
+   */
   evidence(node_uuid: string, instance_uuid?: string): import('../config/model.ts').Evidence | null;
-  /** From now until the returned function is called, this node is granted no lease (docs/internals/fencing.md, rule 4 for the leader). */
+  /**
+   * From now until the returned function is called, this node is granted no lease (docs/internals/fencing.md,
+   * rule 4 for the leader).
+   */
   barLease(node_uuid: string): () => void;
   /** Removes a member from the Raft group before its node object goes. */
   removeMember(member: number): Promise<void>;
-  /** What the failure of each of these nodes would do, by their UUIDs. Absent: only capacity is judged. @throws OpError */
+  /**
+   * What the failure of each of these nodes would do, by their UUIDs. Absent: only capacity is judged.
+   * @throws OpError
+   */
   forecast?(
     nodes: readonly string[],
   ): Promise<readonly import('./planning/failure-forecast.ts').FailureForecast[]>;
@@ -149,7 +177,10 @@ export interface LiveNode extends DiskSpace {
   readonly boot: number;
   readonly total_memory_mib: number;
   readonly free_memory_mib: number;
-  /** With automatic ballooning: the memory for guests, the part that no guest can claim now, and what guests have given up. */
+  /**
+   * With automatic ballooning: the memory for guests, the part that no guest can claim now, and what guests
+   * have given up.
+   */
   readonly ballooning?: {
     readonly capacity_mib: number;
     readonly spare_mib: number;
@@ -167,7 +198,10 @@ export interface LiveNode extends DiskSpace {
   readonly hugetlbfs?: readonly string[];
   /** Absent if the node has mounted no huge pages, or runs an older release. */
   readonly huge_pages?: readonly import('../drivers/hypervisor/types.ts').HugePages[];
-  /** The node's own {@link DiskSpace} is that of the file storage directory. Absent: no enabled template uses a volume group, or it is not measured yet. */
+  /**
+   * The node's own {@link DiskSpace} is that of the file storage directory. Absent: no enabled template uses
+   * a volume group, or it is not measured yet.
+   */
   readonly volume_group?: DiskSpace & {
     /** With exclusive storage: its physical volumes, and the empty ones. */
     readonly spindles?: { readonly total: number; readonly free: number };
@@ -198,7 +232,10 @@ export interface LiveNode extends DiskSpace {
   }[];
   /** The UUIDs of the instances whose killed processes cannot exit. They are not among `guests`. */
   readonly stuck_guests?: readonly string[];
-  /** Disks whose second copies it brings up to date now, or cannot for a reason that the other node gave. Absent: none. */
+  /**
+   * Disks whose second copies it brings up to date now, or cannot for a reason that the other node gave.
+   * Absent: none.
+   */
   readonly mirrors?: readonly {
     readonly disk: string;
     readonly left_bytes: number;
@@ -221,7 +258,9 @@ export interface LiveNode extends DiskSpace {
   readonly version?: string;
   /** Names of the instances that it has backups of. Absent: none. */
   readonly backups?: readonly string[];
-  /** Path of the program that would reboot it, which it lacks. Absent: it has one, or its agent does not say. */
+  /**
+   * Path of the program that would reboot it, which it lacks. Absent: it has one, or its agent does not say.
+   */
   readonly no_reboot_program?: string;
   /** Its agent is carrying out a planned shutdown. */
   readonly shutting_down?: true;
@@ -239,7 +278,10 @@ export interface LiveNode extends DiskSpace {
   readonly probes?: ProbeReport;
   /** Guests that shut themselves down here, and the epoch that they had. Absent: none. */
   readonly ended?: readonly { readonly uuid: string; readonly epoch: number }[];
-  /** How the guests that should run here have ended, until they run again. Absent: none, or an earlier release. */
+  /**
+   * How the guests that should run here have ended, until they run again. Absent: none, or an earlier
+   * release.
+   */
   readonly endings?: readonly import('./guest-endings.ts').ReportedEnding[];
   /** Its wall clock when it sent its last renewal. Earlier releases do not report it. */
   readonly wall_s?: number;
@@ -255,7 +297,10 @@ export interface Progress {
 }
 
 export class NodeCallError extends Error {
-  /** `failed`: the node tried and says why. `node-lost`: evidence ended the step. `refused`: step closed, stale term or no lease. `canceled`: by signal. */
+  /**
+   * `failed`: the node tried and says why. `node-lost`: evidence ended the step. `refused`: step closed,
+   * stale term or no lease. `canceled`: by signal.
+   */
   readonly code: 'failed' | 'node-lost' | 'refused' | 'canceled';
   constructor(code: NodeCallError['code'], message: string) {
     super(message);
@@ -264,7 +309,9 @@ export class NodeCallError extends Error {
   }
 }
 
-/** An operator-visible failure, with Ganeti's class and code: [class, [message, ecode]] is the op's result. */
+/**
+ * An operator-visible failure, with Ganeti's class and code: [class, [message, ecode]] is the op's result.
+ */
 export class OpError extends Error {
   readonly kind: 'OpPrereqError' | 'OpExecError' | 'ParameterError' | 'HooksAbort';
   readonly ecode:
@@ -288,7 +335,10 @@ export class OpError extends Error {
 }
 
 export interface StepOptions<V extends VerbName> {
-  /** What undoes this step, as data: recorded before the step begins, so that a leader that never saw the opcode run can undo it. */
+  /**
+   * What undoes this step, as data: recorded before the step begins, so that a leader that never saw the
+   * opcode run can undo it.
+   */
   readonly undo?: { [U in VerbName]: { verb: U; args: NodeVerbs[U]['args'] } }[VerbName];
   /** The node being lost does not fail the opcode: the step ends with null. */
   readonly tolerate_lost?: boolean;
@@ -300,7 +350,10 @@ export interface StepOptions<V extends VerbName> {
 export interface OpContext {
   readonly job: number;
   readonly op: number;
-  /** The state as of now; anything decided from it must go through `learn`, or be re-checked by a condition in a command. */
+  /**
+   * The state as of now; anything decided from it must go through `learn`, or be re-checked by a condition in
+   * a command.
+   */
   readonly state: StateView;
   /** A recorded act on a node. Returns the recorded result on replay. */
   step<V extends VerbName>(
@@ -313,7 +366,8 @@ export interface OpContext {
   /**
    * Changes the configuration; a refusal becomes an {@link OpError}. Returns each command's apply value.
    * @param undo restores the configuration when the job is undone
-   * @param extra follow `commands` in the same entry. A replay does not compare them, so a release that lacks them can resume the job.
+   * @param extra follow `commands` in the same entry. A replay does not compare them, so a release that lacks
+   * them can resume the job.
    */
   commit(
     name: string,
@@ -328,7 +382,10 @@ export interface OpContext {
   time(): Promise<number>;
   uuid(name: string): Promise<string>;
   log(text: string, kind?: 'message' | 'warning'): Promise<void>;
-  /** Tells whoever moves an instance here where its disks are taken: a line of Ganeti's log type `remote-import`. */
+  /**
+   * Tells whoever moves an instance here where its disks are taken: a line of Ganeti's log type
+   * `remote-import`.
+   */
   logImport(offer: ImportOffer): Promise<void>;
   /** Not recorded: shown to whoever watches. */
   progress(p: Progress): void;
@@ -353,7 +410,8 @@ export interface OpContext {
 }
 
 /**
- * What an op does to the guest of an instance that it has locked, and therefore whether a repair interrupts it.
+ * What an op does to the guest of an instance that it has locked, and therefore whether a repair interrupts
+ * it.
  * - `none`: it neither stops nor starts the guest. Every urgent repair interrupts it.
  * - `power`: it may have stopped the guest on purpose. It is interrupted only if the guest's node is lost.
  * - `ownership`: it gives the instance to another node or cluster, or removes it. Repair waits for it.
@@ -367,7 +425,10 @@ export interface Opcode<P> {
   /** The hook scripts that run before and after it. Absent: none. */
   readonly hooks?: HookSpec;
   readonly rights: OpRights;
-  /** Validates and fills the parameters; throws an {@link OpError} `wrong_input` naming the parameter, its value and what was expected. */
+  /**
+   * Validates and fills the parameters; throws an {@link OpError} `wrong_input` naming the parameter, its
+   * value and what was expected.
+   */
   parse(input: OpInput): P;
   /** Ganeti's one-line summary, e.g. `INSTANCE_CREATE(web1)`. */
   summary(params: P): string;
@@ -375,13 +436,15 @@ export interface Opcode<P> {
   /** Absent: `power`. */
   effectOnGuest?(params: P, instance_name: string): GuestEffect;
   /**
-   * Those that it needs from now to its end, undoing included, once the state shows what it has chosen; null: still all.
+   * Those that it needs from now to its end, undoing included, once the state shows what it has chosen; null:
+   * still all.
    * @param plan what its first step, `plan`, has recorded; null: nothing yet
    */
   locksLeft?(params: P, state: StateView, plan: unknown): readonly LockWish[] | null;
   /**
-   * It spends its time waiting for jobs of its own: it counts not against the number of running jobs, or it might wait for ever.
-   * Nor may it take the lock `cluster`: whoever waited for that would stand between it and them.
+   * It spends its time waiting for jobs of its own: it counts not against the number of running jobs, or it
+   * might wait for ever. Nor may it take the lock `cluster`: whoever waited for that would stand between it
+   * and them.
    */
   readonly waits_for_jobs?: true;
   run(ctx: OpContext, params: P): Promise<unknown>;
@@ -402,7 +465,10 @@ export interface JobEngine {
   stop(): void;
   /** Must be called after every applied batch while started (new jobs, cancellations). */
   wake(): void;
-  /** Must be called when a node has reported, or evidence may have come: jobs wait for these, which are in no entry. */
+  /**
+   * Must be called when a node has reported, or evidence may have come: jobs wait for these, which are in no
+   * entry.
+   */
   nodesChanged(): void;
   onProgress(handler: (p: JobProgress) => void): () => void;
   /** What a waiting job waits for, in words; null when it does not wait. */

@@ -1,10 +1,11 @@
 /**
- * Answers what is asked of placement inside a cluster: a node for a new instance, another one for an instance that has to
- * go elsewhere, whether an instance may be where somebody wants it.
+ * Answers what is asked of placement inside a cluster: a node for a new instance, another one for an instance
+ * that has to go elsewhere, whether an instance may be where somebody wants it.
  *
- * The choice is the engine's (allocate.ts), whose rules hold: of the nodes that have the room, the one that leaves the
- * cluster with the least score, and one after which any node may still die before one after which it may not. An
- * instance that has to be somewhere else is better off on a node beyond its soft limits than nowhere.
+ * The choice is the engine's (allocate.ts), whose rules hold: of the nodes that have the room, the one that
+ * leaves the cluster with the least score, and one after which any node may still die before one after which
+ * it may not. An instance that has to be somewhere else is better off on a node beyond its soft limits than
+ * nowhere.
  */
 
 import {
@@ -60,7 +61,10 @@ import { ruleFailures } from './rules/rule-failures.ts';
 import type { PlacementRules } from './rules/rules.ts';
 import { soundRules } from './rules/table-rules.ts';
 
-/** How a cluster that lives is judged; a question about one group may then be asked without the instances of others. */
+/**
+ * How a cluster that lives is judged; a question about one group may then be asked without the instances of
+ * others.
+ */
 const living = { only_online: true, by_group: true };
 
 export function answerAsk(view: PlacementView, ask: PlacementAsk): PlacementAnswer {
@@ -118,8 +122,8 @@ function answerRelocate(given: PlacementView, ask: RelocateAsk): PlacementAnswer
 }
 
 /**
- * Where an instance of the table goes that has to leave its node; it is nowhere for as long as that is looked for, and
- * where it was afterwards.
+ * Where an instance of the table goes that has to leave its node; it is nowhere for as long as that is looked
+ * for, and where it was afterwards.
  * @param view without the policies
  * @param group index of the one that is looked at
  * @param unwanted why a node will not do, whatever it has
@@ -217,8 +221,8 @@ interface Found {
 }
 
 /**
- * A group that could not bear the loss before is not judged. Of the others a node is taken that keeps it so, if there is
- * one; then a node of a group where nothing is to be kept; then any.
+ * A group that could not bear the loss before is not judged. Of the others a node is taken that keeps it so,
+ * if there is one; then a node of a group where nothing is to be kept; then any.
  */
 function search(asked: Search): PlacementAnswer {
   const { placing, wanted, admission, loss } = asked;
@@ -249,7 +253,8 @@ function search(asked: Search): PlacementAnswer {
 }
 
 /**
- * In the group asked for, of which only its own nodes count in the score then; or in the best of those allocable.
+ * In the group asked for, of which only its own nodes count in the score then; or in the best of those
+ * allocable.
  * @param without groups that will not do
  */
 function find(asked: Search, options: AllocationOptions, without: ReadonlySet<number>): Found | null {
@@ -381,7 +386,9 @@ export function withoutPolicies(cluster: PlacementCluster): PlacementCluster {
   };
 }
 
-/** Unlike with the htools, what is lost in a cluster that lives cannot go to a node that is off, or drained. */
+/**
+ * Unlike with the htools, what is lost in a cluster that lives cannot go to a node that is off, or drained.
+ */
 function judged({ table, residents, nodes }: Placing, options: RedundancyOptions): Redundancy {
   return openRedundancy(table, residents, nodes, options);
 }

@@ -1,8 +1,9 @@
 /**
- * What is asked of placement inside a cluster, and what it answers: plain data that can go to a worker thread and back.
+ * What is asked of placement inside a cluster, and what it answers: plain data that can go to a worker thread
+ * and back.
  *
- * A {@link PlacementView} is a cluster with, of each node, why nobody may be put on it whatever its figures are; such
- * nodes are offline in the cluster.
+ * A {@link PlacementView} is a cluster with, of each node, why nobody may be put on it whatever its figures
+ * are; such nodes are offline in the cluster.
  */
 import { counted } from '../text/quantities.ts';
 import type { PlacementCluster, PlacementInstance } from './model/cluster.ts';
@@ -50,7 +51,10 @@ export type Admission = 'off' | 'warn' | 'refuse';
 
 /** An instance that is on no node yet. */
 export type WantedInstance = Omit<PlacementInstance, 'primary' | 'secondary'> & {
-  /** The parameter `storage` of its disks, if they have their own. It selects the pool whose space the view shows. */
+  /**
+   * The parameter `storage` of its disks, if they have their own. It selects the pool whose space the view
+   * shows.
+   */
   readonly storage?: string;
 };
 
@@ -117,7 +121,10 @@ export interface PlacementAnswer {
 
 const most_reasons = 12;
 
-/** Refusals in one line, for an error message: nodes with the same reason together, and not more reasons than can be read. */
+/**
+ * Refusals in one line, for an error message: nodes with the same reason together, and not more reasons than
+ * can be read.
+ */
 export function explainRefusals(refused: readonly NodeRefusal[]): string {
   if (refused.length === 0) return 'the cluster has no nodes';
   const reasons = [...Map.groupBy(refused, ({ text }) => text)];

@@ -92,7 +92,10 @@ export function memoryRefusal(table: Table, node: number, { demand }: Wanted): R
   return memoryText(demand.memory, unallocatedMemory(table, node), 0);
 }
 
-/** Of a node that lacks the room beside all that is reserved there; a second copy needs no memory. null if it has it. */
+/**
+ * Of a node that lacks the room beside all that is reserved there; a second copy needs no memory. null if it
+ * has it.
+ */
 export function reservedRefusal(
   table: Table,
   node: number,

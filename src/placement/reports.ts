@@ -1,7 +1,6 @@
 /**
- * Everything about a whole cluster that takes its time to be worked out: what it holds and can bear, reboots, balancing,
- * evacuation.
- * Pure; plain data in and out, so that a thread can do it.
+ * Everything about a whole cluster that takes its time to be worked out: what it holds and can bear, reboots,
+ * balancing, evacuation. Pure; plain data in and out, so that a thread can do it.
  */
 
 import { type AllocatorTrial, tryAllocator } from './allocate/allocator-trial.ts';

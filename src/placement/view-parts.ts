@@ -1,6 +1,6 @@
 /**
- * A view with its instances node by node, so that whoever makes or sends it need not touch those of a node where nothing has
- * changed. Whoever searches puts it together.
+ * A view with its instances node by node, so that whoever makes or sends it need not touch those of a node
+ * where nothing has changed. Whoever searches puts it together.
  */
 import type { PlacementCluster, PlacementInstance } from './model/cluster.ts';
 import type { PlacementView } from './placement-ask.ts';
@@ -8,7 +8,10 @@ import { hasLabel } from './rules/rule-tags.ts';
 
 export interface ViewInParts extends Pick<PlacementView, 'refusals'> {
   readonly cluster: Omit<PlacementCluster, 'instances'>;
-  /** Of each node: those whose primary it is, by their uuids. null: it has no bearing on the question, and only its name, tags and standing count. */
+  /**
+   * Of each node: those whose primary it is, by their uuids. null: it has no bearing on the question, and
+   * only its name, tags and standing count.
+   */
   readonly on_nodes: readonly (readonly PlacementInstance[] | null)[];
   /** New ones, which were given nodes and are not in the state yet. */
   readonly unowned: readonly PlacementInstance[];
@@ -16,8 +19,8 @@ export interface ViewInParts extends Pick<PlacementView, 'refusals'> {
 
 /**
  * The new instances come last.
- * @param ordered the others by their uuids, as reports want them. An answer depends on their order across nodes only by rules
- * between instances, and sorting them makes it half as dear again.
+ * @param ordered the others by their uuids, as reports want them. An answer depends on their order across
+ * nodes only by rules between instances, and sorting them makes it half as dear again.
  */
 export function joinView(
   { cluster, refusals, on_nodes, unowned }: ViewInParts,

@@ -1,6 +1,6 @@
 /**
- * Delays of a retry that never ends: doubling from `min_ms` to `max_ms`, each with a jitter of plus or minus a
- * quarter, so that a hundred hosts that lost the same peer do not come back in step.
+ * Delays of a retry that never ends: doubling from `min_ms` to `max_ms`, each with a jitter of plus or minus
+ * a quarter, so that a hundred hosts that lost the same peer do not come back in step.
  */
 export class Backoff {
   readonly #min_ms: number;

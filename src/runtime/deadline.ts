@@ -1,6 +1,7 @@
 /**
- * An abort signal that fires after a timeout on the given clock. Its creator must always clear it. Abort reasons are
- * strings, here and in the network code, because creating an Error would be most of the cost of an abandoned call.
+ * An abort signal that fires after a timeout on the given clock. Its creator must always clear it. Abort
+ * reasons are strings, here and in the network code, because creating an Error would be most of the cost of
+ * an abandoned call.
  */
 import type { Env } from './env.ts';
 

@@ -1,4 +1,7 @@
-/** The clock, randomness and logging that an agent uses. The real ones are in real-env.ts; a simulation has its own. */
+/**
+ * The clock, randomness and logging that an agent uses. The real ones are in real-env.ts; a simulation has
+ * its own.
+ */
 import type { KnownLevels } from '../config/levels.ts';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
@@ -17,8 +20,9 @@ export interface Env {
   secret(length: number): Uint8Array;
   log(level: LogLevel, message: string, fields?: Record<string, unknown>): void;
   /**
-   * Logs the reason and exits. The status is normally 70, after which the keeper restarts the agent only a few times.
-   * If `cause` is a full disk (71) or an unsupported feature level (72), the keeper keeps restarting it.
+   * Logs the reason and exits. The status is normally 70, after which the keeper restarts the agent only a
+   * few times. If `cause` is a full disk (71) or an unsupported feature level (72), the keeper keeps
+   * restarting it.
    */
   fatal(reason: string, cause?: unknown): void;
 }

@@ -1,6 +1,6 @@
 /**
- * Chooses the agent's exit status after a fatal error. The keeper keeps restarting an agent whose disk is full, because
- * space may be freed, but gives up on one whose disk is broken (see restart-policy.ts).
+ * Chooses the agent's exit status after a fatal error. The keeper keeps restarting an agent whose disk is
+ * full, because space may be freed, but gives up on one whose disk is broken (see restart-policy.ts).
  */
 import { UnknownLevel } from '../config/levels.ts';
 import { isDiskFull } from '../drivers/process/data-reserve.ts';

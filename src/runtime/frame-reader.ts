@@ -1,7 +1,7 @@
 /**
- * Cuts a byte stream into frames: u32 big-endian length, then that many bytes. Each frame handed out owns its memory,
- * so that keeping one does not keep a whole receive buffer. A length over the limit is an error before any of it is
- * read; the stream cannot be used after that.
+ * Cuts a byte stream into frames: u32 big-endian length, then that many bytes. Each frame handed out owns its
+ * memory, so that keeping one does not keep a whole receive buffer. A length over the limit is an error
+ * before any of it is read; the stream cannot be used after that.
  */
 export class FrameError extends Error {
   override readonly name = 'FrameError';

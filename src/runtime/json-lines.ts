@@ -1,11 +1,14 @@
 /**
- * One JSON object a line over a byte stream, in both directions between agent and keeper. Guarantees: a line longer
- * than the limit ends the connection instead of filling memory.
+ * One JSON object a line over a byte stream, in both directions between agent and keeper. Guarantees: a line
+ * longer than the limit ends the connection instead of filling memory.
  */
 
 export const max_line_bytes = 1_048_576;
 
-/** Feed it chunks; it calls `onLine` for each complete object. Throws on a line that is too long or no JSON object. */
+/**
+ * Feed it chunks; it calls `onLine` for each complete object. Throws on a line that is too long or no JSON
+ * object.
+ */
 export class LineReader {
   #rest = '';
   readonly #decoder = new TextDecoder();

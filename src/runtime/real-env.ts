@@ -1,6 +1,6 @@
 /**
- * The real clock, randomness and logging, created once per process and passed to everything else. The clock is Linux
- * boot time, which includes suspended time, as leases require (docs/internals/fencing.md, "Clocks").
+ * The real clock, randomness and logging, created once per process and passed to everything else. The clock
+ * is Linux boot time, which includes suspended time, as leases require (docs/internals/fencing.md, "Clocks").
  */
 
 import { randomBytes, randomUUID } from 'node:crypto';
@@ -17,13 +17,13 @@ const wall_step_ms = 2;
 const level_rank: Record<LogLevel, number> = { debug: 0, info: 1, warn: 2, error: 3 };
 
 /**
- * `/proc/uptime` includes suspended time, but has a resolution of 10 ms. The monotonic clock is precise, but stops
- * during a suspend. Their true difference only grows, so this clock adds the largest difference seen to the monotonic
- * clock.
+ * `/proc/uptime` includes suspended time, but has a resolution of 10 ms. The monotonic clock is precise, but
+ * stops during a suspend. Their true difference only grows, so this clock adds the largest difference seen to
+ * the monotonic clock.
  *
- * Reading the file is expensive, and a suspend also moves the wall clock. The file is therefore read only when the wall
- * clock has moved against the monotonic clock, and at least once a second in case setting the wall clock has hidden a
- * suspend.
+ * Reading the file is expensive, and a suspend also moves the wall clock. The file is therefore read only
+ * when the wall clock has moved against the monotonic clock, and at least once a second in case setting the
+ * wall clock has hidden a suspend.
  */
 export function bootClock(): () => number {
   const fd = openSync('/proc/uptime', 'r');

@@ -1,6 +1,6 @@
 /**
- * Decides when the keeper restarts an agent that has exited. The delay doubles from 0.1 s to 10 s. The keeper never
- * stops trying, because only an agent can resume the guests that were paused for lack of one.
+ * Decides when the keeper restarts an agent that has exited. The delay doubles from 0.1 s to 10 s. The keeper
+ * never stops trying, because only an agent can resume the guests that were paused for lack of one.
  */
 
 /** The agent's exit status for a broken invariant or a failed disk (EX_SOFTWARE of sysexits.h). */
@@ -9,7 +9,9 @@ export const fatal_status = 70;
 export const disk_full_status = 71;
 /** The agent's exit status when its version does not know the cluster's feature level. */
 export const unknown_level_status = 72;
-/** The exit statuses whose cause an administrator can fix, each with the message that the keeper logs once. */
+/**
+ * The exit statuses whose cause an administrator can fix, each with the message that the keeper logs once.
+ */
 export const fixable_exits: ReadonlyMap<number | null, string> = new Map([
   [
     disk_full_status,
@@ -24,22 +26,26 @@ export const fixable_exits: ReadonlyMap<number | null, string> = new Map([
 export const first_delay_ms = 100;
 export const max_delay_ms = 10_000;
 /**
- * The longest delay while HA-managed guests run. Even an agent that keeps crashing may then renew the lease often
- * enough to keep them running.
+ * The longest delay while HA-managed guests run. Even an agent that keeps crashing may then renew the lease
+ * often enough to keep them running.
  */
 export const max_guarded_delay_ms = 2_000;
 /** An agent that lived this long starts afresh with the shortest delay. */
 export const stable_ms = 60_000;
 /**
- * An agent that keeps failing may reach the leader in each of its short lives. Its guests would then be paused again and
- * again, and never fail over. After this long, the keeper therefore waits once for longer than the failover timeout.
+ * An agent that keeps failing may reach the leader in each of its short lives. Its guests would then be
+ * paused again and again, and never fail over. After this long, the keeper therefore waits once for longer
+ * than the failover timeout.
  */
 export const failing_limit_ms = 45_000;
 export const failover_delay_ms = 45_000;
 /** That wait is repeated this rarely. If all agents fail, it helps nobody and delays their return. */
 const failover_interval_ms = 900_000;
 
-/** The host's HA-managed guests. There are none while HA is disarmed, and they are paused if the lease is about to expire. */
+/**
+ * The host's HA-managed guests. There are none while HA is disarmed, and they are paused if the lease is
+ * about to expire.
+ */
 export type GuardedGuests = 'none' | 'running' | 'paused';
 
 export interface RestartState {

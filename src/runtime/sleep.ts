@@ -1,6 +1,9 @@
 import type { Env } from './env.ts';
 
-/** Resolves after the delay, or as soon as the signal is aborted. It never rejects, so the caller must check the signal. */
+/**
+ * Resolves after the delay, or as soon as the signal is aborted. It never rejects, so the caller must check
+ * the signal.
+ */
 export function sleep(env: Pick<Env, 'after'>, delay_ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve();

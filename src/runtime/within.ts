@@ -1,12 +1,15 @@
 /**
- * A timeout for work that has none of its own. The work is not canceled, so whatever it does late must be harmless, or
- * must be checked again.
+ * A timeout for work that has none of its own. The work is not canceled, so whatever it does late must be
+ * harmless, or must be checked again.
  */
 
 import { seconds } from '../text/quantities.ts';
 import type { Env } from './env.ts';
 
-/** Settles as `act` does, or rejects after the timeout. @param what names the work in the error, or makes the error */
+/**
+ * Settles as `act` does, or rejects after the timeout.
+ * @param what names the work in the error, or makes the error
+ */
 export function within<T>(
   after: Env['after'],
   act: Promise<T>,

@@ -2,7 +2,10 @@
 
 export const age_key_expected = 'expected one key that begins with AGE-SECRET-KEY-1, as age-keygen writes it';
 
-/** The one X25519 identity in the text, or null. Other identities are refused, because they make age run plugins. */
+/**
+ * The one X25519 identity in the text, or null. Other identities are refused, because they make age run
+ * plugins.
+ */
 export function parseAgeKey(text: string): string | null {
   const lines = text.split(/[\r\n]/).map((line) => line.trim());
   const key = lines.filter((line) => line !== '' && !line.startsWith('#')).join('\n');

@@ -81,7 +81,8 @@ function fileNameOf(source: string): string {
 }
 
 /**
- * The strongest checksum in the text, as `ALGORITHM:HEX`. In a list of several files, the name of `source` chooses.
+ * The strongest checksum in the text, as `ALGORITHM:HEX`. In a list of several files, the name of `source`
+ * chooses.
  * @throws TextError
  */
 export function checksumFor(text: string, source: string): string {

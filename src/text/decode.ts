@@ -1,6 +1,7 @@
 /**
- * The one decoder for files that people save and for bodies that clients send. Byte order marks, UTF-16 and the line
- * ends of other systems give the same text as a clean UTF-8 file. No error repeats the content, which may be a secret.
+ * The one decoder for files that people save and for bodies that clients send. Byte order marks, UTF-16 and
+ * the line ends of other systems give the same text as a clean UTF-8 file. No error repeats the content,
+ * which may be a secret.
  */
 import { fileFormatOf } from './file-format.ts';
 import { max_json_depth, max_request_containers, max_request_keys, tooLarge } from './input-limits.ts';
@@ -17,8 +18,8 @@ export class TextError extends Error {
 
 export interface DecodeOptions {
   /**
-   * Bytes that are not UTF-8 become {@link undecodable}, and the caller refuses the lines where that matters. For files
-   * that must not stop working because of a comment in Latin-1.
+   * Bytes that are not UTF-8 become {@link undecodable}, and the caller refuses the lines where that matters.
+   * For files that must not stop working because of a comment in Latin-1.
    */
   readonly lenient?: boolean;
 }
@@ -106,7 +107,10 @@ export function filledLines(text: string): readonly { readonly number: number; r
   return text.split('\n').flatMap((line, at) => (line.trim() === '' ? [] : [{ number: at + 1, line }]));
 }
 
-/** PEM without the indentation and blank lines that copying from a mail or a web page adds; OpenSSL refuses them. */
+/**
+ * PEM without the indentation and blank lines that copying from a mail or a web page adds; OpenSSL refuses
+ * them.
+ */
 export function cleanPem(text: string): string {
   return filledLines(text)
     .map(({ line }) => `${line.trim()}\n`)

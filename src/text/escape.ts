@@ -1,11 +1,17 @@
-/** Makes text from users and scripts harmless in the place where it is written: a terminal, a shell or a list file. */
+/**
+ * Makes text from users and scripts harmless in the place where it is written: a terminal, a shell or a list
+ * file.
+ */
 
 /**
- * ASCII control characters that a terminal acts on. Tabs and line ends stay, and so do 0x01 and 0x1c to 0x1f: terminals
- * ignore them, and scripts choose them as `--separator`.
+ * ASCII control characters that a terminal acts on. Tabs and line ends stay, and so do 0x01 and 0x1c to 0x1f:
+ * terminals ignore them, and scripts choose them as `--separator`.
  */
 const ascii_controls = /[\u0000\u0002-\u0008\u000b\u000c\u000e-\u001b]|\r(?!\n)/g;
-/** DEL, the 8-bit controls, and the characters that reverse the direction of text. JSON.stringify leaves them as they are. */
+/**
+ * DEL, the 8-bit controls, and the characters that reverse the direction of text. JSON.stringify leaves them
+ * as they are.
+ */
 const other_controls = /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;
 
 /** Text that cannot move the cursor or start an escape sequence. JSON keeps its value. */

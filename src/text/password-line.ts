@@ -24,7 +24,10 @@ function hasWholeLine(bytes: Uint8Array): boolean {
   }
 }
 
-/** Reads at least one line that is not blank. It does not wait for the end, because the writer may keep the pipe open. */
+/**
+ * Reads at least one line that is not blank. It does not wait for the end, because the writer may keep the
+ * pipe open.
+ */
 export async function decodeFirstLines(source: AsyncIterable<Uint8Array>): Promise<string> {
   let bytes = Buffer.alloc(0);
   for await (const chunk of source) {

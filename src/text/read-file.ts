@@ -1,4 +1,7 @@
-/** Reads a file that a person saved. A file that is too large is refused unread, a pipe as soon as it passes the limit. */
+/**
+ * Reads a file that a person saved. A file that is too large is refused unread, a pipe as soon as it passes
+ * the limit.
+ */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { checkSize, decodeText } from './decode.ts';
 

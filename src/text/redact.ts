@@ -1,6 +1,7 @@
 /**
- * Removes secrets from what is about to be shown or logged. It goes by the form of a value and the name of its key, not
- * by a list of fields, so it also covers new fields and the jobs that an older release has stored. Pure.
+ * Removes secrets from what is about to be shown or logged. It goes by the form of a value and the name of
+ * its key, not by a list of fields, so it also covers new fields and the jobs that an older release has
+ * stored. Pure.
  */
 
 export const redacted = '<redacted>';
@@ -70,7 +71,10 @@ export function redactUrls<T>(value: T): T {
   return mapTexts(value, '', textWithoutUrlSecrets) as T;
 }
 
-/** Like {@link redactUrls}, and also hides user data, encrypted values and values with a name such as `root_password`. */
+/**
+ * Like {@link redactUrls}, and also hides user data, encrypted values and values with a name such as
+ * `root_password`.
+ */
 export function redactSecrets<T>(value: T): T {
   return mapTexts(value, '', (text, name) =>
     text !== '' && isSecretName(name) ? redacted : textWithoutSecrets(text),

@@ -1,6 +1,6 @@
 /**
- * Chooses the runbook for an alert, a finding or an error. That happens when they are shown, so nothing is stored, and a
- * link always names a page of the release that shows it. Pure.
+ * Chooses the runbook for an alert, a finding or an error. That happens when they are shown, so nothing is
+ * stored, and a link always names a page of the release that shows it. Pure.
  */
 
 interface Signs {
@@ -118,7 +118,9 @@ export function failedOp(op_id: string, code: string, text: string): Trouble {
 
 export const manual_path = '/ui/manual/';
 
-/** @param manual_url where a node serves the manual. Without one, the link is the file of the Debian package. */
+/**
+ * @param manual_url where a node serves the manual. Without one, the link is the file of the Debian package.
+ */
 export function runbookLink(runbook: Runbook, manual_url: string | null): string {
   return manual_url === null
     ? `/usr/share/doc/skein/runbooks/${runbook}.md`

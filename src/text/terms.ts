@@ -1,6 +1,7 @@
 /**
- * The standard terms for internal names, for output that people read. The state, JSON, list fields and metrics keep the
- * internal names, because scripts and other releases depend on them. An unknown name is shown as it is.
+ * The standard terms for internal names, for output that people read. The state, JSON, list fields and
+ * metrics keep the internal names, because scripts and other releases depend on them. An unknown name is
+ * shown as it is.
  */
 
 const conditions: Readonly<Record<string, string>> = {
@@ -40,7 +41,10 @@ export const conditionTerm = (name: string): string => conditions[name] ?? name;
 /** For the kind of evidence on which an instance got a new owner. */
 export const evidenceTerm = (kind: string): string => evidence_kinds[kind] ?? kind;
 
-/** For a text of the form `CONDITION: reason`. The manual and other messages use `lost`, `fenced` and `suspect` too, so they stay. */
+/**
+ * For a text of the form `CONDITION: reason`. The manual and other messages use `lost`, `fenced` and
+ * `suspect` too, so they stay.
+ */
 export const conditionText = (text: string): string =>
   text.replace(/^(member|ailing|heard)(?=:|$)/, conditionTerm);
 
@@ -53,7 +57,10 @@ export function eventText({ kind, text }: { readonly kind: string; readonly text
   return evidenceText(text.replace(/(?<=^assigned to \S+, epoch \d+ \()\w+/, evidenceTerm));
 }
 
-/** For an error. The agent names the opcode and its parameter, as API clients need, but a person has typed neither. */
+/**
+ * For an error. The agent names the opcode and its parameter, as API clients need, but a person has typed
+ * neither.
+ */
 export function failureText(message: string): string {
   return message
     .replace(/^(?:Invalid body parameters: )?OP_\w+: (invalid \w+)?/, (_, invalid = '') =>

@@ -1,4 +1,6 @@
-/** Finds the first mistake in YAML user data. The parser is large, so load this file only when it is needed. */
+/**
+ * Finds the first mistake in YAML user data. The parser is large, so load this file only when it is needed.
+ */
 
 import { isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
 

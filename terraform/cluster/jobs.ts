@@ -72,7 +72,10 @@ export async function runJob({ session, warn }: Context, ops: readonly OpInput[]
   if (failure) throw failure;
 }
 
-/** The cluster checks the rights and the syntax of all opcodes before it accepts the job. @throws RemoteError */
+/**
+ * The cluster checks the rights and the syntax of all opcodes before it accepts the job.
+ * @throws RemoteError
+ */
 function submitDryRun(session: Session, ops: readonly OpInput[]): Promise<number> {
   const body = { ops: ops.map((op) => ({ ...op, dry_run: true })) };
   return session.request('POST', '/skein/v1/jobs?reason=terraform+plan', body);
@@ -100,7 +103,9 @@ export async function dryRun(context: Context, ops: readonly OpInput[]): Promise
 const hasLostNode = (error: unknown): boolean =>
   error instanceof JobFailed && /its node was lost|is down, so nothing was removed/.test(error.message);
 
-/** A job survives the leader, but fails if the host on which it works dies. Another host can then do the work. */
+/**
+ * A job survives the leader, but fails if the host on which it works dies. Another host can then do the work.
+ */
 export async function despiteLostNode<T>(act: () => Promise<T>, retries = 2): Promise<T> {
   try {
     return await act();

@@ -1,4 +1,7 @@
-/** Reads objects. A node answers a query only after it has caught up with the leader, so the answer is never stale. */
+/**
+ * Reads objects. A node answers a query only after it has caught up with the leader, so the answer is never
+ * stale.
+ */
 
 import type { Session } from './session.ts';
 

@@ -18,7 +18,10 @@ export interface Session {
   readonly opened_s: number;
   readonly job_timeout_ms: number;
   readonly check_capacity: boolean;
-  /** The objects that the state has, as `TYPE/NAME`. Terraform plans a replacement as if the object did not exist. */
+  /**
+   * The objects that the state has, as `TYPE/NAME`. Terraform plans a replacement as if the object did not
+   * exist.
+   */
   readonly managed: Set<string>;
   /** The objects that this plan creates or changes, as `TYPE/NAME`. A dry run cannot rely on them. */
   readonly pending: Set<string>;
@@ -75,7 +78,10 @@ export function needRight({ caller }: Session, kind: RightKind, verb: RightVerb,
     throw new Error(`the token ${caller.name} lacks ${kind}:${verb} for ${name}`);
 }
 
-/** The dry run of a new instance holds capacity while it runs. If such checks overlapped, an instance could count twice. */
+/**
+ * The dry run of a new instance holds capacity while it runs. If such checks overlapped, an instance could
+ * count twice.
+ */
 export function inTurn<T>(session: Session, check: () => Promise<T>): Promise<T> {
   const result = session.last_check.then(check);
   session.last_check = result.catch(() => undefined);

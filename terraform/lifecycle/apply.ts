@@ -17,7 +17,10 @@ function resultOf({ session }: Context, resource: Resource, planned: Named, foun
   };
 }
 
-/** A failure leaves nothing in the state. Terraform would mark the object as tainted, and the next apply would destroy it. */
+/**
+ * A failure leaves nothing in the state. Terraform would mark the object as tainted, and the next apply would
+ * destroy it.
+ */
 async function create(context: Context, resource: Resource, planned: Named): Promise<Stored> {
   try {
     const outputs = await resource.create(context, planned);

@@ -21,7 +21,10 @@ export function refuseIfProtected({ name, deletion_protection }: Named): void {
     );
 }
 
-/** A standby may be the only copy after a disaster, and a diverged instance has writes that exist nowhere else. */
+/**
+ * A standby may be the only copy after a disaster, and a diverged instance has writes that exist nowhere
+ * else.
+ */
 export function refuseIfInactive(inactive: string | null | undefined): void {
   if (inactive)
     throw new Error(
@@ -87,7 +90,9 @@ async function checkLosses({ session }: Context, resource: Resource, config: Val
   resource.refuseLosses?.(replaced, config, true);
 }
 
-/** Rejects if the apply would fail. Attributes that are still unknown are checked as if they did not change. */
+/**
+ * Rejects if the apply would fail. Attributes that are still unknown are checked as if they did not change.
+ */
 export async function checkPlan(
   context: Context,
   resource: Resource,

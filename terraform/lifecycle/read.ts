@@ -1,4 +1,7 @@
-/** Refreshes and imports. An object counts as deleted only if its own cluster says so to a token that could see it. */
+/**
+ * Refreshes and imports. An object counts as deleted only if its own cluster says so to a token that could
+ * see it.
+ */
 
 import { mayAll, ownProject, type Session } from '../cluster/session.ts';
 import { complete } from '../model/attributes.ts';
@@ -52,7 +55,9 @@ function confirmDeleted(session: Session, { filtered_by }: Resource, { state, me
   return null;
 }
 
-/** Resolves with null if the object was deleted. The state also has the further values that `read` returned. */
+/**
+ * Resolves with null if the object was deleted. The state also has the further values that `read` returned.
+ */
 export async function refresh(session: Session, resource: Resource, stored: Stored): Promise<Stored | null> {
   const found = await resource.read(
     session,
@@ -61,7 +66,8 @@ export async function refresh(session: Session, resource: Resource, stored: Stor
     stored.state,
   );
   const { inactive: was_inactive, applied, ...kept } = stored.memo;
-  // A removed standby returns with the next transfer, and a new instance in its place would run at both sites.
+  // A removed standby returns with the next transfer, and a new instance in its place would run at both
+  // sites.
   if (found === null) return was_inactive ? stored : confirmDeleted(session, resource, stored);
   session.managed.add(`${resource.type}/${found.name}`);
   const inactive = resource.whyInactive?.(found);

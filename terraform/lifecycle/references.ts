@@ -1,4 +1,7 @@
-/** Lets a configuration refer to another resource by its `id` as well as by its `name`. The cluster gets only names. */
+/**
+ * Lets a configuration refer to another resource by its `id` as well as by its `name`. The cluster gets only
+ * names.
+ */
 
 import { RemoteError } from '../../cli/remote/client.ts';
 import { queryRows } from '../cluster/query.ts';
@@ -44,7 +47,10 @@ function withNames(attributes: Attributes, values: Values, rename: Rename): Valu
   });
 }
 
-/** An ID and a name are then two spellings of one value, so a switch between them changes and replaces nothing. */
+/**
+ * An ID and a name are then two spellings of one value, so a switch between them changes and replaces
+ * nothing.
+ */
 function comparingNames(attributes: Attributes, rename: Rename): Attributes {
   return mapValues(attributes, (attribute) => {
     const { fields, refers, normalize = String } = attribute;

@@ -1,6 +1,6 @@
 /**
- * Keeps the settings that a configuration has never named: all those of an imported object, and the entries of `shared` maps.
- * A setting that an apply has named returns to its default when it is left out again. Pure.
+ * Keeps the settings that a configuration has never named: all those of an imported object, and the entries
+ * of `shared` maps. A setting that an apply has named returns to its default when it is left out again. Pure.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -80,7 +80,10 @@ export function withUnnamed(
   });
 }
 
-/** Terraform cannot plan a block that the configuration lacks. Disks have a rule of their own. @throws Error */
+/**
+ * Terraform cannot plan a block that the configuration lacks. Disks have a rule of their own.
+ * @throws Error
+ */
 export function refuseUnnamedBlocks(attributes: Attributes, { state, memo }: Stored, config: Values): void {
   if (!memo.imported) return;
   for (const [key, { fields }] of Object.entries(attributes)) {

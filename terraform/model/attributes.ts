@@ -1,4 +1,7 @@
-/** How a resource declares its attributes. The schema, plans, refreshes and the reference are derived from this. */
+/**
+ * How a resource declares its attributes. The schema, plans, refreshes and the reference are derived from
+ * this.
+ */
 
 /** A value is undefined if it is unknown until the apply, and null if it is not set. */
 export type Values = Readonly<Record<string, unknown>>;
@@ -13,7 +16,9 @@ export interface Attribute {
   readonly fields?: Attributes;
   readonly required?: true;
   readonly default?: unknown;
-  /** If it is left out, the cluster chooses the value of a new object, and an existing object keeps its value. */
+  /**
+   * If it is left out, the cluster chooses the value of a new object, and an existing object keeps its value.
+   */
   readonly chosen?: true;
   /** Only the cluster sets it. */
   readonly output?: true;
@@ -29,7 +34,10 @@ export interface Attribute {
   readonly unreadable?: true;
   /** It names objects of these kinds, and may have the `id` of one in place of its name. */
   readonly refers?: readonly ReferredKind[];
-  /** The cluster and its administrators add entries to this map, which stay unless the configuration has named them. */
+  /**
+   * The cluster and its administrators add entries to this map, which stay unless the configuration has named
+   * them.
+   */
   readonly shared?: true;
   readonly sensitive?: true;
   /** Converts a string, an item of a set or a key of a map to the cluster's spelling. */

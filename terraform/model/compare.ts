@@ -85,8 +85,9 @@ function refreshBlocks(fields: Attributes, state: unknown, before: unknown, now:
 }
 
 /**
- * The state after a refresh. The cluster rounds sizes, rewrites addresses and hides secrets. A value therefore keeps the
- * user's spelling for as long as the cluster reports what it reported `before`, when that value was stored.
+ * The state after a refresh. The cluster rounds sizes, rewrites addresses and hides secrets. A value
+ * therefore keeps the user's spelling for as long as the cluster reports what it reported `before`, when that
+ * value was stored.
  */
 export function refreshValues(attributes: Attributes, state: Values, before: Values, now: Values): Values {
   return mapValues(attributes, (attribute, key) => {
@@ -100,7 +101,10 @@ export function refreshValues(attributes: Attributes, state: Values, before: Val
 export const missingFrom = (others: readonly string[], items: readonly string[]): string[] =>
   items.filter((item) => !others.includes(item));
 
-/** The entries that differ. An unknown entry is left alone, and one that is no longer wanted gets the value `unset`. */
+/**
+ * The entries that differ. An unknown entry is left alone, and one that is no longer wanted gets the value
+ * `unset`.
+ */
 export function changedEntries(present: Values, wanted: Values, unset: unknown): Values {
   const all = Object.entries({ ...mapValues(present, () => null), ...wanted });
   const changed = all.filter(([key, value]) => value !== undefined && value !== (present[key] ?? null));

@@ -4,7 +4,8 @@ import { addExtension, Packr } from 'msgpackr';
 import { type Attribute, type Attributes, mapValues, type Values } from '../model/attributes.ts';
 import { list_nesting, type WireValue } from './messages.ts';
 
-// Extension 0 is an unknown value, and msgpackr maps it to undefined. Extension 12 is one with hints, such as a prefix.
+// Extension 0 is an unknown value, and msgpackr maps it to undefined. Extension 12 is one with hints, such as
+// a prefix.
 addExtension({ type: 12, unpack: () => undefined });
 const packr = new Packr({ useRecords: false, variableMapSize: true, int64AsType: 'number' });
 

@@ -1,4 +1,7 @@
-/** The part of version 6 of the plugin protocol that the provider uses. Only method names and field numbers must match Terraform's. */
+/**
+ * The part of version 6 of the plugin protocol that the provider uses. Only method names and field numbers
+ * must match Terraform's.
+ */
 
 export const proto = `
 syntax = "proto3";

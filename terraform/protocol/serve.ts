@@ -1,4 +1,7 @@
-/** Serves the provider to the Terraform process that started it: gRPC with mutual TLS, on a private Unix socket. */
+/**
+ * Serves the provider to the Terraform process that started it: gRPC with mutual TLS, on a private Unix
+ * socket.
+ */
 
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
@@ -41,7 +44,8 @@ function register(server: Server, prefix: string, service: protobuf.Service, met
 }
 
 function followParent(): void {
-  // These signals reach the whole process group. Terraform then calls StopProvider, and still needs the answers.
+  // These signals reach the whole process group. Terraform then calls StopProvider, and still needs the
+  // answers.
   process.on('SIGINT', () => undefined);
   process.on('SIGTERM', () => undefined);
   const parent = process.ppid;

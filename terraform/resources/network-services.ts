@@ -34,7 +34,10 @@ export function serviceChanges(present: Values, wanted: Values): Values {
   return Object.fromEntries(keys.map((key) => [`skein_${key}`, wanted[key]]));
 }
 
-/** Returns null for the gateway that a private network gets by itself, which is the first address of its subnet. */
+/**
+ * Returns null for the gateway that a private network gets by itself, which is the first address of its
+ * subnet.
+ */
 export function ownGateway(subnet: string | null, gateway: string | null): string | null {
   return subnet && gateway && addressValue(gateway) === prefixRange(subnet)!.first + 1n ? null : gateway;
 }

@@ -3,7 +3,9 @@
 import { hasRole, type Session } from '../cluster/session.ts';
 import { type Attribute, text, type Values } from '../model/attributes.ts';
 
-/** It has no default, so that a configuration which leaves it out does not take an object from its project. */
+/**
+ * It has no default, so that a configuration which leaves it out does not take an object from its project.
+ */
 export const owner: Attribute = text(
   'The project that owns it, or `""` for none. The default is the project of the provider\'s token.',
   { chosen: true, replaces: true, refers: ['project'] },

@@ -1,4 +1,7 @@
-/** `skein_port_forward`. It cannot be an attribute of its network, because it needs an instance, which needs the network. */
+/**
+ * `skein_port_forward`. It cannot be an attribute of its network, because it needs an instance, which needs
+ * the network.
+ */
 
 import { isIPv4 } from 'node:net';
 import type { OpInput } from '../../src/config/model.ts';

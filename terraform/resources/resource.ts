@@ -26,14 +26,20 @@ export interface Resource<T extends Named = Named> extends Actions<T> {
   readonly about: string;
   /** They include `id` and `name`. */
   readonly attributes: Attributes;
-  /** Further attributes of the data source. They change by themselves, so they must never reach a resource's plan. */
+  /**
+   * Further attributes of the data source. They change by themselves, so they must never reach a resource's
+   * plan.
+   */
   readonly status?: Attributes;
   readonly id_field: Key['field'];
   /** Set if the cluster leaves out the objects that a token may not read, instead of refusing the query. */
   readonly filtered_by?: RightKind;
   /** `checkCreate` is useful even while these attributes are unknown. */
   readonly checks_without?: readonly string[];
-  /** Throws if a setting that the configuration leaves out would be lost. It also runs while values are unknown. */
+  /**
+   * Throws if a setting that the configuration leaves out would be lost. It also runs while values are
+   * unknown.
+   */
   refuseLosses?(present: Named, config: Values, is_replaced: boolean): void;
   /** Why the provider must leave the object alone for now; null if it need not. */
   whyInactive?(found: Named): string | null;

@@ -1,4 +1,7 @@
-/** A directory in which real OpenTofu manages a lab. It gets the provider from a filesystem mirror, and knows no registry. */
+/**
+ * A directory in which real OpenTofu manages a lab. It gets the provider from a filesystem mirror, and knows
+ * no registry.
+ */
 
 import { execFile } from 'node:child_process';
 import { cpSync, mkdtempSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Hosts get new addresses and names (docs/runbooks/change-address.md), with real agents and a guest on a mirrored disk. */
+/**
+ * Hosts get new addresses and names (docs/runbooks/change-address.md), with real agents and a guest on a
+ * mirrored disk.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 /**
- * The agents' sockets with what no client should send: wrong JSON, garbage, lines without end, wrong types for every
- * method, the same id twice, more jobs than a submission may have. The connection may be lost, the agent may not; no
- * entry of it is in the log; and who behaves is served meanwhile.
+ * The agents' sockets with what no client should send: wrong JSON, garbage, lines without end, wrong types
+ * for every method, the same id twice, more jobs than a submission may have. The connection may be lost, the
+ * agent may not; no entry of it is in the log; and who behaves is served meanwhile.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -221,7 +221,8 @@ describe('bad input: the API', () => {
         const line = `{"id":1,"method":"status","params":{"x":"${'y'.repeat(2 * 1024 * 1024)}"}}${end}`;
         const { lines, closed } = await talk(socketOf('n2'), [line], 0);
         assert.ok(closed);
-        // The refusal may be lost with the connection, which ends while we still write; an answer may not come.
+        // The refusal may be lost with the connection, which ends while we still write; an answer may not
+        // come.
         for (const heard of lines) assert.match(heard.error?.message ?? '', /the limit is 1048576 bytes/);
       }
     }),

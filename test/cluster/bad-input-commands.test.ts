@@ -1,7 +1,8 @@
 /**
- * Every command with what is wrong: names, types, sizes, states. The error names the value and what was expected, the
- * exit status is the table's, and nothing is changed, on any node: where the request is wrong by itself not even the
- * log has an entry of it (same state hash), where only the state says so the job has ended as an error without effect.
+ * Every command with what is wrong: names, types, sizes, states. The error names the value and what was
+ * expected, the exit status is the table's, and nothing is changed, on any node: where the request is wrong
+ * by itself not even the log has an entry of it (same state hash), where only the state says so the job has
+ * ended as an error without effect.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';

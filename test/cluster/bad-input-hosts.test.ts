@@ -1,7 +1,7 @@
 /**
- * Faults of the host under an agent: a flipped bit in its log, a full disk, a missing QEMU, an operating system's
- * script that fails or hangs. The host says what is wrong, nothing acknowledged is lost, nothing is left behind, and
- * the others go on.
+ * Faults of the host under an agent: a flipped bit in its log, a full disk, a missing QEMU, an operating
+ * system's script that fails or hangs. The host says what is wrong, nothing acknowledged is lost, nothing is
+ * left behind, and the others go on.
  */
 import assert from 'node:assert/strict';
 import {
@@ -48,7 +48,10 @@ function scratch(t: TestContext): string {
   return dir;
 }
 
-/** A daemon that first does `script` as root of its own mount namespace; in it `$data` is the host's data directory. */
+/**
+ * A daemon that first does `script` as root of its own mount namespace; in it `$data` is the host's data
+ * directory.
+ */
 function daemonAfter(dir: string, script: string): readonly string[] {
   const inner = join(dir, 'inner');
   const outer = join(dir, 'outer');

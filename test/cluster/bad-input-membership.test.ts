@@ -1,7 +1,7 @@
 /**
- * What a tired operator types while hosts come and go, and while a lab is hurt: founding, joining, leaving, handing
- * the lead on, consoles that are none. The error names the value and what was expected, says what to try, and neither
- * a cluster nor a host nor the lab's own record is any different afterwards.
+ * What a tired operator types while hosts come and go, and while a lab is hurt: founding, joining, leaving,
+ * handing the lead on, consoles that are none. The error names the value and what was expected, says what to
+ * try, and neither a cluster nor a host nor the lab's own record is any different afterwards.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -47,7 +47,8 @@ describe('bad input: membership and lab', () => {
         master_ip: '',
       };
       await lab.node('n4').call('cluster.init', foreign);
-      // The last thing that a new cluster does by itself: until then its state changes without anybody's command.
+      // The last thing that a new cluster does by itself: until then its state changes without anybody's
+      // command.
       for (const { name, data_dir } of lab.nodes.filter(({ name }) => name !== 'n3'))
         await waitUntil(
           () => existsSync(join(data_dir, 'rapi', 'certificate.json')),
@@ -57,7 +58,10 @@ describe('bad input: membership and lab', () => {
     { timeout: 120_000 },
   );
 
-  /** What must not change: of each host its process, its membership, its state, and what the lab has written down. */
+  /**
+   * What must not change: of each host its process, its membership, its state, and what the lab has written
+   * down.
+   */
   async function looks(): Promise<readonly string[]> {
     const hosts = await Promise.all(
       lab.nodes.map(async (node) => {

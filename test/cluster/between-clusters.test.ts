@@ -1,6 +1,7 @@
 /**
- * An instance goes from one cluster to another by the remote API of both, as Ganeti's tool `move-instance` has it: the guest
- * counts on there. Whatever fails, it runs on where it was, and the other cluster keeps nothing of it.
+ * An instance goes from one cluster to another by the remote API of both, as Ganeti's tool `move-instance`
+ * has it: the guest counts on there. Whatever fails, it runs on where it was, and the other cluster keeps
+ * nothing of it.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';

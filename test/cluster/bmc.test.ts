@@ -1,4 +1,7 @@
-/** The built-in control of BMCs in a lab on loopback addresses, with OpenIPMI's simulator and a stand-in for Redfish. */
+/**
+ * The built-in control of BMCs in a lab on loopback addresses, with OpenIPMI's simulator and a stand-in for
+ * Redfish.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';

@@ -1,6 +1,6 @@
 /**
- * A cluster's whole life: hosts are removed, one of them while nobody could tell it so, the last one destroys the
- * cluster, and each of them may begin anew. Nothing of the old one is believed by anybody.
+ * A cluster's whole life: hosts are removed, one of them while nobody could tell it so, the last one destroys
+ * the cluster, and each of them may begin anew. Nothing of the old one is believed by anybody.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

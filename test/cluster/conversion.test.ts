@@ -1,4 +1,7 @@
-/** A real guest's disk goes from one template to the next and back; its bytes stay, and it counts on from where it was. */
+/**
+ * A real guest's disk goes from one template to the next and back; its bytes stay, and it counts on from
+ * where it was.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';

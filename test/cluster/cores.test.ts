@@ -1,6 +1,7 @@
 /**
- * Guests with cores of their own: an exclusive one's QEMU runs on whole cores that no other guest of its host touches,
- * and what ran there moves over. All hosts of the lab are on the same cores; each one shares them out for itself.
+ * Guests with cores of their own: an exclusive one's QEMU runs on whole cores that no other guest of its host
+ * touches, and what ran there moves over. All hosts of the lab are on the same cores; each one shares them
+ * out for itself.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';

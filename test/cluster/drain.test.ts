@@ -1,6 +1,6 @@
 /**
- * A host is emptied and filled again with real guests that run on all the while: because it says that it is ailing, and
- * because somebody drains it.
+ * A host is emptied and filled again with real guests that run on all the while: because it says that it is
+ * ailing, and because somebody drains it.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';

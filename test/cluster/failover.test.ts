@@ -1,6 +1,7 @@
 /**
- * The loss of a node with real guests on it: nothing starts elsewhere before the lease rules allow it, never beside
- * the old copy (oracle O1 on real processes), the count goes on from the disk, and what may not move waits.
+ * The loss of a node with real guests on it: nothing starts elsewhere before the lease rules allow it, never
+ * beside the old copy (oracle O1 on real processes), the count goes on from the disk, and what may not move
+ * waits.
  */
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';

@@ -1,5 +1,6 @@
 /**
- * A leader that stands still for longer than its lease and then goes on: it must not act on what it believed before.
+ * A leader that stands still for longer than its lease and then goes on: it must not act on what it believed
+ * before.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -135,7 +136,8 @@ describe('frozen leaders', { timeout: 400_000 }, () => {
       () => guests.runs[0] !== undefined && first.last_ms < Date.now() - 500,
       'the old copy to be gone',
     );
-    // A host without a watchdog that stood still as a whole is fenced by lease timeout only: the keeper's first look ends it.
+    // A host without a watchdog that stood still as a whole is fenced by lease timeout only: the keeper's
+    // first look ends it.
     const overlap_ms = Math.max(0, first.last_running_ms - thawed_ms);
     t.diagnostic(`the old copy could execute for at most ${overlap_ms} ms after the thaw`);
     assert.ok(overlap_ms < 3_000, `${overlap_ms} ms: the keeper must fence at its first look`);

@@ -1,6 +1,7 @@
 /**
- * An instance goes from a real Ganeti into Skein, by Ganeti's own tool `move-instance`, with every byte of its disks; by the very
- * commands of docs/guide/migrating-from-ganeti.md. Then it goes back, and at last the whole configuration makes the same way.
+ * An instance goes from a real Ganeti into Skein, by Ganeti's own tool `move-instance`, with every byte of
+ * its disks; by the very commands of docs/guide/migrating-from-ganeti.md. Then it goes back, and at last the
+ * whole configuration makes the same way.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -15,14 +16,18 @@ import { cliOk, rows, withLab } from './support.ts';
 
 const timeout_ms = 300_000;
 
-/** Both have 10.77.0.1 and know nothing of each other: a cable from Ganeti's host to n2, on which each has another address. */
+/**
+ * Both have 10.77.0.1 and know nothing of each other: a cable from Ganeti's host to n2, on which each has
+ * another address.
+ */
 async function connect(real: RealGaneti, lab: Lab): Promise<void> {
   const namespace = lab.node('n2').namespace!;
   const ip = (line: string) => execFileSync('ip', ['-n', namespace, ...line.split(' ')], { stdio: 'pipe' });
   ip(`link add cable type veth peer name cable netns ${real.pid}`);
   ip('addr add 10.78.0.2/24 dev cable');
   ip('link set cable up');
-  // To take disks in, Ganeti names its own address, which n1 has, too: they are told apart by ports that nobody else uses.
+  // To take disks in, Ganeti names its own address, which n1 has, too: they are told apart by ports that
+  // nobody else uses.
   ip('route add 10.77.0.1/32 via 10.78.0.1 src 10.78.0.2 table 7');
   ip('rule add dport 61000-62000 table 7');
   for (const line of [
@@ -70,7 +75,8 @@ test('a real Ganeti gives an instance to Skein', { timeout: 900_000 }, async (t)
     'gnt-instance add -t file --disk 0:size=20m --disk 1:size=8m -o noop --no-name-check --no-ip-check -B memory=64m ' +
       '-n n1 --no-start --net 0:mode=routed,link=main,ip=10.77.0.50 web1',
   );
-  // As on LVM, a disk is a little larger than it was asked to be. On the way back Ganeti rounds sizes up to 4 MiB.
+  // As on LVM, a disk is a little larger than it was asked to be. On the way back Ganeti rounds sizes up to 4
+  // MiB.
   await run(
     'for f in /srv/ganeti/file/web1/*; do head -c $(($(stat -c %s $f) + 4194304)) /dev/urandom > $f; done',
   );

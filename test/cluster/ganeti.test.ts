@@ -1,6 +1,7 @@
 /**
- * A real Ganeti beside Skein: both are asked the same over the remote API and told the same on the command line, good and
- * bad. What they answer otherwise is in `test/conformance/ganeti/differences.ts`, with the reason, or an error.
+ * A real Ganeti beside Skein: both are asked the same over the remote API and told the same on the command
+ * line, good and bad. What they answer otherwise is in `test/conformance/ganeti/differences.ts`, with the
+ * reason, or an error.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** A real helper guest fetches an OS definition from the metadata service and runs it; one that does not leaves nothing. */
+/**
+ * A real helper guest fetches an OS definition from the metadata service and runs it; one that does not
+ * leaves nothing.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Hook scripts of the operator on real hosts: found by the agents, asked before an operation, told afterwards, and none of
- * them in the way of a repair.
+ * Hook scripts of the operator on real hosts: found by the agents, asked before an operation, told
+ * afterwards, and none of them in the way of a repair.
  */
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

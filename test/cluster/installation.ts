@@ -1,4 +1,7 @@
-/** Tests run the files of the Debian package, from a place without the sources and libraries that a checkout would lend them. */
+/**
+ * Tests run the files of the Debian package, from a place without the sources and libraries that a checkout
+ * would lend them.
+ */
 import {
   chmodSync,
   copyFileSync,
@@ -24,7 +27,10 @@ function linkOrCopy(from: string, to: string): void {
   }
 }
 
-/** Fills a directory as the package fills /usr/lib/skein. Replace its files by renaming, because they may be hard links. */
+/**
+ * Fills a directory as the package fills /usr/lib/skein. Replace its files by renaming, because they may be
+ * hard links.
+ */
 export function install(dir: string): void {
   const root = packageRoot();
   for (const path of hostFiles(root)) {
@@ -41,8 +47,8 @@ export function install(dir: string): void {
 let installation: string | null = null;
 
 /**
- * The path of a program in this process's own installation, which the first call creates and the exit removes.
- * From then on, labs also start their hosts from there after a power cut.
+ * The path of a program in this process's own installation, which the first call creates and the exit
+ * removes. From then on, labs also start their hosts from there after a power cut.
  */
 export function installed(program: 'skein' | 'skeind'): string {
   if (installation === null) {

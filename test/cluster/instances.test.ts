@@ -1,7 +1,7 @@
 /**
- * What a real guest can be made into: it is moved with its disk, renamed, gets another disk, loses it, is installed anew, and made
- * again from a backup.
- * Its count tells which disk it is on: it goes on from where it was, until it is installed anew.
+ * What a real guest can be made into: it is moved with its disk, renamed, gets another disk, loses it, is
+ * installed anew, and made again from a backup. Its count tells which disk it is on: it goes on from where it
+ * was, until it is installed anew.
  */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Runs a job again and again with the leader's agent dying at another entry of it each time, and compares what is left
- * with an undisturbed run of the same job.
+ * Runs a job again and again with the leader's agent dying at another entry of it each time, and compares
+ * what is left with an undisturbed run of the same job.
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
@@ -49,7 +49,9 @@ export function createCrashRuns(lab: Lab): CrashRuns {
       .map((line) => line.replaceAll(/@n\d/g, '@other'))
       .sort();
 
-  /** The step journal is cleared after a job has ended, and the leader may have submitted a job of its own. */
+  /**
+   * The step journal is cleared after a job has ended, and the leader may have submitted a job of its own.
+   */
   const atRest = (via: string): Promise<readonly string[]> =>
     waitUntil(async () => {
       const lines = await observe(lab, via);

@@ -1,11 +1,11 @@
 /**
- * The leader's agent dies, by SIGKILL, at entries that a job of each opcode writes: just before one (what the step does has
- * happened, the log does not know), while it is on its way, or just after it. The next leader must end the job with the
- * very effects of an undisturbed run, once.
+ * The leader's agent dies, by SIGKILL, at entries that a job of each opcode writes: just before one (what the
+ * step does has happened, the log does not know), while it is on its way, or just after it. The next leader
+ * must end the job with the very effects of an undisturbed run, once.
  *
- * Every third entry, or every fourth where guests are real, gets one of the three moments: others with every commit, by the
- * seed (src/ops/engine/resume.test.ts goes through all of them). SKEIN_TEST_THOROUGH=1 takes all moments of all entries, and
- * SKEIN_TEST_SEED repeats a run.
+ * Every third entry, or every fourth where guests are real, gets one of the three moments: others with every
+ * commit, by the seed (src/ops/engine/resume.test.ts goes through all of them). SKEIN_TEST_THOROUGH=1 takes
+ * all moments of all entries, and SKEIN_TEST_SEED repeats a run.
  */
 import { after, before, describe, test } from 'node:test';
 import type { LabOptions } from '../../cli/lab/lab.ts';

@@ -1,7 +1,7 @@
 /**
- * Any node will do: what one node was told, every other answers at once; a submission made twice is one job, also
- * across the death of the leader and of the agent that took it; and the queue keeps its rules (order, dependencies,
- * cancellation, progress) seen from nodes that do not lead.
+ * Any node will do: what one node was told, every other answers at once; a submission made twice is one job,
+ * also across the death of the leader and of the agent that took it; and the queue keeps its rules (order,
+ * dependencies, cancellation, progress) seen from nodes that do not lead.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -132,7 +132,8 @@ describe('jobs, on any node', () => {
       ['os', 'list'],
       ['group', 'list'],
     ];
-    // Live figures (memory, when a node was heard) differ from moment to moment, and are not what is compared.
+    // Live figures (memory, when a node was heard) differ from moment to moment, and are not what is
+    // compared.
     const moving = /"(oper_\w+|status|mfree|dfree|mnode|heard_ms|condition|unknown_since)": .*/g;
     for (const command of commands) {
       const texts = await Promise.all(lab.nodes.map((node) => cliOk(lab, node.name, command)));

@@ -1,4 +1,7 @@
-/** One representative job of every opcode, for tests that disturb it. Names: the instance is `web`, its node `home`. */
+/**
+ * One representative job of every opcode, for tests that disturb it. Names: the instance is `web`, its node
+ * `home`.
+ */
 import type { OpInput } from '../../src/config/model.ts';
 
 export interface Cast {

@@ -1,6 +1,6 @@
 /**
- * What the tests of jobs share: agents with test hooks, what a lab looks like from outside, and what must never be
- * left behind when a job has ended.
+ * What the tests of jobs share: agents with test hooks, what a lab looks like from outside, and what must
+ * never be left behind when a job has ended.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
@@ -72,7 +72,10 @@ function fakeGuestLine({ guest, state, resets }: FakeGuest): string {
   return `${guest.name} epoch ${guest.epoch} ${state}, ${guest.memory_mib} MiB, resets ${resets}`;
 }
 
-/** Names of the guests that QEMU processes of a host run. One without a name is an agent asking QEMU's version. */
+/**
+ * Names of the guests that QEMU processes of a host run. One without a name is an agent asking QEMU's
+ * version.
+ */
 function realGuests(node: NodeLayout): readonly string[] {
   return hostProcesses(node)
     .map(({ pid }) => commandLine(pid))
@@ -92,8 +95,9 @@ async function taps({ namespace }: NodeLayout): Promise<readonly string[]> {
 const uuid_pattern = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 
 /**
- * Everything that jobs change, one fact a line, without what differs from run to run (uuids). Nodes are written as
- * `@name`. From outside where possible: guests and disks are what the hosts' disks hold, not what agents say.
+ * Everything that jobs change, one fact a line, without what differs from run to run (uuids). Nodes are
+ * written as `@name`. From outside where possible: guests and disks are what the hosts' disks hold, not what
+ * agents say.
  */
 export async function observe(lab: Lab, via: string): Promise<readonly string[]> {
   const lines: string[] = [];
@@ -133,7 +137,9 @@ export async function observe(lab: Lab, via: string): Promise<readonly string[]>
   return lines.map((line) => line.replaceAll(uuid_pattern, 'UUID')).sort();
 }
 
-/** Waits until the lab looks like this: some traces go only after the job's end has been applied everywhere. */
+/**
+ * Waits until the lab looks like this: some traces go only after the job's end has been applied everywhere.
+ */
 export async function assertLooksLike(
   lab: Lab,
   via: string,
@@ -183,8 +189,8 @@ export function agentOf(lab: Lab, name: string): number {
 }
 
 /**
- * A suite's clean-up for what its `before` makes; to be called in the suite's body, because an `after` that is
- * registered inside of `before` runs when that has ended.
+ * A suite's clean-up for what its `before` makes; to be called in the suite's body, because an `after` that
+ * is registered inside of `before` runs when that has ended.
  */
 export function cleanUpOf(
   after: (clean: () => Promise<void>, options?: { timeout?: number }) => void,

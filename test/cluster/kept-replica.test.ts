@@ -1,4 +1,7 @@
-/** The replicas of a stopped instance, with real agents and files: they resync, and the last good one is kept and can be used. */
+/**
+ * The replicas of a stopped instance, with real agents and files: they resync, and the last good one is kept
+ * and can be used.
+ */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';

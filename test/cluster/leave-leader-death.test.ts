@@ -1,10 +1,11 @@
 /**
- * The leader's agent dies, by SIGKILL, at every entry of a job that makes the group smaller: a node's removal, and the
- * cluster's own end. Whoever goes on finishes it: the removed host is in no cluster, in nobody's Raft group, and no
- * lock is left; a destroyed cluster is gone for good, and its host may found another at once.
+ * The leader's agent dies, by SIGKILL, at every entry of a job that makes the group smaller: a node's
+ * removal, and the cluster's own end. Whoever goes on finishes it: the removed host is in no cluster, in
+ * nobody's Raft group, and no lock is left; a destroyed cluster is gone for good, and its host may found
+ * another at once.
  *
- * Each entry gets one of the three moments, by a rotating seed. SKEIN_TEST_THOROUGH=1 takes all moments of all
- * entries, and SKEIN_TEST_SEED repeats a run.
+ * Each entry gets one of the three moments, by a rotating seed. SKEIN_TEST_THOROUGH=1 takes all moments of
+ * all entries, and SKEIN_TEST_SEED repeats a run.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -53,7 +54,8 @@ async function submitArmed(
   const job = await nextJob(lab, via);
   await lab.node(leader).call('test.crash', { job, ...order });
   const taken = await submit(lab, via, [{ ops: [op], depends }]).catch((error: Error) => {
-    // It may be carried out before its answer gets here: the agent dies, comes back, and the cluster is no more.
+    // It may be carried out before its answer gets here: the agent dies, comes back, and the cluster is no
+    // more.
     if (error.cause instanceof ApiCallError && error.cause.code === 'no-cluster') return [job];
     throw error;
   });
@@ -179,7 +181,10 @@ describe(`leader death while the cluster is destroyed (SKEIN_TEST_SEED=${seed})`
       }
     }, `job ${id} to end`);
 
-  /** The job waits for another one until it is watched, because nobody can ask about it after its cluster is gone. */
+  /**
+   * The job waits for another one until it is watched, because nobody can ask about it after its cluster is
+   * gone.
+   */
   async function destroyWatched(op: OpInput, order: Order): Promise<string> {
     const [first] = await submit(lab, 'n1', [{ ops: [{ OP_ID: 'OP_TEST_DELAY', duration: 600 }] }]);
     const job = await submitArmed(lab, 'n1', 'n1', op, order, first);
@@ -208,7 +213,8 @@ describe(`leader death while the cluster is destroyed (SKEIN_TEST_SEED=${seed})`
     await hasDied(lab, 'n1', pid, context);
     await assertOutside(lab, 'n1', context);
     assert.equal(killed(), order.entry === null ? 0 : 1, `${context}: it was the order that ended the agent`);
-    // Nothing brings it back: not a further restart, and not the order to found it that its host was once given.
+    // Nothing brings it back: not a further restart, and not the order to found it that its host was once
+    // given.
     const again = agentOf(lab, 'n1');
     process.kill(again, 'SIGKILL');
     await hasDied(lab, 'n1', again, context);
@@ -225,8 +231,8 @@ describe(`leader death while the cluster is destroyed (SKEIN_TEST_SEED=${seed})`
   }
 
   /**
-   * By name: the process that writes them does not live to say. The last is refused, as its job went with the cluster,
-   * so that nothing comes after it.
+   * By name: the process that writes them does not live to say. The last is refused, as its job went with the
+   * cluster, so that nothing comes after it.
    */
   const entries: readonly (readonly [string, readonly CrashMoment[]])[] = [
     ['job-start+op-start', moments],

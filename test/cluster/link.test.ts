@@ -1,6 +1,6 @@
 /**
- * Cut links: the leader's in both directions and in each one, and a minority of one. Who is cut off gives up the lead
- * and the master IP by itself, promises nothing and says what to try; everybody else goes on.
+ * Cut links: the leader's in both directions and in each one, and a minority of one. Who is cut off gives up
+ * the lead and the master IP by itself, promises nothing and says what to try; everybody else goes on.
  */
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';

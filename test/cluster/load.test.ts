@@ -1,6 +1,7 @@
 /**
- * Many clients of the remote API at once, more jobs than run at a time, and the leader killed among them: every job that was
- * accepted is done, and once; every client has its answers within a bound; the agents' memory stays within one, too.
+ * Many clients of the remote API at once, more jobs than run at a time, and the leader killed among them:
+ * every job that was accepted is done, and once; every client has its answers within a bound; the agents'
+ * memory stays within one, too.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';

@@ -1,8 +1,9 @@
 /**
- * A rolling reboot of real hosts: every one of them goes down and comes up, its power cut by its own reboot program, the
- * leader's too; what ran is elsewhere meanwhile and back at the end, and the one job outlives all leaders. In the same lab,
- * balancing by `hbal`. And a host that is evacuated, of a real guest that runs and of one that does not, and one that is
- * rebooted: the guest counts on through it all, and does not boot again.
+ * A rolling reboot of real hosts: every one of them goes down and comes up, its power cut by its own reboot
+ * program, the leader's too; what ran is elsewhere meanwhile and back at the end, and the one job outlives
+ * all leaders. In the same lab, balancing by `hbal`. And a host that is evacuated, of a real guest that runs
+ * and of one that does not, and one that is rebooted: the guest counts on through it all, and does not boot
+ * again.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** A leader restores the master IP, and hands over if it cannot serve it while a second network keeps it in office. */
+/**
+ * A leader restores the master IP, and hands over if it cannot serve it while a second network keeps it in
+ * office.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

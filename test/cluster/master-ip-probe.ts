@@ -1,6 +1,7 @@
 /**
- * Program: asks who answers on an address, again and again, one line of JSON an answer: `{at_ms, name, master}`, name
- * '' when nobody does. Runs in the namespace of a lab's client until its standard input ends.
+ * Program: asks who answers on an address, again and again, one line of JSON an answer:
+ * `{at_ms, name, master}`, name '' when nobody does. Runs in the namespace of a lab's client until its
+ * standard input ends.
  */
 import { request } from 'node:http';
 

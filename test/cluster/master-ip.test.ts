@@ -1,6 +1,6 @@
 /**
- * The master IP as IPv6, and by an operator's script: one that works, one that fails and one that hangs. The cluster
- * leads on in every case, says what is wrong, and mends itself when the script does.
+ * The master IP as IPv6, and by an operator's script: one that works, one that fails and one that hangs. The
+ * cluster leads on in every case, says what is wrong, and mends itself when the script does.
  */
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

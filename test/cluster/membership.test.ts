@@ -252,7 +252,8 @@ describe('membership', { timeout: 400_000 }, () => {
       assert.doesNotMatch(result, /^answered/, `${what}: ${result}`);
     for (const what of ['read', 'propose', 'removed', 'console'])
       assert.match(outcome[what] ?? '', /^(unreachable|timeout|broken)/, what);
-    // Named as what it is, unless the connection falls with the stranger's others, before or after it has asked.
+    // Named as what it is, unless the connection falls with the stranger's others, before or after it has
+    // asked.
     assert.match(
       outcome.join ?? '',
       /^(invalid: .*invalid join request|refused: .*does not accept new hosts|broken: the connection ended)/s,

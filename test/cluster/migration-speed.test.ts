@@ -18,7 +18,9 @@ import {
 } from './support.ts';
 
 const mib = 1 << 20;
-/** The slower the link, the longer a queue delays heartbeats. A limit of 32 MiB/s would fill a slower one too. */
+/**
+ * The slower the link, the longer a queue delays heartbeats. A limit of 32 MiB/s would fill a slower one too.
+ */
 const link_mib_s = 32;
 const ballast_mib = 120;
 

@@ -1,6 +1,6 @@
 /**
- * Live migration of real guests between real hosts: the guest counts on, and does not boot again; whatever dies on the
- * way, it runs once, on the host that the log names.
+ * Live migration of real guests between real hosts: the guest counts on, and does not boot again; whatever
+ * dies on the way, it runs once, on the host that the log names.
  */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -62,7 +62,8 @@ async function underWay(lab: Lab, via: string, target: string): Promise<number> 
 }
 
 describe('live migration', { timeout: 480_000 }, () => {
-  // A host's agent is killed here: with scaled leases a busy machine ends its guest before the next agent is there.
+  // A host's agent is killed here: with scaled leases a busy machine ends its guest before the next agent is
+  // there.
   const started = suiteLab({ hypervisor: 'kvm', lease: 'default' });
   let lab: Lab;
   let leader: string;

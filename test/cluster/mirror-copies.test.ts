@@ -1,6 +1,6 @@
 /**
- * What becomes of the two copies of a disk besides faults: compared, grown, and left alone by a stop and a start. With real
- * guests and hosts.
+ * What becomes of the two copies of a disk besides faults: compared, grown, and left alone by a stop and a
+ * start. With real guests and hosts.
  */
 import assert from 'node:assert/strict';
 import { closeSync, openSync, readFileSync, readSync, statSync, writeSync } from 'node:fs';

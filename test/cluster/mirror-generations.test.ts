@@ -1,4 +1,7 @@
-/** The replicas of a real guest that writes records are restored from earlier copies, as an administrator might do. */
+/**
+ * The replicas of a real guest that writes records are restored from earlier copies, as an administrator
+ * might do.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,6 @@
-/** The rounds of mirror-lost-caches.test.ts during an upgrade from a release whose mirrors forward no flushes. */
+/**
+ * The rounds of mirror-lost-caches.test.ts during an upgrade from a release whose mirrors forward no flushes.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { no_volatile_disk } from '../volatile-disk/volatile-disk.ts';

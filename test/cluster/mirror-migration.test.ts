@@ -1,7 +1,7 @@
 /**
- * Live migration of a guest on mirrored disks that writes one record after the other, each to a sector of its own, and
- * says the number once the record is on stable storage: the copies change their roles, and no record that it said is
- * missing on either of them.
+ * Live migration of a guest on mirrored disks that writes one record after the other, each to a sector of its
+ * own, and says the number once the record is on stable storage: the copies change their roles, and no record
+ * that it said is missing on either of them.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, statSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** What the agents report about a mirrored disk: the time left of its resync, its write path, and how it frees space. */
+/**
+ * What the agents report about a mirrored disk: the time left of its resync, its write path, and how it frees
+ * space.
+ */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Mirrored disks of real guests between real hosts. The guest writes a number to its disk before it says it: what it said
- * was acknowledged, and must be on whatever copy it goes on from.
+ * Mirrored disks of real guests between real hosts. The guest writes a number to its disk before it says it:
+ * what it said was acknowledged, and must be on whatever copy it goes on from.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -23,7 +23,10 @@ import {
 import { countOnConsole, guestProcesses, runsOnce } from './support-guest.ts';
 import { addMirrored, imagesOf, inSync, instance, processOf } from './support-mirror.ts';
 
-/** T of the scaled leases: after that guests of a host that is not heard are started elsewhere, if anybody can. */
+/**
+ * T of the scaled leases: after that guests of a host that is not heard are started elsewhere, if anybody
+ * can.
+ */
 const silence_ms = 5_100;
 
 async function behind(lab: Lab, via: string, node: string): Promise<void> {

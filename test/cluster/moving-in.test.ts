@@ -1,6 +1,6 @@
 /**
- * Guests of another manager's are taken over, by the very commands that `skein import ganeti --steps` writes: one from an
- * image file, one from a device that is copied. Both count on from where they were.
+ * Guests of another manager's are taken over, by the very commands that `skein import ganeti --steps` writes:
+ * one from an image file, one from a device that is copied. Both count on from where they were.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

@@ -1,4 +1,6 @@
-/** Today's agent under the keeper of the first release, as on a host that was upgraded while its guests ran. */
+/**
+ * Today's agent under the keeper of the first release, as on a host that was upgraded while its guests ran.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

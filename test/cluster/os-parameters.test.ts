@@ -1,6 +1,6 @@
 /**
- * Private and secret OS parameters reach the scripts of an OS definition, on whichever host, under whichever leader, and are
- * nowhere in the clear: not in any file of any agent, not in any answer.
+ * Private and secret OS parameters reach the scripts of an OS definition, on whichever host, under whichever
+ * leader, and are nowhere in the clear: not in any file of any agent, not in any answer.
  */
 import assert from 'node:assert/strict';
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

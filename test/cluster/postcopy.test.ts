@@ -1,7 +1,7 @@
 /**
- * Post-copy migration of a real guest that writes its memory all the time, and looks whether any of it is older than the rest:
- * it goes on before all of it is there, and misses nothing. When its former process is lost meanwhile, it is started again from its
- * disk, and the job says so.
+ * Post-copy migration of a real guest that writes its memory all the time, and looks whether any of it is
+ * older than the rest: it goes on before all of it is there, and misses nothing. When its former process is
+ * lost meanwhile, it is started again from its disk, and the job says so.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';

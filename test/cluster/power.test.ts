@@ -1,6 +1,6 @@
 /**
- * Power on real processes: an operator switches hosts by the lab's out-of-band program, and a leader has a silent host
- * switched off whose guest nobody ends there, before that is started elsewhere.
+ * Power on real processes: an operator switches hosts by the lab's out-of-band program, and a leader has a
+ * silent host switched off whose guest nobody ends there, before that is started elsewhere.
  */
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';

@@ -1,4 +1,7 @@
-/** One request to the remote API, from wherever this is run. Its argument: options of `https.request`, as JSON. */
+/**
+ * One request to the remote API, from wherever this is run. Its argument: options of `https.request`, as
+ * JSON.
+ */
 import { X509Certificate } from 'node:crypto';
 import { request } from 'node:https';
 import { text } from 'node:stream/consumers';

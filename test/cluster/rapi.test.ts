@@ -1,4 +1,7 @@
-/** The remote API as a client outside sees it: on the master IP, with a token, and while certificates are replaced. */
+/**
+ * The remote API as a client outside sees it: on the master IP, with a token, and while certificates are
+ * replaced.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,7 @@
 /**
- * A majority lost for good: the survivor refuses while it need not be so, goes on alone when told, and what was lost
- * comes back only as it is let in: it neither leads nor holds the master address beside the recovered cluster.
+ * A majority lost for good: the survivor refuses while it need not be so, goes on alone when told, and what
+ * was lost comes back only as it is let in: it neither leads nor holds the master address beside the
+ * recovered cluster.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Hosts lose their system disk or all their disks (docs/runbooks/replace-host.md), with real agents and files. */
+/**
+ * Hosts lose their system disk or all their disks (docs/runbooks/replace-host.md), with real agents and
+ * files.
+ */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,7 +1,8 @@
 /**
- * Agents that stand still while their keeper is well. One that hangs once is replaced before the lease is over, and its guest
- * runs on. Where every agent hangs and the guest cannot be held, the keeper kills and releases it when the lease is over, and the
- * next copy begins long before T. With a long lease, so that no busy machine takes one for the other.
+ * Agents that stand still while their keeper is well. One that hangs once is replaced before the lease is
+ * over, and its guest runs on. Where every agent hangs and the guest cannot be held, the keeper kills and
+ * releases it when the lease is over, and the next copy begins long before T. With a long lease, so that no
+ * busy machine takes one for the other.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
@@ -13,7 +14,10 @@ import { cliOk, findAgent, leaderOf, othersThan, rowOf, statusOf, suiteLab, wait
 import { addGuest, guestProcesses, runsOnce } from './support-guest.ts';
 
 const lease_ms = 20_000;
-/** From the keeper's signature to the next copy that runs. Less than a second where the machine has nothing else to do. */
+/**
+ * From the keeper's signature to the next copy that runs. Less than a second where the machine has nothing
+ * else to do.
+ */
 const most_after_release_ms = 6_000;
 
 describe('released', { timeout: 500_000 }, () => {

@@ -1,4 +1,7 @@
-/** Commands and files for all hosts, without SSH: output and status of each, a host that takes none, restricted commands. */
+/**
+ * Commands and files for all hosts, without SSH: output and status of each, a host that takes none,
+ * restricted commands.
+ */
 import assert from 'node:assert/strict';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -35,7 +38,8 @@ test('commands, files and restricted commands reach every host', { timeout: 300_
   assert.equal(slow.code, 1);
   assert.match(slow.stdout, /did not finish within 1 s and was killed.*\nreturn code = 255/);
 
-  // The lab's hosts share their files: what comes from another host is a new file in the place of the old one.
+  // The lab's hosts share their files: what comes from another host is a new file in the place of the old
+  // one.
   const file = join(scratch, 'motd');
   writeFileSync(file, 'honk\n');
   const before = statSync(file).ino;

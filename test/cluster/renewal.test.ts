@@ -1,7 +1,7 @@
 /**
- * A follower's log is damaged on its disk while its agent is down: it comes back faulty, is given a new member number and
- * votes again, without an operator; its guest runs on. A host with an old copy of its data directory is rebuilt in the
- * same way, and bad files of services harm nothing else.
+ * A follower's log is damaged on its disk while its agent is down: it comes back faulty, is given a new
+ * member number and votes again, without an operator; its guest runs on. A host with an old copy of its data
+ * directory is rebuilt in the same way, and bad files of services harm nothing else.
  */
 import assert from 'node:assert/strict';
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -57,7 +57,8 @@ async function damageWhileDown(lab: Lab, name: string): Promise<void> {
   }
 }
 
-// The long lease: the agent starts twice, and a slow machine must not lose the guest meanwhile for silence alone.
+// The long lease: the agent starts twice, and a slow machine must not lose the guest meanwhile for silence
+// alone.
 describe('a damaged log', { timeout: 400_000 }, () => {
   const started = suiteLab({ hypervisor: 'kvm', lease: 'default' });
 

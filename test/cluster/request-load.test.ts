@@ -1,4 +1,7 @@
-/** The costliest permitted request of every method and route harms neither the leader nor its guests (bench/request-load). */
+/**
+ * The costliest permitted request of every method and route harms neither the leader nor its guests
+ * (bench/request-load).
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { stopped } from '../../bench/request-load/case.ts';

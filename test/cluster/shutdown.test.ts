@@ -1,4 +1,7 @@
-/** Planned shutdowns with real agents and a real mirrored guest: of the whole cluster, and of one host after another. */
+/**
+ * Planned shutdowns with real agents and a real mirrored guest: of the whole cluster, and of one host after
+ * another.
+ */
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';

@@ -1,4 +1,7 @@
-/** An agent that is missing for longer than the lease lasts costs no guest, under older keepers and under today's. */
+/**
+ * An agent that is missing for longer than the lease lasts costs no guest, under older keepers and under
+ * today's.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -50,7 +53,10 @@ async function startGuests(lab: Lab, names: readonly string[]): Promise<void> {
   await inSync(lab, 'n1');
 }
 
-/** Makes a bundle block its thread before its own code runs, as a host that is short of processors or memory does. */
+/**
+ * Makes a bundle block its thread before its own code runs, as a host that is short of processors or memory
+ * does.
+ */
 function delayBundle(installation: string, bundle: string): void {
   const path = join(installation, 'dist', bundle);
   const wait = `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${delay_ms});\n`;
@@ -85,7 +91,8 @@ async function monitor(lab: Lab, name: string, command: string) {
   const client = await connectQmp(join(lab.node('n2').run_dir, 'kvm', name, 'qmp.sock'), {
     timeout_ms: 30_000,
   });
-  // `executeAs` sends the command as an administrator's own client would, without Skein's note of who paused the guest.
+  // `executeAs` sends the command as an administrator's own client would, without Skein's note of who paused
+  // the guest.
   return await client.executeAs('by-hand', command, 30_000).finally(() => client.close());
 }
 

@@ -1,4 +1,6 @@
-/** The script that installs on a shared disk is ended by the keeper when the agent that began it stands still. */
+/**
+ * The script that installs on a shared disk is ended by the keeper when the agent that began it stands still.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,7 @@
 /**
- * Program: a peer that is no member, with a key of its own, tries to speak to a member as one: argument 1 is the
- * member's peer id, 2 its multiaddr, 3 a directory for the key. Prints a line of JSON: what became of each attempt.
+ * Program: a peer that is no member, with a key of its own, tries to speak to a member as one: argument 1 is
+ * the member's peer id, 2 its multiaddr, 3 a directory for the key. Prints a line of JSON: what became of
+ * each attempt.
  */
 
 import { createMesh } from '../../src/mesh/libp2p-mesh.ts';

@@ -1,6 +1,7 @@
 /**
- * Looking at guests from outside: their processes and control groups on each host of a lab, polled, so that a test can
- * say when and where a copy of an instance could run (oracle O1 on real processes), and what its console says.
+ * Looking at guests from outside: their processes and control groups on each host of a lab, polled, so that a
+ * test can say when and where a copy of an instance could run (oracle O1 on real processes), and what its
+ * console says.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -179,8 +180,8 @@ export class GuestWatch {
       run.last_ms = at_ms;
       const ticks = virtualCpuTicks(seen.pid);
       if (seen.held) run.held_ticks = ticks;
-      // A keeper whose lease is back thaws what is still stopped by its monitor, so that its agent can end it: until
-      // its virtual CPUs have used time again, it is held as before.
+      // A keeper whose lease is back thaws what is still stopped by its monitor, so that its agent can end
+      // it: until its virtual CPUs have used time again, it is held as before.
       else if (run.held_ticks === null || (ticks !== null && ticks > run.held_ticks)) {
         run.held_ticks = null;
         run.last_running_ms = at_ms;
@@ -201,7 +202,10 @@ export class GuestWatch {
     return run;
   }
 
-  /** The run that began after that of process `pid`: the configuration may tell of it before this watch has looked. */
+  /**
+   * The run that began after that of process `pid`: the configuration may tell of it before this watch has
+   * looked.
+   */
   async successorOf(pid: number): Promise<GuestRun> {
     await waitUntil(
       () => this.latest.pid !== pid,
@@ -232,7 +236,10 @@ export function consoleLog(lab: Lab, node: string, instance: string): string {
   return readFileSync(join(lab.node(node).run_dir, 'kvm', instance, 'console.log'), 'latin1');
 }
 
-/** Of a guest that came there while it ran: the first number it counted there; throws if it booted, or left out any. */
+/**
+ * Of a guest that came there while it ran: the first number it counted there; throws if it booted, or left
+ * out any.
+ */
 export function countedOn(lab: Lab, node: string, instance: string): number {
   const text = consoleLog(lab, node, instance);
   assert.doesNotMatch(text, /SKEIN-GUEST \S+ up|Linux version/);
@@ -351,7 +358,9 @@ export async function countOnConsole(
   }
 }
 
-/** Waits until the cluster says that the instance runs, and exactly one process of it exists; on which host. */
+/**
+ * Waits until the cluster says that the instance runs, and exactly one process of it exists; on which host.
+ */
 export async function runsOnce(
   lab: Lab,
   via: string,

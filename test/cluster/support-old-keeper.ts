@@ -1,4 +1,7 @@
-/** The keeper of the first release, built from git history. It outlives upgrades, so every later agent must work under it. */
+/**
+ * The keeper of the first release, built from git history. It outlives upgrades, so every later agent must
+ * work under it.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +20,10 @@ export function whyNoRelease(commit: string): string | false {
 
 export const no_old_keeper: string | false = whyNoRelease(release);
 
-/** Fills `dir` with what a host runs after an upgrade: the old bin/skeind and dist/keeper.cjs, and the rest of today's dist/. */
+/**
+ * Fills `dir` with what a host runs after an upgrade: the old bin/skeind and dist/keeper.cjs, and the rest of
+ * today's dist/.
+ */
 export function installOldKeeper(dir: string): void {
   mkdirSync(dir, { recursive: true });
   const archive = join(dir, 'release.tar');

@@ -1,4 +1,7 @@
-/** A cluster of a release is upgraded, and the backups and the snapshot that the release made are used afterwards. */
+/**
+ * A cluster of a release is upgraded, and the backups and the snapshot that the release made are used
+ * afterwards.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -30,7 +33,8 @@ export async function assertUpgradesWithBackups(t: TestContext, commit: string):
     ['full', 'incremental'],
   );
   await moreRecords(lab, 'records');
-  // The release with feature level 3 may damage the copy of a guest that writes, so the snapshot is of a stopped one.
+  // The release with feature level 3 may damage the copy of a guest that writes, so the snapshot is of a
+  // stopped one.
   await oldSkein('instance shutdown --timeout 0 records');
   await oldSkein('snapshot create records before');
   const at_snapshot = await diskOf(lab, 'records');

@@ -1,4 +1,7 @@
-/** A cluster of a release, built from git history, is upgraded host by host, under a running guest and with a job in flight. */
+/**
+ * A cluster of a release, built from git history, is upgraded host by host, under a running guest and with a
+ * job in flight.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
@@ -127,7 +130,10 @@ export async function raiseLevel(lab: Lab): Promise<void> {
   await waitUntil(async () => (await cli(lab, 'n1', upgrade)).code === 0, 'the new feature level');
 }
 
-/** Adds guests and other objects, upgrades to this checkout and its newest feature level, and asserts that all is intact. */
+/**
+ * Adds guests and other objects, upgrades to this checkout and its newest feature level, and asserts that all
+ * is intact.
+ */
 export async function assertUpgrades({ lab, installation }: ReleasedLab): Promise<void> {
   const ok = (line: string) => cliOk(lab, 'n1', line.split(' '), { timeout_ms: 2 * timeout });
   await ok('network add --network 10.9.0.0/24 --gateway 10.9.0.1 lan');

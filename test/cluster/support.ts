@@ -1,7 +1,7 @@
 /**
- * What the cluster tests share: a lab of real agents that is always taken down again, and ways to wait, to ask and to
- * look into its hosts. Waits are for conditions, with generous bounds, so that a slow machine fails no test; a lab
- * that leaves a process, namespace or file behind fails the test that made it.
+ * What the cluster tests share: a lab of real agents that is always taken down again, and ways to wait, to
+ * ask and to look into its hosts. Waits are for conditions, with generous bounds, so that a slow machine
+ * fails no test; a lab that leaves a process, namespace or file behind fails the test that made it.
  */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -49,8 +49,8 @@ export interface CleanUp {
 const down_timeout_ms = 90_000;
 
 /**
- * A lab in a directory of its own: three nodes, scaled leases and guests that are none unless said otherwise. Taken
- * down when the test has ended, however it ended. For several tests of a suite: {@link suiteLab}.
+ * A lab in a directory of its own: three nodes, scaled leases and guests that are none unless said otherwise.
+ * Taken down when the test has ended, however it ended. For several tests of a suite: {@link suiteLab}.
  */
 export async function withLab(t: CleanUp, options: Omit<LabOptions, 'dir'> = {}): Promise<Lab> {
   const scratch = newScratch();
@@ -59,8 +59,8 @@ export async function withLab(t: CleanUp, options: Omit<LabOptions, 'dir'> = {})
 }
 
 /**
- * The same for all tests of a suite; to be called in the suite's body, before its other hooks. Answers where the lab
- * will be once the tests run.
+ * The same for all tests of a suite; to be called in the suite's body, before its other hooks. Answers where
+ * the lab will be once the tests run.
  */
 export function suiteLab(options: Omit<LabOptions, 'dir'> = {}): () => Lab {
   let scratch: string | null = null;
@@ -84,7 +84,9 @@ export function suiteLab(options: Omit<LabOptions, 'dir'> = {}): () => Lab {
   };
 }
 
-/** A lab's loopback addresses follow from its directory, and must differ from those of the other tests' labs. */
+/**
+ * A lab's loopback addresses follow from its directory, and must differ from those of the other tests' labs.
+ */
 function newScratch(): string {
   const parent = realpathSync(tmpdir());
   const addressOf = (scratch: string): string => nodeLayout(join(scratch, 'l'), 1, false).address;
@@ -105,7 +107,10 @@ async function bringUp(scratch: string, options: Omit<LabOptions, 'dir'>): Promi
   return lab;
 }
 
-/** Waits until so many nodes vote, asked of the first: until then the founder alone decides, and is missed by all. */
+/**
+ * Waits until so many nodes vote, asked of the first: until then the founder alone decides, and is missed by
+ * all.
+ */
 export async function waitForVoters(
   lab: Lab,
   voters: number,
@@ -157,8 +162,8 @@ export function sleep(ms: number): Promise<void> {
 }
 
 /**
- * Asks again and again until the answer is something: its value. Errors of the agents' API count as `not yet` and are
- * part of the message when the time is over; other errors end it at once.
+ * Asks again and again until the answer is something: its value. Errors of the agents' API count as `not yet`
+ * and are part of the message when the time is over; other errors end it at once.
  */
 export async function waitUntil<T>(
   condition: () => T | Promise<T>,
@@ -288,7 +293,9 @@ export async function submit(
   }, `jobs to be taken by ${name}`);
 }
 
-/** Waits until a job has ended, seen from `name`; survives changes of leader and restarts of the agent asked. */
+/**
+ * Waits until a job has ended, seen from `name`; survives changes of leader and restarts of the agent asked.
+ */
 export async function waitForJob(
   lab: Lab,
   name: string,
@@ -442,7 +449,9 @@ export function onClient(lab: Lab, argv: readonly string[], timeout_ms = 15_000)
   return runTool(['nsenter', `--net=${namespaceFile(lab.client.namespace)}`, '--', ...argv], { timeout_ms });
 }
 
-/** On a machine that is busy a host may have been lost for a moment: it takes nothing new before it is back. */
+/**
+ * On a machine that is busy a host may have been lost for a moment: it takes nothing new before it is back.
+ */
 export function allMembers(lab: Lab, via: string): Promise<unknown> {
   return waitUntil(
     async () => (await rows(lab, via, 'node')).every((row) => row.health === 'member'),

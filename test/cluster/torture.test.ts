@@ -1,7 +1,8 @@
 /**
- * `skein lab torture` on a lab of three: clients on all nodes change and read registers while agents are killed, hosts
- * stopped and links cut. What the clients saw must be linearizable, nothing acknowledged may be lost, and all must agree
- * afterwards. A run in which some kind of fault or of operation never happened proves nothing, and fails.
+ * `skein lab torture` on a lab of three: clients on all nodes change and read registers while agents are
+ * killed, hosts stopped and links cut. What the clients saw must be linearizable, nothing acknowledged may be
+ * lost, and all must agree afterwards. A run in which some kind of fault or of operation never happened
+ * proves nothing, and fails.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';

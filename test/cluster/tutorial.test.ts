@@ -1,6 +1,7 @@
 /**
- * Follows docs/guide/tutorial.md on three lab hosts that start without a cluster. Each `skein` command runs on the host
- * that its block names, and must print what the page shows. The two tables list all that a lab does differently.
+ * Follows docs/guide/tutorial.md on three lab hosts that start without a cluster. Each `skein` command runs
+ * on the host that its block names, and must print what the page shows. The two tables list all that a lab
+ * does differently.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
@@ -71,7 +72,10 @@ function nodesOf(lab: Lab, where: string): readonly string[] {
   return [where === 'the workstation' ? 'n1' : where.replace(/,.*/, '')];
 }
 
-/** Whether the lines of `expected` are in `actual`. Column widths and numbers may differ, and `...` is any text. */
+/**
+ * Whether the lines of `expected` are in `actual`. Column widths and numbers may differ, and `...` is any
+ * text.
+ */
 function shows(actual: string, expected: string): boolean {
   const parts = expected.split('...').map((part) =>
     part
@@ -88,7 +92,10 @@ function shows(actual: string, expected: string): boolean {
   return new RegExp(parts.join('[^]*'), 'm').test(actual);
 }
 
-/** Runs a command and returns its output. One that only reads is repeated, as a reader would while a change settles. */
+/**
+ * Runs a command and returns its output. One that only reads is repeated, as a reader would while a change
+ * settles.
+ */
 async function run(lab: Lab, node: string, command: string, expected: string): Promise<string> {
   const args = command.trim().split(/\s+/).slice(1);
   const deadline = Date.now() + (/ (list|verify)\b/.test(command) ? 2 * patience_ms : 0);

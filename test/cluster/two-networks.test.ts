@@ -1,4 +1,6 @@
-/** Hosts with a second switch (docs/internals/mesh.md), with the default lease and a guest on a mirrored disk. */
+/**
+ * Hosts with a second switch (docs/internals/mesh.md), with the default lease and a guest on a mirrored disk.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setPort, switchNamespace } from '../../cli/lab/network.ts';
@@ -94,7 +96,8 @@ test('hosts with two networks', { timeout: 600_000 }, async (t) => {
     assert.equal((await pathProblems()).length, 1, JSON.stringify(await pathProblems()));
   }
   await addSecondSwitch(lab);
-  // The guests' bridge is on the primary switch here, and its loss would be a further problem with its own repair.
+  // The guests' bridge is on the primary switch here, and its loss would be a further problem with its own
+  // repair.
   await skein('n1', 'tag add cluster skein:no-bridge-check:br0');
 
   await t.test('a secondary network that has never worked gives only a hint', async () => {

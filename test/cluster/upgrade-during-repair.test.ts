@@ -1,4 +1,7 @@
-/** A leader of the release with feature level 3 begins the failovers of a dead host's guests, and an upgraded leader finishes them. */
+/**
+ * A leader of the release with feature level 3 begins the failovers of a dead host's guests, and an upgraded
+ * leader finishes them.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,13 +30,19 @@ import {
   withReleasedLab,
 } from './support-upgrade.ts';
 
-/** One guest starts under the agent that is replaced meanwhile, and the other under one that is upgraded already. */
+/**
+ * One guest starts under the agent that is replaced meanwhile, and the other under one that is upgraded
+ * already.
+ */
 const guests = [
   { name: 'to-old', target: 'n1' },
   { name: 'to-new', target: 'n2' },
 ] as const;
 
-/** Returns a directory. While it has a file `hold`, a guest with a NIC leaves its name there and does not finish its start. */
+/**
+ * Returns a directory. While it has a file `hold`, a guest with a NIC leaves its name there and does not
+ * finish its start.
+ */
 function holdStarts(t: CleanUp): string {
   const dir = mkdtempSync(join(tmpdir(), 'skt-'));
   t.after(async () => rmSync(dir, { recursive: true, force: true }));

@@ -1,4 +1,7 @@
-/** A cluster of the release with feature level 3, whose backups have no checksums, is upgraded to this checkout. */
+/**
+ * A cluster of the release with feature level 3, whose backups have no checksums, is upgraded to this
+ * checkout.
+ */
 import { test } from 'node:test';
 import { whyNoRelease } from './support-old-keeper.ts';
 import { level_3_release } from './support-upgrade.ts';

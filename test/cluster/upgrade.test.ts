@@ -1,6 +1,7 @@
 /**
- * Two versions in one cluster, really: one agent after the other is started from the files of a version that knows an
- * older feature level only, and back. Commands tell who is in the way, and what a newer version brought has to go first.
+ * Two versions in one cluster, really: one agent after the other is started from the files of a version that
+ * knows an older feature level only, and back. Commands tell who is in the way, and what a newer version
+ * brought has to go first.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';

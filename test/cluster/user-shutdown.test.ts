@@ -1,4 +1,7 @@
-/** A real guest that is powered off from within: it stays down where that is allowed, and is started again otherwise. */
+/**
+ * A real guest that is powered off from within: it stays down where that is allowed, and is started again
+ * otherwise.
+ */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { connectApi } from '../../src/node/services/api/api-client.ts';

@@ -1,6 +1,6 @@
 /**
- * The bundled keeper in a virtual machine with a watchdog (softdog): what stands still there is reset by it, and only
- * then. One machine, two boots; a disk of its own keeps the keeper's data.
+ * The bundled keeper in a virtual machine with a watchdog (softdog): what stands still there is reset by it,
+ * and only then. One machine, two boots; a disk of its own keeps the keeper's data.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -27,8 +27,8 @@ import { waitUntil } from './support.ts';
 const root = join(import.meta.dirname, '..', '..');
 const make_initrd = join(root, 'src/drivers/os/definitions/skein-busybox/make-initrd');
 /**
- * Time in the machine passes by the instructions that it has executed, and not by the clock: on a busy host a keeper that
- * gets no processor would stand still for W again and again.
+ * Time in the machine passes by the instructions that it has executed, and not by the clock: on a busy host a
+ * keeper that gets no processor would stand still for W again and again.
  */
 const own_time = ['-icount', 'shift=0', '-rtc', 'clock=vm'];
 /** W, in seconds. */

@@ -1,6 +1,6 @@
 /**
- * The arithmetic of consensus against the data-driven tests of etcd's Raft library (quorum and configuration changes),
- * byte for byte. Skipped, with the reason, where the data is not installed.
+ * The arithmetic of consensus against the data-driven tests of etcd's Raft library (quorum and configuration
+ * changes), byte for byte. Skipped, with the reason, where the data is not installed.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,7 +1,8 @@
 /**
- * A file of the data on configuration changes, run from top to bottom: each case changes the configuration that the ones
- * before it left. Configurations and refusals are those of `src/consensus`; which members the leader keeps progress for,
- * and since when, is followed here as its leader follows it (progress for exactly the members, never begun anew).
+ * A file of the data on configuration changes, run from top to bottom: each case changes the configuration
+ * that the ones before it left. Configurations and refusals are those of `src/consensus`; which members the
+ * leader keeps progress for, and since when, is followed here as its leader follows it (progress for exactly
+ * the members, never begun anew).
  */
 import {
   type ChangeResult,

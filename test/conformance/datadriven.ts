@@ -1,7 +1,7 @@
 /**
- * Reads test files of the data-driven kind: a directive line, input lines, `----`, the expected output up to a blank
- * line (up to a second pair of `----` lines if it begins with one). Text in, cases out: it runs nothing and must never
- * pass over a line that it does not understand.
+ * Reads test files of the data-driven kind: a directive line, input lines, `----`, the expected output up to
+ * a blank line (up to a second pair of `----` lines if it begins with one). Text in, cases out: it runs
+ * nothing and must never pass over a line that it does not understand.
  */
 
 export interface Case {

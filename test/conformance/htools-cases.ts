@@ -1,4 +1,7 @@
-/** Ganeti's programs take minutes for all cases. While placement is as it was released, a third of them is enough. */
+/**
+ * Ganeti's programs take minutes for all cases. While placement is as it was released, a third of them is
+ * enough.
+ */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { latest_release } from '../cluster/support-upgrade.ts';

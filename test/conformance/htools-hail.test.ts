@@ -1,6 +1,6 @@
 /**
- * hail beside Ganeti's: on every sample the same answer, byte for byte; on generated clusters the same nodes, or others
- * with a score that is equal or better. Skipped, with the reason, where Ganeti's is not installed.
+ * hail beside Ganeti's: on every sample the same answer, byte for byte; on generated clusters the same nodes,
+ * or others with a score that is equal or better. Skipped, with the reason, where Ganeti's is not installed.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';

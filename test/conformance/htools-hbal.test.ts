@@ -1,6 +1,7 @@
 /**
- * hbal, hcheck and hinfo against Ganeti's, byte for byte: on the samples of its test suite, on generated clusters of every kind,
- * and with every option that changes what is found. Skipped, with the reason, where the original is not installed.
+ * hbal, hcheck and hinfo against Ganeti's, byte for byte: on the samples of its test suite, on generated
+ * clusters of every kind, and with every option that changes what is found. Skipped, with the reason, where
+ * the original is not installed.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';

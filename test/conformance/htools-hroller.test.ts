@@ -1,7 +1,7 @@
 /**
- * hroller beside Ganeti's: the same output and exit status on every sample, and on generated clusters the same groups or
- * fewer. Where there are fewer, each of them is put to Ganeti's hroller: asked for these nodes alone, it must say that
- * they can go down together.
+ * hroller beside Ganeti's: the same output and exit status on every sample, and on generated clusters the
+ * same groups or fewer. Where there are fewer, each of them is put to Ganeti's hroller: asked for these nodes
+ * alone, it must say that they can go down together.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -39,8 +39,8 @@ function groupsIn(out: string): readonly string[] {
 }
 
 /**
- * The same, or fewer groups. Theirs also moves what is on nodes that were not asked for, prints groups of none for them,
- * and takes them for no place to go to; so then only the groups are compared.
+ * The same, or fewer groups. Theirs also moves what is on nodes that were not asked for, prints groups of
+ * none for them, and takes them for no place to go to; so then only the groups are compared.
  */
 function assertAsGood(theirs: Said, ours: Said, what: string): 'same' | 'better' {
   if (theirs.status === 0) assert.equal(ours.status, 0, `${what}: ${ours.err}`);

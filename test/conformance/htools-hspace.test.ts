@@ -1,6 +1,6 @@
 /**
- * hspace beside Ganeti's: on the samples the same figures; on generated clusters counts that are equal or higher.
- * Skipped, with the reason, where Ganeti's is not installed.
+ * hspace beside Ganeti's: on the samples the same figures; on generated clusters counts that are equal or
+ * higher. Skipped, with the reason, where Ganeti's is not installed.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -33,8 +33,8 @@ async function both(argv: readonly string[]): Promise<{ readonly theirs: Said; r
 }
 
 /**
- * Ours are sound where theirs are not: theirs crash, or find that they do not add up, where instances are only reserved
- * or split between groups.
+ * Ours are sound where theirs are not: theirs crash, or find that they do not add up, where instances are
+ * only reserved or split between groups.
  */
 const unsound = new Set(['hbal-forth.data', 'hbal-split-insts.data']);
 /** Theirs take minutes. */

@@ -1,6 +1,7 @@
 /**
- * Ganeti's own htools, to compare with, and the samples and shell tests that come with them. They belong to their
- * authors: they are run and read where a package or a person put them, and never become part of this project.
+ * Ganeti's own htools, to compare with, and the samples and shell tests that come with them. They belong to
+ * their authors: they are run and read where a package or a person put them, and never become part of this
+ * project.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -17,7 +18,10 @@ export const samples_missing =
   `no samples of Ganeti's htools: expected Debian's ganeti-testsuite, installed, or ${variable} naming its folder ` +
   'test, which holds data/htools and hs/shelltests';
 
-/** Why tests that need a program of Ganeti's are skipped; false: it is there, or this is CI, where they fail without it. */
+/**
+ * Why tests that need a program of Ganeti's are skipped; false: it is there, or this is CI, where they fail
+ * without it.
+ */
 export function peerMissing(program: string): string | false {
   const { error } = spawnSync(program, ['--version'], { encoding: 'utf8' });
   return error === undefined || process.env.CI
@@ -74,7 +78,9 @@ export function scratchFolder(t: { after(done: () => void): void }): string {
   return folder;
 }
 
-/** Of a help text what both have: without the version, and without what `-L` reads, which here is no Ganeti. */
+/**
+ * Of a help text what both have: without the version, and without what `-L` reads, which here is no Ganeti.
+ */
 export function commonHelp(text: string): string {
   return text
     .replace(/\((ganeti|skein)\) version .*/, '')

@@ -1,6 +1,6 @@
 /**
- * The shell tests that come with Ganeti's htools, run against ours: those that need nothing but our programs and the
- * samples. Skipped, with the reason, where they are not installed.
+ * The shell tests that come with Ganeti's htools, run against ours: those that need nothing but our programs
+ * and the samples. Skipped, with the reason, where they are not installed.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -30,7 +30,10 @@ function run<O>(program: Program<O>, args: readonly string[]): Promise<Said> {
   return runHtool(program, args, (path) => readFileSync(path, 'utf8'));
 }
 
-/** The program and its arguments; null if the test is not about one of ours, or needs files that other tests make. */
+/**
+ * The program and its arguments; null if the test is not about one of ours, or needs files that other tests
+ * make.
+ */
 function ours(command: string, samples: string): (() => Promise<Said>) | null {
   const [program = '', ...args] = command
     .replaceAll('$TESTDATA_DIR', samples)

@@ -1,7 +1,7 @@
 /**
- * One case of the quorum data: the arithmetic of `src/consensus` asked, and its answer written as the data writes it.
- * Beside the answer itself each case must keep what holds for every quorum; what breaks it is told in the output, which
- * then differs from what is expected.
+ * One case of the quorum data: the arithmetic of `src/consensus` asked, and its answer written as the data
+ * writes it. Beside the answer itself each case must keep what holds for every quorum; what breaks it is told
+ * in the output, which then differs from what is expected.
  */
 import {
   majorityReached,
@@ -136,8 +136,8 @@ function shown(index: number): string {
 }
 
 /**
- * The table above the result. A row for each voter by id: a bar as long as the number of voters that are behind it, or
- * `?` when nothing is known of it. Of several with the same index only the first has a bar.
+ * The table above the result. A row for each voter by id: a bar as long as the number of voters that are
+ * behind it, or `?` when nothing is known of it. Of several with the same index only the first has a bar.
  */
 function describe(voters: readonly MemberId[], reached: Reached): string {
   if (voters.length === 0) return '<empty majority quorum>';

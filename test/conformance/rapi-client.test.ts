@@ -1,4 +1,7 @@
-/** Ganeti's own clients, as Debian has them, on a real cluster: the Python client, and the htools that read (`-m`). */
+/**
+ * Ganeti's own clients, as Debian has them, on a real cluster: the Python client, and the htools that read
+ * (`-m`).
+ */
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';

@@ -111,7 +111,8 @@ test('what clients depend on', { timeout: 300_000 }, async (t) => {
   });
 });
 
-// Without namespaces, both replicas would be one file, and the generations would refuse the start whenever they noticed.
+// Without namespaces, both replicas would be one file, and the generations would refuse the start whenever
+// they noticed.
 test('migrating a mirrored instance of the fake hypervisor fails with the reason', {
   skip: process.getuid?.() !== 0 && 'needs root',
   timeout: 300_000,

@@ -1,6 +1,6 @@
 /**
- * Thousands of requests that mean little, by somebody who may write: each is answered in time, none ends the agent or
- * changes anything. Drawn from SKEIN_TEST_SEED.
+ * Thousands of requests that mean little, by somebody who may write: each is answered in time, none ends the
+ * agent or changes anything. Drawn from SKEIN_TEST_SEED.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

@@ -1,4 +1,7 @@
-/** Requests to the remote API that mean little: the paths and parameters that there are, filled with what no client sends. */
+/**
+ * Requests to the remote API that mean little: the paths and parameters that there are, filled with what no
+ * client sends.
+ */
 import { resources } from '../../src/node/services/rapi/resources.ts';
 
 export interface Noise {

@@ -1,6 +1,7 @@
 /**
- * What a client asked a cluster of Ganeti 3.0.2, and what it was answered, asked again here in the same order: statuses,
- * names and types of fields, how jobs end. `rapi-recorded.json` has the requests and the shapes of the answers.
+ * What a client asked a cluster of Ganeti 3.0.2, and what it was answered, asked again here in the same
+ * order: statuses, names and types of fields, how jobs end. `rapi-recorded.json` has the requests and the
+ * shapes of the answers.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -31,7 +32,10 @@ interface Recorded {
   readonly error?: readonly string[];
 }
 
-/** Where Skein answers otherwise on purpose (docs/reference/ganeti-differences.md): by request and Ganeti's status, ours. */
+/**
+ * Where Skein answers otherwise on purpose (docs/reference/ganeti-differences.md): by request and Ganeti's
+ * status, ours.
+ */
 const otherwise: Readonly<Record<string, number>> = {
   'GET /2/query/os/fields 500': 200,
   'GET /2/query/cluster/fields 500': 200,
@@ -90,7 +94,9 @@ function ask(host: string, { method, path, body, text, type, user = 'writer' }: 
   });
 }
 
-/** What another's validator finds wrong with an answer, by the cluster's own OpenAPI document; null: nothing. */
+/**
+ * What another's validator finds wrong with an answer, by the cluster's own OpenAPI document; null: nothing.
+ */
 function undescribed(openapi: string, { method, path }: Recorded, { status, body }: Answer): string | null {
   const { paths, components } = JSON.parse(openapi);
   let schema = components.schemas.Error;

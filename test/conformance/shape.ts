@@ -1,9 +1,15 @@
 /** The shape of a JSON value: names and types, without what it says. */
 
-/** `null`: nothing is known; `object`, `list`: whatever is in it; a list: what each of its items is like; [] of nothing. */
+/**
+ * `null`: nothing is known; `object`, `list`: whatever is in it; a list: what each of its items is like; []
+ * of nothing.
+ */
 export type Shape = string | readonly Shape[] | { readonly [key: string]: Shape };
 
-/** Where a value is not of that shape; null: it is. More keys than expected are fine, and null is for everything. */
+/**
+ * Where a value is not of that shape; null: it is. More keys than expected are fine, and null is for
+ * everything.
+ */
 export function misfit(shape: Shape, value: unknown, at = 'the answer'): string | null {
   if (value === null || shape === 'null' || shape === 'any') return null;
   const expected = typeof shape === 'string' ? shape : Array.isArray(shape) ? 'list' : 'object';

@@ -1,7 +1,7 @@
 /**
- * The format of the shell tests that come with Ganeti's htools: a command, then what it is to print (`>>>`, on standard
- * error `>>>2`; a pattern between slashes, or the text itself; `!` before a pattern: must not match) and its exit code
- * (`>>>= 0`, `>>>= !0`).
+ * The format of the shell tests that come with Ganeti's htools: a command, then what it is to print (`>>>`,
+ * on standard error `>>>2`; a pattern between slashes, or the text itself; `!` before a pattern: must not
+ * match) and its exit code (`>>>= 0`, `>>>= !0`).
  */
 export interface ShellTest {
   readonly line: number;

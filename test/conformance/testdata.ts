@@ -1,6 +1,6 @@
 /**
- * Where the test data of the Raft library of etcd is on this machine. It belongs to its authors: it is read where a
- * package or a person put it, and never becomes part of this project.
+ * Where the test data of the Raft library of etcd is on this machine. It belongs to its authors: it is read
+ * where a package or a person put it, and never becomes part of this project.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -39,7 +39,10 @@ export function libraryFolder(): string | null {
   return given ?? packaged.find(holds) ?? null;
 }
 
-/** Every test file of one part of the library, e.g. `quorum`, by name. @throws SyntaxError naming file and line */
+/**
+ * Every test file of one part of the library, e.g. `quorum`, by name.
+ * @throws SyntaxError naming file and line
+ */
 export function dataFiles(library: string, part: string): readonly DataFile[] {
   const folder = join(library, part, 'testdata');
   const names = readdirSync(folder).filter((name) => name.endsWith('.txt'));

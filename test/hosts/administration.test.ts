@@ -1,4 +1,7 @@
-/** The administration API of a real cluster. Every successful answer is checked against the OpenAPI description. */
+/**
+ * The administration API of a real cluster. Every successful answer is checked against the OpenAPI
+ * description.
+ */
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Encrypted and compressed backups in a directory of another node and in MinIO, and their restore without the cluster. */
+/**
+ * Encrypted and compressed backups in a directory of another node and in MinIO, and their restore without the
+ * cluster.
+ */
 
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';

@@ -1,4 +1,7 @@
-/** The routes of uploads, backup targets and schedules on a real cluster. Each result is checked against the OpenAPI description. */
+/**
+ * The routes of uploads, backup targets and schedules on a real cluster. Each result is checked against the
+ * OpenAPI description.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';

@@ -1,4 +1,7 @@
-/** Backups of real QEMU guests that write numbered records, to directories and to MinIO, with failures in the middle. */
+/**
+ * Backups of real QEMU guests that write numbered records, to directories and to MinIO, with failures in the
+ * middle.
+ */
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

@@ -1,4 +1,7 @@
-/** Automatic ballooning with real Linux guests, on a host that has a kernel of its own and only 1 GiB of memory. */
+/**
+ * Automatic ballooning with real Linux guests, on a host that has a kernel of its own and only 1 GiB of
+ * memory.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,8 +17,9 @@ const skip = await whyNoUmlHosts();
 const make_initrd = join(import.meta.dirname, '../../src/drivers/os/definitions/skein-busybox/make-initrd');
 
 /**
- * With `rdinit=/fill`, a guest writes to most of its memory once, while it boots. It must not do so again after it has
- * grown: User-Mode Linux kills a process whose scattered pages need more mappings than `vm.max_map_count` allows.
+ * With `rdinit=/fill`, a guest writes to most of its memory once, while it boots. It must not do so again
+ * after it has grown: User-Mode Linux kills a process whose scattered pages need more mappings than
+ * `vm.max_map_count` allows.
  */
 const fill_script = `#!/bin/busybox sh
 /bin/busybox mkdir /scratch

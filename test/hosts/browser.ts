@@ -29,7 +29,10 @@ export function launchBrowser(): Promise<Browser> {
 
 export interface Visit {
   readonly page: Page;
-  /** Script errors, violations of the content security policy, and requests to other origins. It must stay empty. */
+  /**
+   * Script errors, violations of the content security policy, and requests to other origins. It must stay
+   * empty.
+   */
   readonly problems: readonly string[];
 }
 
@@ -77,7 +80,8 @@ export async function settled(page: Page): Promise<void> {
 }
 
 /**
- * Presses a button of the open dialog, waits until its jobs have succeeded, and dismisses their warnings, which could cover a button.
+ * Presses a button of the open dialog, waits until its jobs have succeeded, and dismisses their warnings,
+ * which could cover a button.
  * @throws with the dialog's error
  */
 export async function confirm(page: Page, verb: string): Promise<void> {

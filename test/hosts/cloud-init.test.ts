@@ -1,4 +1,6 @@
-/** From an image to a login: Debian with its own cloud kernel, cloud-init and OpenSSH, as a compressed qcow2. */
+/**
+ * From an image to a login: Debian with its own cloud kernel, cloud-init and OpenSSH, as a compressed qcow2.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';

@@ -1,7 +1,8 @@
 /**
- * `cpu_type=common` between hosts whose emulated CPUs differ. n1 and n3 have QEMU 10, which emulates more flags than this
- * machine's QEMU on n2. Both can run the same named models, so n2 is also made a host without AES: none of its virtual
- * CPUs has that flag, and its QEMU finds that it cannot run Westmere, the first model with it.
+ * `cpu_type=common` between hosts whose emulated CPUs differ. n1 and n3 have QEMU 10, which emulates more
+ * flags than this machine's QEMU on n2. Both can run the same named models, so n2 is also made a host without
+ * AES: none of its virtual CPUs has that flag, and its QEMU finds that it cannot run Westmere, the first
+ * model with it.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';

@@ -1,6 +1,7 @@
 /**
- * The README's example guest: Debian with its own kernel and GRUB's graphical terminal, with default hypervisor
- * parameters. The first run builds the definition's cache from the host's apt mirror, which lab hosts cannot reach.
+ * The README's example guest: Debian with its own kernel and GRUB's graphical terminal, with default
+ * hypervisor parameters. The first run builds the definition's cache from the host's apt mirror, which lab
+ * hosts cannot reach.
  */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

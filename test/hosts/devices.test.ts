@@ -1,4 +1,7 @@
-/** Linux uses the devices of Windows and VMware guests on mirrored disks, through snapshots, hotplug and migrations. */
+/**
+ * Linux uses the devices of Windows and VMware guests on mirrored disks, through snapshots, hotplug and
+ * migrations.
+ */
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

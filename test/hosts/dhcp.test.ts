@@ -215,7 +215,8 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'n
         new_dhcp6_server_id: lease6.new_dhcp6_server_id,
       });
       assert.match(guest.log, /Renew/);
-      // dnsmasq answers that it has no such lease. The client asks again, and must keep its address meanwhile.
+      // dnsmasq answers that it has no such lease. The client asks again, and must keep its address
+      // meanwhile.
       assert.doesNotMatch(guest.log, /withdrawn|Forming Rebind/);
 
       for (const server of [server4, server6]) {

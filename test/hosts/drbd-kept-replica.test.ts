@@ -1,4 +1,7 @@
-/** A replaced replica of a real DRBD disk is kept while its successor syncs, and the instance can go back to it. */
+/**
+ * A replaced replica of a real DRBD disk is kept while its successor syncs, and the instance can go back to
+ * it.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { waitUntil } from '../cluster/support.ts';

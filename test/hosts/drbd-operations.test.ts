@@ -1,4 +1,7 @@
-/** The operations on an instance with real DRBD disks, as an administrator uses them. The checksum must never change. */
+/**
+ * The operations on an instance with real DRBD disks, as an administrator uses them. The checksum must never
+ * change.
+ */
 import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** The disk template drbd on three hosts with real agents, as an administrator uses it. The steps build on each other. */
+/**
+ * The disk template drbd on three hosts with real agents, as an administrator uses it. The steps build on
+ * each other.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';

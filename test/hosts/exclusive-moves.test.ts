@@ -1,4 +1,7 @@
-/** Exclusive cores in a lab, whose hosts have no cpusets: a guest gets an assignment from each host that it moves to. */
+/**
+ * Exclusive cores in a lab, whose hosts have no cpusets: a guest gets an assignment from each host that it
+ * moves to.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';

@@ -31,7 +31,10 @@ import { useOwnTmpdir } from './support/own-tmpdir.ts';
 
 useOwnTmpdir();
 
-/** Like the definitions that work with images, it needs block devices. Its export waits while the file `hold` exists. */
+/**
+ * Like the definitions that work with images, it needs block devices. Its export waits while the file `hold`
+ * exists.
+ */
 function makeDefinition(dir: string): void {
   const scripts = {
     create: `[ -b "$DISK_0_PATH" ] && cat ${dir}/boot >"$DISK_0_PATH"`,

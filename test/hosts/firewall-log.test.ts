@@ -1,4 +1,7 @@
-/** The member of a project reads the counters and the log of a real guest, through a node that does not run it. */
+/**
+ * The member of a project reads the counters and the log of a real guest, through a node that does not run
+ * it.
+ */
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import { hostArgv } from '../../cli/lab/host.ts';

@@ -1,4 +1,7 @@
-/** Security groups and source checks against real packets. firewall-bridge-tracking.test.ts repeats it on another kernel. */
+/**
+ * Security groups and source checks against real packets. firewall-bridge-tracking.test.ts repeats it on
+ * another kernel.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import test from 'node:test';

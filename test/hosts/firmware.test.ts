@@ -144,7 +144,8 @@ describe('firmware state', () => {
     assert.match(commandLine(swtpm!.pid)[0]!, /swtpm$/);
     const groupOf = ({ pid }: ProcessId) => readFileSync(`/proc/${pid}/cgroup`, 'utf8');
     assert.deepEqual([relay!, swtpm!].map(groupOf), [qemu, qemu].map(groupOf));
-    // Stopped processes cannot notice that their sockets were closed, so only the parent-death signal ends them.
+    // Stopped processes cannot notice that their sockets were closed, so only the parent-death signal ends
+    // them.
     for (const { pid } of [relay!, swtpm!]) process.kill(pid, 'SIGSTOP');
     await killHard(keeperProcess(lab(), 'n1'));
     await waitUntil(() => ![qemu, relay!, swtpm!].some(isAlive), 'QEMU, the relay and swtpm to die');

@@ -1,4 +1,7 @@
-/** A real Linux guest gets and loses disks, NICs, vCPUs and memory while it runs, and keeps them when it migrates. */
+/**
+ * A real Linux guest gets and loses disks, NICs, vCPUs and memory while it runs, and keeps them when it
+ * migrates.
+ */
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import {

@@ -1,4 +1,7 @@
-/** What the kernel shows of QEMU's requests to a hung block device, for volumes and files and each kind of I/O. */
+/**
+ * What the kernel shows of QEMU's requests to a hung block device, for volumes and files and each kind of
+ * I/O.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

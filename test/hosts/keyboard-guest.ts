@@ -1,7 +1,7 @@
 /**
- * A guest of one boot sector that shows whether console input arrives. It copies each key from the keyboard to the screen
- * and to the serial port. It answers each letter from the serial port in the other case, so an answer is never an echo.
- * It writes @ to the serial port when it boots.
+ * A guest of one boot sector that shows whether console input arrives. It copies each key from the keyboard
+ * to the screen and to the serial port. It answers each letter from the serial port in the other case, so an
+ * answer is never an echo. It writes @ to the serial port when it boots.
  */
 
 const code = [

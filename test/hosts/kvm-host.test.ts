@@ -1,6 +1,6 @@
 /**
- * The keeper on Debian's own kernel, with KVM, vhost-net and an IPMI watchdog. Booting is slow, so one emulated host runs all
- * checks (support/kvm-host-checks.ts). The last of them has the watchdog reset it.
+ * The keeper on Debian's own kernel, with KVM, vhost-net and an IPMI watchdog. Booting is slow, so one
+ * emulated host runs all checks (support/kvm-host-checks.ts). The last of them has the watchdog reset it.
  */
 import assert from 'node:assert/strict';
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';

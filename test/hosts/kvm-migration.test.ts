@@ -1,6 +1,6 @@
 /**
- * Live migration under KVM, in an emulated host (support/kvm-migration-checks.ts). Only KVM tracks a guest's writes reliably,
- * so only this test can check the memory of a guest that ran while it was sent.
+ * Live migration under KVM, in an emulated host (support/kvm-migration-checks.ts). Only KVM tracks a guest's
+ * writes reliably, so only this test can check the memory of a guest that ran while it was sent.
  */
 import assert from 'node:assert/strict';
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';

@@ -1,6 +1,7 @@
 /**
- * The ordinary events of a cluster's first year, on three systemd hosts with the Debian package: `apt upgrade` from the latest
- * release, both ways of switching off, new addresses, and a power cut just after a reboot. Linux guests on `mirror` lose no record.
+ * The ordinary events of a cluster's first year, on three systemd hosts with the Debian package:
+ * `apt upgrade` from the latest release, both ways of switching off, new addresses, and a power cut just
+ * after a reboot. Linux guests on `mirror` lose no record.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -132,7 +133,8 @@ async function upgrade(site: Site): Promise<void> {
       new RegExp(`too old for feature level \\d+: host3 \\(version ${latest_version.replaceAll('.', '\\.')}`),
     );
   else assert.match(await host1.sh('skein cluster upgrade 2>&1'), /already at feature level/);
-  // The repository also has the previous version, for a host that must go back. As the manual asks, this one runs no guest.
+  // The repository also has the previous version, for a host that must go back. As the manual asks, this one
+  // runs no guest.
   await host1.sh(`apt install --yes --allow-downgrades skein=${latest_version}`);
   await until(
     'the previous version',
@@ -147,7 +149,10 @@ async function upgrade(site: Site): Promise<void> {
   await recovers(site, []);
 }
 
-/** The manual advises against this, but automation does it. For dpkg, the same version is an upgrade like any other. */
+/**
+ * The manual advises against this, but automation does it. For dpkg, the same version is an upgrade like any
+ * other.
+ */
 async function upgradeTogether(site: Site): Promise<void> {
   await Promise.all(site.hosts.map((host) => host.sh('apt install --yes --reinstall skein')));
   await recovers(site, []);

@@ -1,4 +1,6 @@
-/** A guest that writes numbered records is converted back and forth while agents die, and loses none of them. */
+/**
+ * A guest that writes numbered records is converted back and forth while agents die, and loses none of them.
+ */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

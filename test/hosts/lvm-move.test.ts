@@ -1,4 +1,7 @@
-/** Copies logical volumes between two hosts, to and from files, and through a backup. The checksum must never change. */
+/**
+ * Copies logical volumes between two hosts, to and from files, and through a backup. The checksum must never
+ * change.
+ */
 import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
 import { test } from 'node:test';

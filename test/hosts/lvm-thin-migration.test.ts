@@ -26,7 +26,8 @@ test('a live migration keeps a volume thin, and refuses one that was left behind
   assert.equal(await checksum(h2), sum);
   assert.equal(await commandsOn(h2).sh(`lvs --noheadings -o data_percent ${device}`), '12.50');
 
-  // Until the source has cleaned up after the job, it would take this volume for its own leftover and delete it.
+  // Until the source has cleaned up after the job, it would take this volume for its own leftover and delete
+  // it.
   await waitUntil(async () => (await sh('ls /var/lib/skein/journal')) === '', 'the cleanup on h1');
   await sh(`lvcreate -V 16m --thinpool pool -n $(basename ${device}) xenvg`);
   await assert.rejects(skein('instance migrate -f --ignore-ipolicy -n h1 a'), /already exists/);

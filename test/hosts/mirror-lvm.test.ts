@@ -1,4 +1,7 @@
-/** A guest with mirrored disks on logical volumes gets in sync, grows and fails over, and loses no record that it acknowledged. */
+/**
+ * A guest with mirrored disks on logical volumes gets in sync, grows and fails over, and loses no record that
+ * it acknowledged.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { waitUntil } from '../cluster/support.ts';

@@ -1,6 +1,6 @@
 /**
- * A boot-sector guest on mirrored disks gets in sync, migrates and fails over, and loses no record that it acknowledged.
- * qemu-versions.test.ts runs this file with each choice of QEMU versions.
+ * A boot-sector guest on mirrored disks gets in sync, migrates and fails over, and loses no record that it
+ * acknowledged. qemu-versions.test.ts runs this file with each choice of QEMU versions.
  */
 import assert from 'node:assert/strict';
 import { existsSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Debian's Prometheus, configured as the guide says, scrapes a lab with a real guest, and Debian's hbal reads its
- * monitoring agents. Both run in the namespace of the lab's client.
+ * Debian's Prometheus, configured as the guide says, scrapes a lab with a real guest, and Debian's hbal reads
+ * its monitoring agents. Both run in the namespace of the lab's client.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';

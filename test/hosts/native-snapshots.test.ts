@@ -1,4 +1,7 @@
-/** Snapshots by reflinks on XFS and by a storage provider's script. LVM and Ceph have theirs beside their other tests. */
+/**
+ * Snapshots by reflinks on XFS and by a storage provider's script. LVM and Ceph have theirs beside their
+ * other tests.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';

@@ -1,4 +1,7 @@
-/** Switches, VLANs, routed IPv6 and rate limits, with the packets of a real guest on hosts with their own kernel. */
+/**
+ * Switches, VLANs, routed IPv6 and rate limits, with the packets of a real guest on hosts with their own
+ * kernel.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { waitUntil } from '../cluster/support.ts';
@@ -32,7 +35,10 @@ async function bondOf(host: UmlHost): Promise<string> {
 const awaitBond = (host: UmlHost, members: string) =>
   waitUntil(async () => (await bondOf(host)) === members, `the bond ${members} on ${host.name}`, 30_000, 500);
 
-/** For each switch, the subnets in which the guest gets an answer: V if it sends untagged frames, 100+V if it tags them. */
+/**
+ * For each switch, the subnets in which the guest gets an answer: V if it sends untagged frames, 100+V if it
+ * tags them.
+ */
 async function reachable(lab: NetworkLab): Promise<readonly string[]> {
   const ping = '(ping -c1 -W6 10.$n.$s.1 >/dev/null 2>&1 && echo $n.$s) &';
   const pings = `for n in 1 2; do for s in 1 10 20 30 110 120 130; do ${ping} done; done; wait`;

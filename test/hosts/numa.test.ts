@@ -1,6 +1,6 @@
 /**
- * Exclusive cores and memory on emulated hosts with two NUMA nodes and Debian's kernel. Booting is slow, so each host runs
- * several checks (support/numa-driver-checks.ts and support/numa-cluster-checks.ts).
+ * Exclusive cores and memory on emulated hosts with two NUMA nodes and Debian's kernel. Booting is slow, so
+ * each host runs several checks (support/numa-driver-checks.ts and support/numa-cluster-checks.ts).
  */
 import assert from 'node:assert/strict';
 import { copyFileSync, existsSync, mkdtempSync, rmSync } from 'node:fs';

@@ -1,4 +1,6 @@
-/** Private networks with real packets. The tests share one lab, and each continues where the last one ended. */
+/**
+ * Private networks with real packets. The tests share one lab, and each continues where the last one ended.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';

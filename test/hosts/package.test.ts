@@ -1,6 +1,7 @@
 /**
- * The Debian package under systemd, on minimal installations of Debian 12 and 13 that have only what the package
- * depends on: installation from the repository, a cluster with a guest, an upgrade under that guest, a restart, and removal.
+ * The Debian package under systemd, on minimal installations of Debian 12 and 13 that have only what the
+ * package depends on: installation from the repository, a cluster with a guest, an upgrade under that guest,
+ * a restart, and removal.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

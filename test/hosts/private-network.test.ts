@@ -1,6 +1,7 @@
 /**
  * Two Linux guests on a private network with DHCP, NAT and security groups, set up through the command line.
- * The tests build on each other. Throughout them, `app` pings `web` fifty times a second, which no rule allows.
+ * The tests build on each other. Throughout them, `app` pings `web` fifty times a second, which no rule
+ * allows.
  */
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
@@ -32,7 +33,8 @@ type Guest = keyof typeof guests;
 const { app, web } = guests;
 
 describe('guests on a private network', { skip, timeout: 600_000 }, () => {
-  // On a slow machine a killed agent does not return within the scaled lease, and its keeper then kills the guests.
+  // On a slow machine a killed agent does not return within the scaled lease, and its keeper then kills the
+  // guests.
   const lab = suiteLab({ hypervisor: 'kvm', lease: 'default' });
   const skein = (line: string, ...more: string[]): Promise<string> =>
     cliOk(lab(), 'n1', [...line.split(' '), ...more]);

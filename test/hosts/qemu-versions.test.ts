@@ -1,6 +1,7 @@
 /**
- * Runs the tests of mirrors, migration, hotplug and post-copy with QEMU 10 on every host, and in a mixed cluster where
- * guests go from this machine's QEMU 7.2 to QEMU 10. Scripts at the front of PATH choose the version for each host.
+ * Runs the tests of mirrors, migration, hotplug and post-copy with QEMU 10 on every host, and in a mixed
+ * cluster where guests go from this machine's QEMU 7.2 to QEMU 10. Scripts at the front of PATH choose the
+ * version for each host.
  */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
@@ -20,7 +21,10 @@ const drivers = 'src/drivers/hypervisor/kvm';
 const file_timeout_ms = 280_000;
 const both: readonly Hosts[] = ['QEMU 10', 'QEMU 7.2 to 10'];
 
-/** `only` selects tests of a file by name. All guests are boot sectors, except where Linux must release a device. */
+/**
+ * `only` selects tests of a file by name. All guests are boot sectors, except where Linux must release a
+ * device.
+ */
 const runs: readonly { readonly file: string; readonly on: readonly Hosts[]; readonly only?: string }[] = [
   { file: 'test/hosts/mirrored-record-guest.ts', on: both },
   { file: 'test/cluster/unpaused-migration.test.ts', on: ['QEMU 10'] },
@@ -46,9 +50,9 @@ const skip =
 const has_7_2 = own_qemu !== null && /version 7\.2\./.test(String(execFileSync(own_qemu, ['--version'])));
 
 /**
- * A script that starts one of the two versions and notes which. A host is recognised by its run directory among the
- * arguments: in a mixed cluster the lab's n3 and the target "b" of the driver tests have QEMU 10. As docs/guide/maintenance.md
- * advises for such a cluster, every guest gets the machine type of 7.2.
+ * A script that starts one of the two versions and notes which. A host is recognised by its run directory
+ * among the arguments: in a mixed cluster the lab's n3 and the target "b" of the driver tests have QEMU 10.
+ * As docs/guide/maintenance.md advises for such a cluster, every guest gets the machine type of 7.2.
  */
 function chooser(hosts: Hosts, old_program: string, new_program: string, log: string): string {
   if (hosts === 'QEMU 10') return `#!/bin/sh\necho 10 >>'${log}'\nexec '${new_program}' "$@"\n`;

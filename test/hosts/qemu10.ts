@@ -1,6 +1,6 @@
 /**
- * Debian 13's QEMU 10 for tests, unpacked into the test cache. Nothing is installed: apt runs with a private state, and
- * small shell scripts start the programs with Debian 13's own loader and libraries.
+ * Debian 13's QEMU 10 for tests, unpacked into the test cache. Nothing is installed: apt runs with a private
+ * state, and small shell scripts start the programs with Debian 13's own loader and libraries.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -65,7 +65,9 @@ function wrapper(root: string, program: string): string {
   ].join('\n');
 }
 
-/** Returns a directory that holds QEMU 10's programs under their usual names. The first call downloads them. */
+/**
+ * Returns a directory that holds QEMU 10's programs under their usual names. The first call downloads them.
+ */
 export function qemu10Programs(mirror: string): string {
   if (existsSync(target)) return join(target, 'bin');
   mkdirSync(dirname(target), { recursive: true });

@@ -1,4 +1,7 @@
-/** Plants secrets in a real cluster, and looks for them in every GET route, in the logs and in the support bundle. */
+/**
+ * Plants secrets in a real cluster, and looks for them in every GET route, in the logs and in the support
+ * bundle.
+ */
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Snapshots and clones of a guest that writes numbered records hold an unbroken sequence, also after agents and hosts died. */
+/**
+ * Snapshots and clones of a guest that writes numbered records hold an unbroken sequence, also after agents
+ * and hosts died.
+ */
 import assert from 'node:assert/strict';
 import { renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -80,7 +83,8 @@ test('snapshots of local disks roll back and clone, also after the leader or the
   await s.run('snapshot rollback -f web1 first');
   await s.assertHolds('web1', first);
 
-  // A damaged snapshot is found before anything is written. A rollback that fails later keeps the guest from starting.
+  // A damaged snapshot is found before anything is written. A rollback that fails later keeps the guest from
+  // starting.
   const damaged = s.filesOn(home, 'web1').map((file) => join(dirname(records), file));
   for (const path of damaged) renameSync(path, `${path}.kept`);
   for (const path of damaged) writeFileSync(path, Buffer.alloc(1 << 20));

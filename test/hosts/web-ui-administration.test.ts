@@ -1,4 +1,7 @@
-/** Administration in Chromium: nodes, users, tokens, alert targets and logs. The tests are the steps of one session. */
+/**
+ * Administration in Chromium: nodes, users, tokens, alert targets and logs. The tests are the steps of one
+ * session.
+ */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';

@@ -1,4 +1,7 @@
-/** The cluster pages of the web interface, in Chromium against a lab. The tests build on each other, and end without a quorum. */
+/**
+ * The cluster pages of the web interface, in Chromium against a lab. The tests build on each other, and end
+ * without a quorum.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

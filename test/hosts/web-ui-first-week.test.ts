@@ -1,4 +1,7 @@
-/** An administrator's first week, in Chromium and with real QEMU. After the first user exists, only the browser changes the cluster. */
+/**
+ * An administrator's first week, in Chromium and with real QEMU. After the first user exists, only the
+ * browser changes the cluster.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
@@ -61,7 +64,10 @@ describe('the first week in the web interface', { skip: no_browser }, () => {
     await confirm(page, verb);
   }
 
-  /** Runs axe on what is shown, and tries it at a phone's width. SKEIN_TEST_SCREENSHOTS is a prefix for pictures of both. */
+  /**
+   * Runs axe on what is shown, and tries it at a phone's width. SKEIN_TEST_SCREENSHOTS is a prefix for
+   * pictures of both.
+   */
   async function inspect(name: string): Promise<void> {
     const prefix = process.env['SKEIN_TEST_SCREENSHOTS'];
     findings.push(...(await axeFindings(page)));

@@ -1,4 +1,6 @@
-/** The forms for instances and networks in Chromium, and the interface as a user with limited rights sees it. */
+/**
+ * The forms for instances and networks in Chromium, and the interface as a user with limited rights sees it.
+ */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** The instance and account pages in Chromium, against a lab with simulated guests: forms, rights and accessibility. */
+/**
+ * The instance and account pages in Chromium, against a lab with simulated guests: forms, rights and
+ * accessibility.
+ */
 import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

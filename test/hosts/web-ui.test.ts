@@ -1,4 +1,6 @@
-/** The web interface in Chromium, against a lab with real QEMU guests. The tests are the steps of one session. */
+/**
+ * The web interface in Chromium, against a lab with real QEMU guests. The tests are the steps of one session.
+ */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,7 +29,9 @@ describe('a session in the web interface', { skip: no_browser }, () => {
   const guestSaid = (node: string, text: string) =>
     waitUntil(() => consoleLog(theLab(), node, 'web1').includes(text), `${text} from the guest on ${node}`);
 
-  /** Keys that arrive while the guest boots or the console reconnects are lost, so it types until they arrive. */
+  /**
+   * Keys that arrive while the guest boots or the console reconnects are lost, so it types until they arrive.
+   */
   const typeUntil = (text: string, arrived: () => Promise<boolean> | boolean) =>
     waitUntil(
       () => page.keyboard.type(text, { delay: 30 }).then(arrived),

@@ -15,7 +15,8 @@ test('a host without IPv6 listens on its default addresses, and serves guests', 
   await ok(host.sh('test ! -e /proc/sys/net/ipv6'));
   // This kernel must complete checksums by itself. The host has its own copy of the file system.
   await ok(host.sh('rm -f /usr/sbin/ethtool'));
-  // User-Mode Linux has no inet tables. So the DNS link goes without its rules, and private networks are left out.
+  // User-Mode Linux has no inet tables. So the DNS link goes without its rules, and private networks are left
+  // out.
   const nft = '#!/bin/sh\ngrep -qs "^table inet dns" "$2" || exec /usr/sbin/nft.real "$@"';
   await ok(host.sh(`cd /usr/sbin; cp nft nft.real; echo ${shellWord(nft)} >nft`));
   const file = shellWord(`${import.meta.dirname}/guest-ipv4.test.ts`);

@@ -1,4 +1,7 @@
-/** The Xen driver and the keeper with real Xen, in emulated hosts. Booting is slow, so the steps share their hosts and guests. */
+/**
+ * The Xen driver and the keeper with real Xen, in emulated hosts. Booting is slow, so the steps share their
+ * hosts and guests.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -65,7 +68,9 @@ const answersPing = (host: XenDriverHost) =>
 const printed = (host: XenDriverHost, pattern: RegExp) =>
   until(`the guest prints ${pattern}`, async () => pattern.test(await host.call('output', 'web')));
 
-/** Under emulation the keeper's time for one attempt may be too short. The agent tries again in the same way. */
+/**
+ * Under emulation the keeper's time for one attempt may be too short. The agent tries again in the same way.
+ */
 const hold = (host: XenDriverHost) =>
   until('the guest is held', () =>
     host.call('hold', 'web').then(

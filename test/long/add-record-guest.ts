@@ -1,4 +1,7 @@
-/** Makes instances of record guests (record-guest.ts), and finds what they leave: their disks, their serial logs. */
+/**
+ * Makes instances of record guests (record-guest.ts), and finds what they leave: their disks, their serial
+ * logs.
+ */
 import { randomBytes } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { join, relative } from 'node:path';

@@ -1,4 +1,7 @@
-/** The two hosts of a record guest's mirrored disk are apart for ten seconds: what their gate sends to make up for it. */
+/**
+ * The two hosts of a record guest's mirrored disk are apart for ten seconds: what their gate sends to make up
+ * for it.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { connectGate, type Fields } from '../../src/drivers/mirror/gate-client.ts';
@@ -10,7 +13,10 @@ import { mirrored, placeOf } from './record-world.ts';
 import type { Recorder } from './recorder.ts';
 
 const apart_ms = 10_000;
-/** QEMU remembers pieces of 64 KiB, and sends one again that is written meanwhile. An eighth of the disk's old data. */
+/**
+ * QEMU remembers pieces of 64 KiB, and sends one again that is written meanwhile. An eighth of the disk's old
+ * data.
+ */
 export const most_excess_bytes = 1 << 20;
 
 /** From the cut until both copies count again. */

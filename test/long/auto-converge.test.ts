@@ -1,6 +1,7 @@
 /**
- * `migration_caps=auto-converge` with real QEMUs. It takes the busy record guest: what the smaller ones of the driver's own
- * tests write again and again is missed by an emulating QEMU (docs/reference/kvm.md, "Live migration"), so that they converge anyway.
+ * `migration_caps=auto-converge` with real QEMUs. It takes the busy record guest: what the smaller ones of
+ * the driver's own tests write again and again is missed by an emulating QEMU (docs/reference/kvm.md, "Live
+ * migration"), so that they converge anyway.
  */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';

@@ -1,6 +1,6 @@
 /**
- * Rounds of single failures on three hosts with real DRBD. After each, both replicas must have every record that the guest
- * has acknowledged. Usage: node test/long/drbd-rounds.ts [--rounds N] [--first N]
+ * Rounds of single failures on three hosts with real DRBD. After each, both replicas must have every record
+ * that the guest has acknowledged. Usage: node test/long/drbd-rounds.ts [--rounds N] [--first N]
  */
 import assert from 'node:assert/strict';
 import { parseArgs } from 'node:util';
@@ -71,7 +71,8 @@ async function continuesWithout(cluster: DrbdCluster, lost: UmlHost): Promise<vo
     return !/running|waiting|queued/.test(jobs) && primary !== lost && primary;
   };
   const primary = await cluster.until(settled, 'the jobs to end').catch(async (error: unknown) => {
-    // Only a blocked target may take longer, because the failover waits until its start and its kill have timed out.
+    // Only a blocked target may take longer, because the failover waits until its start and its kill have
+    // timed out.
     const late = await cluster.until(settled, 'the jobs to end, after the first wait timed out');
     if (!(await wasTargetBlocked(cluster))) throw error;
     return late;
@@ -92,7 +93,10 @@ const inMigration =
     return `${host.name} was hit, and the job was over and the guest wrote after ${await during(cluster, fault, host, outcome)}`;
   };
 
-/** The source is lost before the target's QEMU first reads the disk. DRBD freezes that read, so QEMU cannot be killed. */
+/**
+ * The source is lost before the target's QEMU first reads the disk. DRBD freezes that read, so QEMU cannot be
+ * killed.
+ */
 const withBlockedTarget: Round = async (cluster, { primary, secondary }) => {
   const awaitOnTarget = (condition: string) =>
     ok(secondary.sh(`timeout 60 sh -c 'until ${condition}; do sleep 0.05; done'`));

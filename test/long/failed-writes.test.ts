@@ -1,7 +1,7 @@
 /**
- * The boot-sector guests that acknowledge writes must be able to fail. After a failed write the firmware sets the sector
- * count of the address packet to 0, and a write of no sectors succeeds: a guest that does not set the count again reports
- * every later write as done.
+ * The boot-sector guests that acknowledge writes must be able to fail. After a failed write the firmware sets
+ * the sector count of the address packet to 0, and a write of no sectors succeeds: a guest that does not set
+ * the count again reports every later write as done.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';

@@ -1,6 +1,7 @@
 /**
- * A real Ganeti creates a plain and a DRBD instance on two test hosts. Skein takes them over in place and gives them back.
- * Run it with `node test/long/ganeti-takeover.ts`. It needs root and Debian's packages, and takes about ten minutes.
+ * A real Ganeti creates a plain and a DRBD instance on two test hosts. Skein takes them over in place and
+ * gives them back. Run it with `node test/long/ganeti-takeover.ts`. It needs root and Debian's packages, and
+ * takes about ten minutes.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,7 +1,8 @@
 /**
- * Real guests under real faults, for as long as wanted: `node test/long/guests.ts [--rounds N] [--seed S] [--first N]
- * [--lease scaled|default] [--only STRIKE,…]`. Needs root and QEMU. A round that ends badly ends the run, with the line that
- * replays it; told to end, it ends after the round of the moment. The hosts' logs are kept where SKEIN_TEST_LOGS says.
+ * Real guests under real faults, for as long as wanted: `node test/long/guests.ts [--rounds N] [--seed S]
+ * [--first N] [--lease scaled|default] [--only STRIKE,…]`. Needs root and QEMU. A round that ends badly ends
+ * the run, with the line that replays it; told to end, it ends after the round of the moment. The hosts' logs
+ * are kept where SKEIN_TEST_LOGS says.
  */
 import { parseArgs } from 'node:util';
 import { formatSeed, parseSeed } from '../../sim/kit/seed.ts';

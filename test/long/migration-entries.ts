@@ -1,6 +1,7 @@
 /**
- * A migration is interrupted at each entry of its job, one after the other. Only a leader can die at an exact entry
- * (src/node/base/host/crash-point.ts), so the host that is to be struck is given the lead first. Needs agents with SKEIN_TEST=1.
+ * A migration is interrupted at each entry of its job, one after the other. Only a leader can die at an exact
+ * entry (src/node/base/host/crash-point.ts), so the host that is to be struck is given the lead first. Needs
+ * agents with SKEIN_TEST=1.
  */
 import assert from 'node:assert/strict';
 import { labPowerOff } from '../../cli/lab/faults.ts';

@@ -1,4 +1,6 @@
-/** The faults of test/long/rbd-rounds.ts. Each may leave hosts off, cut or frozen; they are healed afterwards. */
+/**
+ * The faults of test/long/rbd-rounds.ts. Each may leave hosts off, cut or frozen; they are healed afterwards.
+ */
 import assert from 'node:assert/strict';
 import { labCut, labFreeze, labPowerOff } from '../../cli/lab/faults.ts';
 import { signalProcess } from '../../cli/lab/proc.ts';

@@ -1,6 +1,7 @@
 /**
- * A guest on real Ceph under real faults: `node test/long/rbd-rounds.ts [--rounds N] [--seed S] [--lease scaled|default]`.
- * No acknowledged write may be lost, and nothing may be left in the pool. It needs root, QEMU and Ceph's daemons.
+ * A guest on real Ceph under real faults: `node test/long/rbd-rounds.ts [--rounds N] [--seed S] [--lease
+ * scaled|default]`. No acknowledged write may be lost, and nothing may be left in the pool. It needs root,
+ * QEMU and Ceph's daemons.
  */
 import assert from 'node:assert/strict';
 import { parseArgs } from 'node:util';

@@ -1,8 +1,9 @@
 /**
- * A guest of 512 bytes that writes records and says so: it starts in a fifth of a second, and whatever it has said was on
- * stable storage before. Record `n` is a sector whose 128 numbers all follow from `n`; it is written to sector 2 + n mod 2^18, which
- * for hours is one that nobody has written yet, and then to sector 1, from which a guest that starts anew goes on. Eighteen a second, on its serial port:
- * `F n` it begins after n, `A n` record n is written, `E n` the one after n could not be.
+ * A guest of 512 bytes that writes records and says so: it starts in a fifth of a second, and whatever it has
+ * said was on stable storage before. Record `n` is a sector whose 128 numbers all follow from `n`; it is
+ * written to sector 2 + n mod 2^18, which for hours is one that nobody has written yet, and then to sector 1,
+ * from which a guest that starts anew goes on. Eighteen a second, on its serial port: `F n` it begins after
+ * n, `A n` record n is written, `E n` the one after n could not be.
  */
 
 const record_sectors = 1 << 18;
@@ -90,7 +91,10 @@ export function record(n: number): Buffer {
   return sector;
 }
 
-/** Of the records up to `acknowledged` that a disk should still have: those that it has not, nor a later one in their place. */
+/**
+ * Of the records up to `acknowledged` that a disk should still have: those that it has not, nor a later one
+ * in their place.
+ */
 export function missingRecords(disk: Buffer, acknowledged: number): readonly number[] {
   const missing: number[] = [];
   const oldest = Math.max(1, acknowledged - checked_records + 1);

@@ -1,6 +1,6 @@
 /**
- * What a round of faults is played on: a lab with two record guests, one on mirrored disks and one on a shared disk, each
- * with its recorder; and what must be true again once nothing hurts any more.
+ * What a round of faults is played on: a lab with two record guests, one on mirrored disks and one on a
+ * shared disk, each with its recorder; and what must be true again once nothing hurts any more.
  */
 import { readFileSync } from 'node:fs';
 import { labHeal, labPowerOn, labRoom, labThaw } from '../../cli/lab/faults.ts';

@@ -1,7 +1,8 @@
 /**
- * The outside recorder: reads what record guests (record-guest.ts) say on their serial lines, on every host at once, also
- * from logs whose host has removed them meanwhile, and judges it. No record that was acknowledged may be lost and none
- * acknowledged twice, wherever the guest goes on: either would show as a number that is said again.
+ * The outside recorder: reads what record guests (record-guest.ts) say on their serial lines, on every host
+ * at once, also from logs whose host has removed them meanwhile, and judges it. No record that was
+ * acknowledged may be lost and none acknowledged twice, wherever the guest goes on: either would show as a
+ * number that is said again.
  */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { imageNames } from '../cluster/image-names.ts';
@@ -32,7 +33,10 @@ export class Judge {
   /** The highest record that was acknowledged, and by whom. */
   acknowledged = 0;
   by = 'nobody';
-  /** What a copy said that stood still as a whole while another was started: of shared disks only, see docs/internals/fencing.md. */
+  /**
+   * What a copy said that stood still as a whole while another was started: of shared disks only, see
+   * docs/internals/fencing.md.
+   */
   late = 0;
   errors = 0;
   /** How often it has booted. */

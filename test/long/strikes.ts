@@ -1,6 +1,6 @@
 /**
- * What happens to the hosts of a record world (record-world.ts) in one round. Each strike draws its moments from the round's
- * own random numbers and may leave hosts hurt: they are healed afterwards.
+ * What happens to the hosts of a record world (record-world.ts) in one round. Each strike draws its moments
+ * from the round's own random numbers and may leave hosts hurt: they are healed afterwards.
  */
 
 import {
@@ -37,7 +37,9 @@ import { haOf, mirrored, placeOf, shared } from './record-world.ts';
 import type { Round } from './round.ts';
 import { switchOff } from './switch-off.ts';
 
-/** Until a guest comes to a block that its disk has not got yet, and somebody has seen what became of that. */
+/**
+ * Until a guest comes to a block that its disk has not got yet, and somebody has seen what became of that.
+ */
 const full_timeout_ms = 120_000;
 
 /** T of the lab's leases: after so long a silent host's guests may be started elsewhere. */
@@ -85,7 +87,8 @@ async function freeze(round: Round): Promise<void> {
     120_000,
   );
   await aMoment(round);
-  // Without a watchdog a shared disk takes what a copy writes that stood still with its whole host (docs/internals/fencing.md, "Watchdog").
+  // Without a watchdog a shared disk takes what a copy writes that stood still with its whole host
+  // (docs/internals/fencing.md, "Watchdog").
   if ((await placeOf(lab, shared)).home !== place.home) world.recorders[shared].judge.excused.add(place.home);
   labThaw(lab, place.home);
 }
@@ -178,7 +181,10 @@ async function fillSecond(round: Round): Promise<void> {
   await aWhile(round);
 }
 
-/** Its own copy finds no room: the guest stands still, and must go on by itself once there is, here or elsewhere. */
+/**
+ * Its own copy finds no room: the guest stands still, and must go on by itself once there is, here or
+ * elsewhere.
+ */
 async function fillHome(round: Round, then: 'room' | 'lost'): Promise<void> {
   const { lab, say } = round;
   const { home, second } = await placeOf(lab, mirrored);

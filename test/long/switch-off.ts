@@ -1,4 +1,7 @@
-/** No cable carries anything for a while. Nobody can take over: guests stand still as docs/internals/fencing.md, "Rules for the node", says, and go on. */
+/**
+ * No cable carries anything for a while. Nobody can take over: guests stand still as
+ * docs/internals/fencing.md, "Rules for the node", says, and go on.
+ */
 import assert from 'node:assert/strict';
 import { labCut, labHeal } from '../../cli/lab/faults.ts';
 import { pause_at } from '../../src/node/cluster/lease/node-lease.ts';
@@ -9,10 +12,16 @@ import type { Round } from './round.ts';
 
 /** Between two records of a guest that runs, on a busy machine. */
 const most_between_records_ms = 1_000;
-/** Links are dialled again, a leader is elected, a lease is granted; for a mirror also its patience, or a new connection. */
+/**
+ * Links are dialled again, a leader is elected, a lease is granted; for a mirror also its patience, or a new
+ * connection.
+ */
 const most_until_resumed_ms = 20_000;
 
-/** @throws Error when a guest stands still too early, too late or for too long, or is another process afterwards */
+/**
+ * @throws Error when a guest stands still too early, too late or for too long, or is another process
+ * afterwards
+ */
 export async function switchOff({ lab, world, say }: Round, off_ms: number): Promise<void> {
   const guests = [mirrored, shared] as const;
   const { lease_ms, guard_slack_ms } = haOf(lab);

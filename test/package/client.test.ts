@@ -1,4 +1,7 @@
-/** An ordinary user installs the client package with npm, without a network, and runs it with nothing but Node. */
+/**
+ * An ordinary user installs the client package with npm, without a network, and runs it with nothing but
+ * Node.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync, type SpawnSyncReturns, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';

@@ -21,7 +21,8 @@ const search_path = (process.env['PATH'] ?? '').split(delimiter).filter((path) =
 const has = (program: string): boolean => search_path.some((path) => existsSync(join(path, program)));
 const skip = !has('qemu-system-x86_64') && 'needs the Debian package qemu-system-x86';
 
-// What `npm run` tells its scripts about the checkout must not reach another npm. The CA of a registry mirror must.
+// What `npm run` tells its scripts about the checkout must not reach another npm. The CA of a registry mirror
+// must.
 const inherited =
   /^(npm_(package_|lifecycle_|config_local_prefix)|NODE_(?!EXTRA_CA_CERTS)|SKEIN_|INIT_CWD|GIT_(DIR|INDEX))/;
 const env = {
@@ -66,7 +67,9 @@ async function repository(name: string): Promise<string> {
   return `git+file://${copy}`;
 }
 
-/** One lab at a time: installations may run side by side, but a lab needs the processor to keep its leases. */
+/**
+ * One lab at a time: installations may run side by side, but a lab needs the processor to keep its leases.
+ */
 let labs: Promise<unknown> = Promise.resolve();
 
 function runsAGuest(bin: string, installed: string, name: string): Promise<void> {

@@ -100,7 +100,10 @@ describe('before the build', { skip }, () => {
   });
 });
 
-/** Another checkout of the same commit, with the same uncommitted changes. Its files have new times, and the modes of the umask. */
+/**
+ * Another checkout of the same commit, with the same uncommitted changes. Its files have new times, and the
+ * modes of the umask.
+ */
 function copyCheckout(copy: string): void {
   const tracked = run(checkout, 'git', 'ls-files', '-z').split('\0').slice(0, -1);
   fs.mkdirSync(copy, { recursive: true });

@@ -1,4 +1,7 @@
-/** Runs a simulator's command line for a while, in a process of its own, and hands on what it printed at the end. */
+/**
+ * Runs a simulator's command line for a while, in a process of its own, and hands on what it printed at the
+ * end.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';

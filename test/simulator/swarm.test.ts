@@ -1,9 +1,10 @@
 /**
- * The swarm, eight minutes of it: consensus alone, and beside it whole agents, in small clusters and then in those of up to
- * 50 hosts. What fails ends with the line that replays it.
+ * The swarm, eight minutes of it: consensus alone, and beside it whole agents, in small clusters and then in
+ * those of up to 50 hosts. What fails ends with the line that replays it.
  *
- * The seeds are drawn from SKEIN_TEST_SEED: others with every change of the code, the same ones in the same order wherever
- * it is tested. `SKEIN_SWARM_BASE=new` draws others until the time is over, and `SKEIN_SWARM_BASE=0x…` takes those again.
+ * The seeds are drawn from SKEIN_TEST_SEED: others with every change of the code, the same ones in the same
+ * order wherever it is tested. `SKEIN_SWARM_BASE=new` draws others until the time is over, and
+ * `SKEIN_SWARM_BASE=0x…` takes those again.
  */
 import { test } from 'node:test';
 import { assertWell, type Ended, runSimulator, swarmBase, swarmSeconds } from './budgeted.ts';
@@ -13,7 +14,9 @@ const base = swarmBase();
 /** A run that was begun within the budget is finished: on a busy machine it may take a while. */
 const grace_s = 400;
 
-/** @param seeds that eight minutes hold on two slow processors: a faster machine judges the same, only sooner */
+/**
+ * @param seeds that eight minutes hold on two slow processors: a faster machine judges the same, only sooner
+ */
 function runFor(share: number, seeds: number, ...args: readonly string[]): Promise<Ended> {
   const most = process.env['SKEIN_SWARM_BASE'] === undefined ? ['--seeds', String(seeds)] : [];
   return runSimulator([...args, ...most, '--budget', String(share * seconds)], share * seconds + grace_s);

@@ -1,4 +1,7 @@
-/** The quick suite's one test of the whole product: three real agents and a real Linux guest on a mirrored disk. */
+/**
+ * The quick suite's one test of the whole product: three real agents and a real Linux guest on a mirrored
+ * disk.
+ */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';

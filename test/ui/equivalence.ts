@@ -10,7 +10,10 @@ export function argumentsInShell(args: readonly string[]): readonly string[] {
   return execFileSync('sh', ['-c', script], { encoding: 'utf8', timeout: 10_000 }).split('\0').slice(0, -1);
 }
 
-/** Runs the action's commands with the real CLI, and compares the opcodes that it submits with those of the action. */
+/**
+ * Runs the action's commands with the real CLI, and compares the opcodes that it submits with those of the
+ * action.
+ */
 export async function assertEquivalent(
   agent: FakeAgent,
   action: Action,

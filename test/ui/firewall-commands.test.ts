@@ -1,4 +1,7 @@
-/** The forms for security groups, private networks and the filters of NICs do what the commands that they show do. */
+/**
+ * The forms for security groups, private networks and the filters of NICs do what the commands that they show
+ * do.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { startFakeAgent } from '../../cli/testing/fake-agent.ts';

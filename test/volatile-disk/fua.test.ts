@@ -1,6 +1,6 @@
 /**
- * Each write that QEMU acknowledges as durable is synced, on this machine's QEMU and on QEMU 10. That version skips the
- * sync of the first FUA write after a flush, unless Skein keeps the flag away from it.
+ * Each write that QEMU acknowledges as durable is synced, on this machine's QEMU and on QEMU 10. That version
+ * skips the sync of the first FUA write after a flush, unless Skein keeps the flag away from it.
  */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Ext4 on a device whose cache flush is slow, for benchmarks. Cached writes go to the real page cache, and do not wait
- * for a sync. There is no journal, so that each sync costs one flush.
+ * Ext4 on a device whose cache flush is slow, for benchmarks. Cached writes go to the real page cache, and do
+ * not wait for a sync. There is no journal, so that each sync costs one flush.
  */
 import { mkdirSync, mkdtempSync, rmdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * A FUSE file system that stores written data only when it is synced. Names and sizes are stored at once. A write with
- * O_DSYNC stores only its own pages, and a punched hole needs a sync like any write.
+ * A FUSE file system that stores written data only when it is synced. Names and sizes are stored at once. A
+ * write with O_DSYNC stores only its own pages, and a punched hole needs a sync like any write.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,16 +11,19 @@ import { createInterface } from 'node:readline';
 import { runTool } from '../../cli/lab/run-tool.ts';
 
 export interface VolatileDisk {
-  /** Has the same files with only their synced data, which is the least that a power cut leaves. Do not write there. */
+  /**
+   * Has the same files with only their synced data, which is the least that a power cut leaves. Do not write
+   * there.
+   */
   readonly stable_dir: string;
   /**
-   * Each unsynced page of 4 KiB keeps its last write, the one before, or neither. Open descriptors can no longer write.
-   * Returns the number of pages that lost their last write.
+   * Each unsynced page of 4 KiB keeps its last write, the one before, or neither. Open descriptors can no
+   * longer write. Returns the number of pages that lost their last write.
    */
   cutPower(seed: number): Promise<number>;
   /**
-   * The next sync that has data to store in a file of at least 1 MiB drops that data. As on Linux, each open descriptor
-   * gets EIO once, and the data stays readable until it leaves the page cache.
+   * The next sync that has data to store in a file of at least 1 MiB drops that data. As on Linux, each open
+   * descriptor gets EIO once, and the data stays readable until it leaves the page cache.
    */
   failNextSync(): Promise<void>;
   failedSyncs(): Promise<number>;
@@ -32,8 +35,8 @@ export interface VolatileDisk {
 
 export interface VolatileOptions {
   /**
-   * Delays each sync. Reads and other files are served meanwhile, but Linux makes writes and syncs of the same FUSE file
-   * wait. A benchmark should therefore use `mountSlowDisk`.
+   * Delays each sync. Reads and other files are served meanwhile, but Linux makes writes and syncs of the
+   * same FUSE file wait. A benchmark should therefore use `mountSlowDisk`.
    */
   readonly sync_delay_ms?: number;
 }
@@ -52,7 +55,10 @@ async function compile(program: string): Promise<void> {
   await runTool(['gcc', ...flags, '-o', program, ...sources, '-lfuse3'], { timeout_ms });
 }
 
-/** Mounts an empty disk, which is also unmounted if this process dies. Await each of its methods before the next. */
+/**
+ * Mounts an empty disk, which is also unmounted if this process dies. Await each of its methods before the
+ * next.
+ */
 export async function mountVolatileDisk(
   mountpoint: string,
   options: VolatileOptions = {},

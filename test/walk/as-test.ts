@@ -5,7 +5,9 @@ import { runWalk } from './steps.ts';
 
 export const seed = Number(process.env.SKEIN_TEST_SEED ?? 1);
 
-/** Declares the test of one site. It takes as many steps as fit into the time, which SKEIN_WALK_S replaces. */
+/**
+ * Declares the test of one site. It takes as many steps as fit into the time, which SKEIN_WALK_S replaces.
+ */
 export async function testWalk(on: SiteName, usual_s: number, only?: string): Promise<void> {
   const seconds = Number(process.env.SKEIN_WALK_S || usual_s);
   assert.ok(seconds > 0, `SKEIN_WALK_S is "${process.env.SKEIN_WALK_S}", but it must be a positive number.`);

@@ -8,7 +8,10 @@ export interface Content {
   readonly head: Head;
   /** All of the disk. Null if a guest may have written to it since, in which case `head` is a lower bound. */
   readonly bytes: Buffer | null;
-  /** What the other replica holds, if a write was under way when the guest was killed and reached only one of them. */
+  /**
+   * What the other replica holds, if a write was under way when the guest was killed and reached only one of
+   * them.
+   */
   readonly other?: Buffer;
 }
 
@@ -64,7 +67,9 @@ export function replayed(base: Buffer, head: Head, last: number): Buffer {
   return disk;
 }
 
-/** `later` continues the history of `earlier`. The write that was under way at that time may have been lost. */
+/**
+ * `later` continues the history of `earlier`. The write that was under way at that time may have been lost.
+ */
 function assertFollows(earlier: Head, later: Head, what: string): void {
   const certain = earlier.n - 1;
   if (later.n < certain)
@@ -91,8 +96,8 @@ export function judgeStill(known: Content, bytes: Buffer, what: string): Content
 }
 
 /**
- * Judges the replicas of a stopped disk, the primary first. Replicas in sync have every acknowledged write, so the one
- * write that was under way when the guest was killed may be on one of them only, until a resync.
+ * Judges the replicas of a stopped disk, the primary first. Replicas in sync have every acknowledged write,
+ * so the one write that was under way when the guest was killed may be on one of them only, until a resync.
  */
 export function judgeReplicas(known: Content, replicas: readonly { bytes: Buffer; what: string }[]): Content {
   const [primary, secondary] = replicas.map(({ bytes, what }) =>
@@ -107,7 +112,10 @@ export function judgeReplicas(known: Content, replicas: readonly { bytes: Buffer
   return { ...content, other: secondary.bytes! };
 }
 
-/** Judges a disk that was read while its guest went from `before` to `after`. The next check covers the sectors written meanwhile. */
+/**
+ * Judges a disk that was read while its guest went from `before` to `after`. The next check covers the
+ * sectors written meanwhile.
+ */
 export function judgeLive(known: Content, before: Head, bytes: Buffer, after: Head, what: string): Content {
   assertFollows(known.head, before, what);
   assertFollows(before, headOf(bytes), what);

@@ -5,7 +5,10 @@ import type { Dice } from './dice.ts';
 import type { Site } from './site.ts';
 
 export interface Fault {
-  /** After a `power cut` the host boots at once. In an `outage` it stays off until its guests have failed over. */
+  /**
+   * After a `power cut` the host boots at once. In an `outage` it stays off until its guests have failed
+   * over.
+   */
   readonly kind: 'kill' | 'power cut' | 'outage';
   /** `primary` is the node of the instance that the job is about. */
   readonly victim: 'leader' | 'primary' | { readonly node: string };
@@ -53,7 +56,8 @@ async function awaitFailover(cluster: Cluster, node: string): Promise<void> {
     const health = (await cluster.rows('node')).find(({ name }) => name === node)?.health;
     assert.match(String(health), /lost|fenced/, `${node} is off, but is listed as ${health}`);
   });
-  // Some guests must wait for their host, for example those with local disks. So the end of this wait is no failure.
+  // Some guests must wait for their host, for example those with local disks. So the end of this wait is no
+  // failure.
   await eventually(async () => {
     const { running, waiting } = await cluster.call('queue.info', {});
     const left = (await cluster.rows('instance')).filter((row) => row.pnode === node && row.admin_up);

@@ -1,9 +1,10 @@
 /**
  * The guest of the walk: a boot sector that writes numbered records all over each of its disks.
  *
- * In each round it visits every disk. It first writes the disk's head to sector 1, and then the record that the head
- * announces. The head lists every boot with a random salt, and a record follows from its number and that salt. So the head
- * determines the whole disk, and two instances that come from the same copy differ from their first write on.
+ * In each round it visits every disk. It first writes the disk's head to sector 1, and then the record that
+ * the head announces. The head lists every boot with a random salt, and a record follows from its number and
+ * that salt. So the head determines the whole disk, and two instances that come from the same copy differ
+ * from their first write on.
  */
 
 export const sector_bytes = 512;
@@ -28,8 +29,9 @@ export interface Head {
 const most_boots = 41;
 
 /**
- * 16-bit code for address 0x7c00. It drives its disks itself (legacy virtio), because the BIOS uses a whole processor while it
- * waits for one. ebp is the round. bx is the address of a disk's head, and the segment of its queue. Its I/O port is at bx - 2.
+ * 16-bit code for address 0x7c00. It drives its disks itself (legacy virtio), because the BIOS uses a whole
+ * processor while it waits for one. ebp is the round. bx is the address of a disk's head, and the segment of
+ * its queue. Its I/O port is at bx - 2.
  */
 const code = [
   'fa31c08ed88ec08ed0bc007cfc', // cli; xor ax,ax; mov ds,ax; mov es,ax; mov ss,ax; mov sp,0x7c00; cld

@@ -1,4 +1,7 @@
-/** What instances are installed from. Each medium has the guest's boot sector and its own data, so that none passes for another. */
+/**
+ * What instances are installed from. Each medium has the guest's boot sector and its own data, so that none
+ * passes for another.
+ */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** What the walk needs from a lab. A site reads storage directly, so that no check depends on the code that it tests. */
+/**
+ * What the walk needs from a lab. A site reads storage directly, so that no check depends on the code that it
+ * tests.
+ */
 import type { CleanUp } from '../cluster/support.ts';
 import type { Stall } from './stall.ts';
 
@@ -47,7 +50,10 @@ export interface Site {
   readonly stall?: Stall;
   /** A site that has it also keeps its volumes in files that this machine can change. */
   readonly storage?: BreakableStorage;
-  /** Makes a guest power itself off, and resolves when its process is gone. Undefined if the site cannot do that. */
+  /**
+   * Makes a guest power itself off, and resolves when its process is gone. Undefined if the site cannot do
+   * that.
+   */
   readonly powerOffGuest?: (node: string, instance: string) => Promise<void>;
   /** The lab that this one is paired with. */
   readonly second?: Site;

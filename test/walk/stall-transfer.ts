@@ -1,6 +1,6 @@
 /**
- * stall.ts loads this into a transfer process. That process hashes all that it moves, so at its second update of a hash,
- * the file is begun and the disk's data is still to be copied.
+ * stall.ts loads this into a transfer process. That process hashes all that it moves, so at its second update
+ * of a hash, the file is begun and the disk's data is still to be copied.
  */
 import { Hash } from 'node:crypto';
 import { existsSync, mkdtempSync } from 'node:fs';

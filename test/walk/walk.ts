@@ -1,4 +1,6 @@
-/** Runs the jobs of a step, with or without a fault, and decides whether each was allowed to end as it did. */
+/**
+ * Runs the jobs of a step, with or without a fault, and decides whether each was allowed to end as it did.
+ */
 import assert from 'node:assert/strict';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import { sleep } from '../cluster/support.ts';
@@ -115,7 +117,10 @@ export class Walk {
     this.#recovered_at = Date.now() + recovery_ms;
   }
 
-  /** It changes when a node is lost or the leader changes, which also happens without a fault on a busy machine. */
+  /**
+   * It changes when a node is lost or the leader changes, which also happens without a fault on a busy
+   * machine.
+   */
   async era(): Promise<string> {
     const { term } = await this.cluster.call('raft.status', {});
     const nodes = await this.cluster.rows('node');

@@ -1,4 +1,6 @@
-/** The dialog of every action: it explains the action, shows its command, submits its jobs and follows them. */
+/**
+ * The dialog of every action: it explains the action, shows its command, submits its jobs and follows them.
+ */
 
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';

@@ -32,7 +32,9 @@ export interface Action {
   readonly commands: readonly (readonly string[])[];
   /** The opcodes of each job. */
   readonly jobs: readonly (readonly Op[])[];
-  /** Requests that take effect without a job. They are sent in order, before the jobs, and are never repeated. */
+  /**
+   * Requests that take effect without a job. They are sent in order, before the jobs, and are never repeated.
+   */
   readonly requests?: readonly ApiRequest[];
   /** Like a request, for a method without a route of its own. */
   readonly call?: ApiCall;

@@ -9,7 +9,10 @@ const patterns = [
   /^(?:Invalid body parameters: )?(?<param>[\w.]+): (?<text>.*)$/s,
 ];
 
-/** A parameter's name in the API, or a pattern for errors that do not begin with that name. A pattern may have its own text. */
+/**
+ * A parameter's name in the API, or a pattern for errors that do not begin with that name. A pattern may have
+ * its own text.
+ */
 export type ParamMatch = string | RegExp | { readonly pattern: RegExp; readonly text: string };
 
 const asSentence = (text: string): string =>

@@ -1,4 +1,7 @@
-/** Sends the requests of an action, submits its jobs and waits for them. The run continues when its dialog is closed. */
+/**
+ * Sends the requests of an action, submits its jobs and waits for them. The run continues when its dialog is
+ * closed.
+ */
 import { signal } from '@preact/signals';
 import { call } from '../api/calls.ts';
 import { ApiError, send } from '../api/client.ts';

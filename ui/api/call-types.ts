@@ -1,4 +1,7 @@
-/** What the page uses of each method that it calls. Importing the agent's own table would make the type check read the whole agent again. */
+/**
+ * What the page uses of each method that it calls. Importing the agent's own table would make the type check
+ * read the whole agent again.
+ */
 import type { FileEntry } from '../../src/drivers/backup-files/types.ts';
 import type { SiteRow } from '../../src/node/local/sites/site-row.ts';
 

@@ -1,4 +1,7 @@
-/** Calls API methods that have no route of their own. The answer is a series of JSON lines, which ends with the outcome. */
+/**
+ * Calls API methods that have no route of their own. The answer is a series of JSON lines, which ends with
+ * the outcome.
+ */
 
 import { failureText } from '../../src/text/terms.ts';
 import type { ApiMethods } from './call-types.ts';

@@ -52,7 +52,10 @@ async function follow(stopped: AbortSignal): Promise<void> {
   }
 }
 
-/** Follows events until the returned function is called. Hidden tabs pause, because a browser allows six connections to a host. */
+/**
+ * Follows events until the returned function is called. Hidden tabs pause, because a browser allows six
+ * connections to a host.
+ */
 export function followEvents(): () => void {
   let current = new AbortController();
   const restart = () => {

@@ -1,6 +1,7 @@
 /**
- * Notices that the node which served the page has stopped answering. A host that loses power closes no connection, so
- * only silence shows it. The page asks for a static file, which needs neither a login nor a leader.
+ * Notices that the node which served the page has stopped answering. A host that loses power closes no
+ * connection, so only silence shows it. The page asks for a static file, which needs neither a login nor a
+ * leader.
  */
 import { signal } from '@preact/signals';
 import { answers, request, sleep } from './client.ts';

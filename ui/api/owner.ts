@@ -1,7 +1,10 @@
 import { missingRight } from '../../src/config/access/grants.ts';
 import { mayCall, session } from './session.ts';
 
-/** Pairing a site and restoring a configuration grant lasting access, so they need a local user with every right. */
+/**
+ * Pairing a site and restoring a configuration grant lasting access, so they need a local user with every
+ * right.
+ */
 export function ownsCluster(): boolean {
   const { rights = [], realm } = session.value ?? {};
   return (

@@ -1,4 +1,7 @@
-/** Loads data for a component and keeps it current. The last data stays on screen while a reload runs or fails. */
+/**
+ * Loads data for a component and keeps it current. The last data stays on screen while a reload runs or
+ * fails.
+ */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { ApiError, sleep } from './client.ts';
 import { type ClusterEvent, onEvent } from './events.ts';

@@ -1,4 +1,7 @@
-/** Who is logged in, and with which rights. The server checks every request; the page only hides what would be refused. */
+/**
+ * Who is logged in, and with which rights. The server checks every request; the page only hides what would be
+ * refused.
+ */
 import { signal } from '@preact/signals';
 import {
   isAmong,
@@ -25,7 +28,9 @@ export interface Session {
   readonly realm?: string;
   readonly totp: boolean;
   readonly expires: number | null;
-  /** Whether the user logged in while the cluster had no leader. Such a session can read only the overview. */
+  /**
+   * Whether the user logged in while the cluster had no leader. Such a session can read only the overview.
+   */
   readonly overview_only: boolean;
 }
 
@@ -133,7 +138,10 @@ export function mayInstance(verb: Exclude<RightVerb, 'read'>, instance?: Owned):
 export const mayCreateBeside = ({ project }: Owned): boolean =>
   may('instance', 'create') || hasRole(project, 'operator');
 
-/** Whether the user may set the firmware and the security groups of the project's instances, and restore new ones. */
+/**
+ * Whether the user may set the firmware and the security groups of the project's instances, and restore new
+ * ones.
+ */
 export const operates = (project: Owned['project']): boolean =>
   may('cluster', 'modify') || hasRole(project, 'operator');
 

@@ -1,6 +1,6 @@
 /**
- * Reads server-sent events. EventSource is not used, because it delivers only event types that are named in advance,
- * and it hides both the HTTP status and the heartbeats.
+ * Reads server-sent events. EventSource is not used, because it delivers only event types that are named in
+ * advance, and it hides both the HTTP status and the heartbeats.
  */
 import { request } from './client.ts';
 

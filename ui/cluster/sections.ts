@@ -1,4 +1,7 @@
-/** The settings that the interface offers. Their types, ranges and defaults come from the cluster's own tables. */
+/**
+ * The settings that the interface offers. Their types, ranges and defaults come from the cluster's own
+ * tables.
+ */
 import {
   type ClusterParameter,
   type ClusterParameterName,

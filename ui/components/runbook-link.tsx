@@ -1,4 +1,7 @@
-/** Links from problems and errors to their runbooks. The first load leaves this file out, because of the table's size. */
+/**
+ * Links from problems and errors to their runbooks. The first load leaves this file out, because of the
+ * table's size.
+ */
 import { failedOp, runbookOf, runbooks, type Trouble } from '../../src/text/runbooks.ts';
 import { type Job, jobError } from '../api/jobs.ts';
 import { ManualLink, Notice } from './states.tsx';

@@ -1,4 +1,6 @@
-/** A sortable table. Of a long table, only the rows near the visible part of the window are in the document. */
+/**
+ * A sortable table. Of a long table, only the rows near the visible part of the window are in the document.
+ */
 import { type Signal, useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';

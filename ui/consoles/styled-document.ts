@@ -1,11 +1,14 @@
 /**
- * xterm.js writes `<style>` elements and `style` attributes, which the content security policy forbids. This stand-in for
- * the document applies the same rules through the CSS object model, which the policy allows.
+ * xterm.js writes `<style>` elements and `style` attributes, which the content security policy forbids. This
+ * stand-in for the document applies the same rules through the CSS object model, which the policy allows.
  */
 
 export interface StyledDocument {
   readonly document: Document;
-  /** Makes the real document behave the same during the call. The scroll bar of xterm.js 6.0 ignores the stand-in. */
+  /**
+   * Makes the real document behave the same during the call. The scroll bar of xterm.js 6.0 ignores the
+   * stand-in.
+   */
   during(call: () => void): void;
   dispose(): void;
 }

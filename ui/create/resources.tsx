@@ -1,4 +1,6 @@
-/** The size and the place of a new instance. The storage limits the nodes, and the node limits the networks. */
+/**
+ * The size and the place of a new instance. The storage limits the nodes, and the node limits the networks.
+ */
 import type { Signal } from '@preact/signals';
 import { useLayoutEffect } from 'preact/hooks';
 import { hasDisks, isReplicated } from '../../src/config/disk-templates.ts';
@@ -18,7 +20,9 @@ interface ChoiceProps {
   readonly label: string;
   readonly value: Signal<string>;
   readonly options: readonly Choice[];
-  /** Takes the first option if the chosen one is no longer offered. Otherwise the user has to choose again. */
+  /**
+   * Takes the first option if the chosen one is no longer offered. Otherwise the user has to choose again.
+   */
   readonly falls_back?: boolean;
 }
 

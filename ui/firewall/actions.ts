@@ -51,7 +51,10 @@ export function addSecurityGroup({ name, description, allow, drop }: GroupSettin
 const without = (rules: readonly string[], others: readonly string[]): readonly string[] =>
   rules.filter((rule) => !others.includes(rule));
 
-/** It sends only the differences, which keeps what somebody else has changed meanwhile. Without any, it has no job. */
+/**
+ * It sends only the differences, which keeps what somebody else has changed meanwhile. Without any, it has no
+ * job.
+ */
 export function editSecurityGroup(
   before: GroupSettings,
   { description, allow, drop }: GroupSettings,
@@ -79,7 +82,10 @@ function stillUsed(users: readonly string[]): string {
   return `This group is still used by ${users.slice(0, 5).join(', ')}${more}. Take it out of use first.`;
 }
 
-/** @param users what uses it, such as `instance web1`. The cluster also checks those that this user cannot see. */
+/**
+ * @param users what uses it, such as `instance web1`. The cluster also checks those that this user cannot
+ * see.
+ */
 export const removeSecurityGroup = (firewall_name: string, users: readonly string[] = []): Action => ({
   title: `Remove ${firewall_name}`,
   verb: 'Remove',

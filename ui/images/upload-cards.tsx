@@ -108,7 +108,10 @@ function UploadCard(props: Props) {
   );
 }
 
-/** The uploads of this tab, and the unfinished ones on the node. One that is being added appears as its job instead. */
+/**
+ * The uploads of this tab, and the unfinished ones on the node. One that is being added appears as its job
+ * instead.
+ */
 export function UploadCards() {
   const stored =
     useResource(uploads_url, () => get<Upload[]>(uploads_url), { on: ['job'], every_ms: 5_000 }).data ?? [];

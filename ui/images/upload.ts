@@ -1,4 +1,6 @@
-/** Sends files to the node in parts. A transfer continues while the user visits other pages of the interface. */
+/**
+ * Sends files to the node in parts. A transfer continues while the user visits other pages of the interface.
+ */
 import { signal } from '@preact/signals';
 import { ApiError, get, path, request, send, sleep } from '../api/client.ts';
 import { resync } from '../api/events.ts';

@@ -1,4 +1,6 @@
-/** Loads the choices that forms offer. A list is empty until it has loaded, or if the user may not read it. */
+/**
+ * Loads the choices that forms offer. A list is empty until it has loaded, or if the user may not read it.
+ */
 
 import { templateOf } from '../../src/config/disk-templates.ts';
 import type { InstanceChoices } from '../../src/node/services/api/choice-types.ts';

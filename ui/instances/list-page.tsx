@@ -20,7 +20,10 @@ import './instances.css';
 
 const groups = { '': 'All', running: 'Running', stopped: 'Stopped', problem: 'Problems' };
 
-/** The CPU usage of each running instance, by UUID. The answer is large in a large cluster, so that is asked less often. */
+/**
+ * The CPU usage of each running instance, by UUID. The answer is large in a large cluster, so that is asked
+ * less often.
+ */
 function useCpuUsage(count: number) {
   async function load() {
     const usage = await get<{ instances: { uuid: string; cpu_ratio: number | null }[] }>('/skein/v1/usage');

@@ -1,4 +1,7 @@
-/** The buttons that cancel, pause and resume a job. These are requests rather than jobs, so they have a dialog of their own. */
+/**
+ * The buttons that cancel, pause and resume a job. These are requests rather than jobs, so they have a dialog
+ * of their own.
+ */
 import { useSignal } from '@preact/signals';
 import { user_source } from '../../src/config/jobs/reason-trail.ts';
 import { path, send } from '../api/client.ts';

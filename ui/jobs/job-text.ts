@@ -13,7 +13,10 @@ interface TitleFacts {
   readonly is_dry_run?: boolean;
 }
 
-/** Turns `INSTANCE_CREATE(web1)` into "Create instance: web1". A shutdown or a setting that only prepares another step is not the title. */
+/**
+ * Turns `INSTANCE_CREATE(web1)` into "Create instance: web1". A shutdown or a setting that only prepares
+ * another step is not the title.
+ */
 export function jobTitle(
   summary: readonly string[],
   { names, subjects, is_drain, is_dry_run }: TitleFacts = {},

@@ -1,4 +1,7 @@
-/** The title of each opcode: a verb and its object, in the words of the buttons. A test checks that none is missing. */
+/**
+ * The title of each opcode: a verb and its object, in the words of the buttons. A test checks that none is
+ * missing.
+ */
 export const op_titles: Readonly<Record<string, string>> = {
   BACKUP_CONFIG: 'Back up the configuration',
   BACKUP_CREATE: 'Back up instance',

@@ -113,8 +113,8 @@ export function batchesChanged(shown: readonly PlanStep[], { log }: Run): boolea
 }
 
 /**
- * Targets and notes are left out, because they change with each report of free memory. A drain keeps the targets that
- * were shown, and a rolling reboot chooses them again for each batch in any case.
+ * Targets and notes are left out, because they change with each report of free memory. A drain keeps the
+ * targets that were shown, and a rolling reboot chooses them again for each batch in any case.
  */
 export function isSamePlan(first: readonly PlanStep[], second: readonly PlanStep[]): boolean {
   const key = (steps: readonly PlanStep[]) =>

@@ -6,7 +6,10 @@ export interface PlanRequest {
   readonly verb: string;
   /** The title that is shown if the plan has no steps. */
   readonly no_steps: string;
-  /** Whether the job makes the shown moves and no others, so that the plan need not be checked before it starts. */
+  /**
+   * Whether the job makes the shown moves and no others, so that the plan need not be checked before it
+   * starts.
+   */
   readonly exact?: true;
   /** Parameters of the opcode that do not affect the plan. */
   readonly parameters: Readonly<Record<string, unknown>>;

@@ -1,4 +1,7 @@
-/** Shows a plan and starts it. The plan stays as it is while the user reads it, and is computed once more before it runs. */
+/**
+ * Shows a plan and starts it. The plan stays as it is while the user reads it, and is computed once more
+ * before it runs.
+ */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { Plan, PlanStep } from '../../src/node/services/api/plan-types.ts';

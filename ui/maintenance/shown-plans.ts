@@ -1,4 +1,6 @@
-/** Remembers the plan with which each job was started, so that the comparison survives a reload of the page. */
+/**
+ * Remembers the plan with which each job was started, so that the comparison survives a reload of the page.
+ */
 import type { PlanStep } from '../../src/node/services/api/plan-types.ts';
 
 const in_memory = new Map<number, readonly PlanStep[]>();

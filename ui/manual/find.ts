@@ -28,7 +28,10 @@ const lead_chars = 60;
 
 const wordsOf = (text: string): string[] => text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
 
-/** Counts the runs of three words that a text shares with the query. They identify a message with other names in it. */
+/**
+ * Counts the runs of three words that a text shares with the query. They identify a message with other names
+ * in it.
+ */
 function sharedRuns(text: string, phrase: string): number {
   const words = phrase.split(' ');
   return words.slice(2).filter((_, at) => text.includes(words.slice(at, at + 3).join(' '))).length;
@@ -59,7 +62,10 @@ function excerptOf(text: string, phrase: string, terms: readonly string[]): read
   return `${start > 0 ? '…' : ''}${line.slice(start, end)}${end < line.length ? '…' : ''}`.split(matches);
 }
 
-/** The browser builds the index, because the excerpts need the whole text anyway. It yields, so that typing goes on. */
+/**
+ * The browser builds the index, because the excerpts need the whole text anyway. It yields, so that typing
+ * goes on.
+ */
 export async function createFind(sections: readonly Section[]): Promise<Find> {
   const index = new MiniSearch({
     fields: ['page', 'heading', 'text'],

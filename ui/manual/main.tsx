@@ -1,4 +1,7 @@
-/** The entry point of the manual. It adds the controls to a page that scripts/manual has rendered, and calls no API. */
+/**
+ * The entry point of the manual. It adds the controls to a page that scripts/manual has rendered, and calls
+ * no API.
+ */
 import { useSignal } from '@preact/signals';
 import { render } from 'preact';
 import '../styles/tokens.css';

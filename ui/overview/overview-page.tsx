@@ -1,4 +1,7 @@
-/** The first page: whether everything is well, and what needs attention if it is not. It works without a leader. */
+/**
+ * The first page: whether everything is well, and what needs attention if it is not. It works without a
+ * leader.
+ */
 import type { Health } from '../../src/node/services/health/health-types.ts';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';

@@ -1,4 +1,6 @@
-/** Whether the guests would restart after the failure of a host. Free capacity alone is not enough for that. */
+/**
+ * Whether the guests would restart after the failure of a host. Free capacity alone is not enough for that.
+ */
 import type { ComponentChildren } from 'preact';
 import type { Health } from '../../src/node/services/health/health-types.ts';
 import { Links } from '../components/links.tsx';

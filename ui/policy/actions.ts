@@ -21,7 +21,10 @@ const specText = (spec: InstanceSpec): string =>
 const boundsText = (ranges: readonly SpecRange[]): string =>
   ranges.map(({ min, max }) => `min:${specText(min)}/max:${specText(max)}`).join('//');
 
-/** The cluster's standard size must stay within a range. Returns the nearest size in the first one, or null if it fits already. */
+/**
+ * The cluster's standard size must stay within a range. Returns the nearest size in the first one, or null if
+ * it fits already.
+ */
 function movedStandard(std: InstanceSpec, ranges: readonly SpecRange[]): InstanceSpec | null {
   const nearest = ranges.map(({ min, max }) => ({
     ...std,
@@ -44,7 +47,10 @@ function modify(
       };
 }
 
-/** It sends only the parts that differ, so that the others stay inherited. @param group is null for the cluster */
+/**
+ * It sends only the parts that differ, so that the others stay inherited.
+ * @param group is null for the cluster
+ */
 export function changePolicy(
   group: string | null,
   before: IPolicy,

@@ -10,7 +10,10 @@ export interface Found {
   readonly details: readonly string[];
 }
 
-/** Every word must match. Whole names come first, then their beginnings, then their parts. Only the details that match are kept. */
+/**
+ * Every word must match. Whole names come first, then their beginnings, then their parts. Only the details
+ * that match are kept.
+ */
 export function rank(all: readonly Found[], search: string): readonly Found[] {
   const words = search.toLowerCase().split(/\s+/).filter(Boolean);
   if (words.length === 0) return [];

@@ -1,4 +1,6 @@
-/** The actions on alert targets. The commands read secrets from files, so that the page never shows one. Pure. */
+/**
+ * The actions on alert targets. The commands read secrets from files, so that the page never shows one. Pure.
+ */
 import type { TargetRow } from '../../src/node/services/alerts/alert-types.ts';
 import { type Action, positional } from '../actions/action.ts';
 

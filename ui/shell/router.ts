@@ -1,4 +1,7 @@
-/** Keeps the address bar and the current page in step. Plain links below `/ui/` change the page without a reload. */
+/**
+ * Keeps the address bar and the current page in step. Plain links below `/ui/` change the page without a
+ * reload.
+ */
 import { signal } from '@preact/signals';
 
 export interface PageProps {

@@ -1,4 +1,7 @@
-/** What the page of sites can do. The instances are always named, so that a job affects only those that the dialog showed. */
+/**
+ * What the page of sites can do. The instances are always named, so that a job affects only those that the
+ * dialog showed.
+ */
 
 import { uncomparedWarning } from '../../src/text/site-warnings.ts';
 import type { Action } from '../actions/action.ts';

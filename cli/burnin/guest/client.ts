@@ -17,8 +17,8 @@ export interface SerialLine {
 }
 
 /**
- * The guest reported damage or an I/O error, or it refused a command. After damage or an I/O error it stops writing,
- * and every command fails in the same way until the next boot.
+ * The guest reported damage or an I/O error, or it refused a command. After damage or an I/O error it stops
+ * writing, and every command fails in the same way until the next boot.
  */
 export class GuestFault extends Error {}
 
@@ -67,7 +67,9 @@ export class GuestClient {
   #pending: Pending | undefined;
   #previous: Promise<unknown> = Promise.resolve();
 
-  /** @param silence_ms limits silence and not the duration of a command, because long commands report progress */
+  /**
+   * @param silence_ms limits silence and not the duration of a command, because long commands report progress
+   */
   constructor(line: SerialLine, silence_ms: number) {
     this.#line = line;
     this.#silence_ms = silence_ms;
@@ -88,8 +90,8 @@ export class GuestClient {
   }
 
   /**
-   * Fills the disk after its first MiB, and starts the records. Of a larger disk it fills 256 MiB, in pieces that
-   * include the last MiB. A repetition writes nothing and returns the same size.
+   * Fills the disk after its first MiB, and starts the records. Of a larger disk it fills 256 MiB, in pieces
+   * that include the last MiB. A repetition writes nothing and returns the same size.
    */
   async initialize(seed: number): Promise<{ bytes: number }> {
     const [covered_mib] = await this.#ask('initialize', inRange('seed', seed, 1, largest_word));
@@ -117,7 +119,10 @@ export class GuestClient {
     await this.#ask('check memory');
   }
 
-  /** Returns whether another burn-in guest echoed a frame within about 2 s. The size includes the Ethernet header. */
+  /**
+   * Returns whether another burn-in guest echoed a frame within about 2 s. The size includes the Ethernet
+   * header.
+   */
   async ping(nic: number, peer_mac: string, frame_bytes: number): Promise<boolean> {
     const values = [inRange('NIC index', nic, 0, 1), inRange('frame size', frame_bytes, 60, 1514)];
     const [answered] = await this.#ask('ping', ...values, ...macWords(peer_mac));

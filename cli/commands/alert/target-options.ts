@@ -1,4 +1,7 @@
-/** Turns the options of `skein alert target add` into settings. Secrets can come from files, which keeps them out of `ps`. */
+/**
+ * Turns the options of `skein alert target add` into settings. Secrets can come from files, which keeps them
+ * out of `ps`.
+ */
 
 import type { WebhookFormat } from '../../../src/config/alerts/alert-schemas.ts';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';

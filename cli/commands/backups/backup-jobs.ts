@@ -40,7 +40,10 @@ async function onlyTarget(session: Session): Promise<string> {
   throw usageError(`the cluster has several backup targets: ${names.join(', ')}`, `--target ${names[0]}`);
 }
 
-/** The backups with these ids, or all of them. A target that cannot be read might have a newer one, so it is an error. */
+/**
+ * The backups with these ids, or all of them. A target that cannot be read might have a newer one, so it is
+ * an error.
+ */
 async function findBackups(
   session: Session,
   instance: string,
@@ -52,7 +55,8 @@ async function findBackups(
     { instance, ...defined({ target }) },
     { timeout_ms: 600_000 },
   );
-  // Another site's recovery points would nearly always be the newest, so they count only if there is no backup.
+  // Another site's recovery points would nearly always be the newest, so they count only if there is no
+  // backup.
   const of_sites = targets.filter(({ reserved }) => reserved).map(({ name }) => name);
   const has_backup = backups.some((each) => !of_sites.includes(each.target) && !each.other_instance);
   const ignored = ids.length === 0 && has_backup ? of_sites : [];

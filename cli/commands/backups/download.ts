@@ -14,7 +14,10 @@ type Extract = ApiMethods['backup.extract'];
 const start_timeout_ms = 300_000;
 const silence_ms = 60_000;
 
-/** Asks the node that answered last, which must have opened the backup. @throws ApiCallError `unknown-outcome` if it is lost */
+/**
+ * Asks the node that answered last, which must have opened the backup.
+ * @throws ApiCallError `unknown-outcome` if it is lost
+ */
 export async function download(
   remote: RemoteConnection,
   terminal: Terminal,

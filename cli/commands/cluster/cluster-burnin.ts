@@ -1,10 +1,15 @@
-/** The options of `skein cluster burnin`. The rest is in cli/burnin, which is loaded only when the command runs. */
+/**
+ * The options of `skein cluster burnin`. The rest is in cli/burnin, which is loaded only when the command
+ * runs.
+ */
 import { type Command, Option } from 'commander';
 import type { BurninOptions } from '../../burnin/settings.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';
 
-/** Ganeti's `burnin` has these. They concern its OS installation, or turn off steps that Skein does not take. */
+/**
+ * Ganeti's `burnin` has these. They concern its OS installation, or turn off steps that Skein does not take.
+ */
 const without_effect = [
   '-o, --os <os>',
   '-O, --os-parameters <params>',

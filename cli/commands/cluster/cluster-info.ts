@@ -1,4 +1,7 @@
-/** The text of `skein cluster info`: a summary, then the parameters by subject under the names that `list-parameters` explains. */
+/**
+ * The text of `skein cluster info`: a summary, then the parameters by subject under the names that
+ * `list-parameters` explains.
+ */
 import {
   type ClusterParameterName,
   cluster_parameter_list,

@@ -1,6 +1,6 @@
 /**
- * `skein cluster recover`: a new generation of a cluster that lost the majority of its voters for good. Says what is
- * known of the loss and what may come of it, and goes on only when the cluster's name was typed.
+ * `skein cluster recover`: a new generation of a cluster that lost the majority of its voters for good. Says
+ * what is known of the loss and what may come of it, and goes on only when the cluster's name was typed.
  */
 import type { Command } from 'commander';
 import type { AgentStatus, RecoverLook } from '../../../src/node/base/api/api-data.ts';

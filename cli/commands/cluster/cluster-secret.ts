@@ -1,4 +1,7 @@
-/** `skein cluster renew-crypto`: certificates of the remote API, and the secret that clusters have in common between which instances move (docs/guide/migrating-from-ganeti.md). */
+/**
+ * `skein cluster renew-crypto`: certificates of the remote API, and the secret that clusters have in common
+ * between which instances move (docs/guide/migrating-from-ganeti.md).
+ */
 import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';

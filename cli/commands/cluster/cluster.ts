@@ -75,7 +75,9 @@ function verifyOp(options: VerifyOptions): OpInput {
   return op;
 }
 
-/** Prints what a verification found: a list of [etype, ecode, kind, name, text], alone or beside a verdict. */
+/**
+ * Prints what a verification found: a list of [etype, ecode, kind, name, text], alone or beside a verdict.
+ */
 function printFindings(
   session: Session,
   result: unknown,
@@ -138,7 +140,8 @@ async function destroy(session: Session, sure: boolean, options: SubmitOptions):
   try {
     return await submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_DESTROY' }]], options);
   } catch (error) {
-    // The job is deleted with the cluster and the agent restarts, so this error may be the only sign of success.
+    // The job is deleted with the cluster and the agent restarts, so this error may be the only sign of
+    // success.
     if (!(error instanceof ApiCallError) || error.code !== 'no-cluster') throw error;
     if (session.globals.json) session.printJson({ destroyed: name });
     else session.terminal.err(`Destroyed cluster ${name}. This host no longer belongs to a cluster.\n`);

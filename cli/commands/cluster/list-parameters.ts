@@ -1,4 +1,7 @@
-/** `skein cluster list-parameters`: the cluster and HA parameters with their defaults and meaning. It needs no agent. */
+/**
+ * `skein cluster list-parameters`: the cluster and HA parameters with their defaults and meaning. It needs no
+ * agent.
+ */
 import { Help, Option } from 'commander';
 import { cluster_parameter_list } from '../../../src/config/cluster/cluster-parameters.ts';
 import { ha_parameter_list } from '../../../src/config/ha/ha-parameters.ts';

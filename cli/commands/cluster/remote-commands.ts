@@ -1,4 +1,7 @@
-/** Commands that have something done on the hosts of nodes: `cluster command`, `cluster copyfile`, `node restricted-command`. */
+/**
+ * Commands that have something done on the hosts of nodes: `cluster command`, `cluster copyfile`,
+ * `node restricted-command`.
+ */
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { Job } from '../../../src/config/model.ts';
@@ -25,7 +28,10 @@ interface CommandOptions extends Choice {
 const at_once = 10;
 const ruler = '------------------------------------------------';
 
-/** Names of the nodes that are meant and not marked offline, in order; that of this host comes last, in case it goes down. */
+/**
+ * Names of the nodes that are meant and not marked offline, in order; that of this host comes last, in case
+ * it goes down.
+ */
 async function chosenNodes(session: Session, { node = [], nodeGroup }: Choice): Promise<readonly string[]> {
   const rows = await session.query('node', node, false, ['name', 'offline', 'group']);
   const [group] = nodeGroup === undefined ? [] : await session.query('group', [nodeGroup], false, ['name']);

@@ -1,4 +1,7 @@
-/** `skein cluster shutdown`, and `skein node prepare-shutdown` on the host itself. The local agent does the work. */
+/**
+ * `skein cluster shutdown`, and `skein node prepare-shutdown` on the host itself. The local agent does the
+ * work.
+ */
 
 import type { Command } from 'commander';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';

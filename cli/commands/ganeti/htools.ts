@@ -1,6 +1,7 @@
 /**
- * `skein htools hbal ARGS…`: the htools as commands of `skein`. All that follows a tool's name is the tool's, to the last
- * dash, and so are its output and exit status; what is here only finds it, and says which agent `-L` means.
+ * `skein htools hbal ARGS…`: the htools as commands of `skein`. All that follows a tool's name is the tool's,
+ * to the last dash, and so are its output and exit status; what is here only finds it, and says which agent
+ * `-L` means.
  */
 import type { Command } from 'commander';
 import type { World } from '../../htools/program.ts';

@@ -1,4 +1,7 @@
-/** Asks each imported instance's node whether its storage directory is ready and QEMU accepts its command line, while the guest still runs under Ganeti. */
+/**
+ * Asks each imported instance's node whether its storage directory is ready and QEMU accepts its command
+ * line, while the guest still runs under Ganeti.
+ */
 import type { PendingGuest } from '../../../src/ganeti/planning.ts';
 import type { Session } from '../../runtime/session.ts';
 

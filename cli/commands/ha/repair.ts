@@ -36,7 +36,10 @@ function tagsOp(OP_ID: string, { kind, name }: Target, tags: readonly string[]):
   return { OP_ID, kind, tags, ...(name === null ? {} : { name }) };
 }
 
-/** The leader ends a suspension, so this host's clock must not set its length. Earlier releases cannot be asked. */
+/**
+ * The leader ends a suspension, so this host's clock must not set its length. Earlier releases cannot be
+ * asked.
+ */
 function leaderTime(session: Session): Promise<number> {
   return session.call('cluster.time', {}).then(
     ({ time }) => time,

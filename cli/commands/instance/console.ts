@@ -1,6 +1,6 @@
 /**
- * `skein instance console`: joins the terminal to a guest's serial console, wherever it runs. ^] (or ~. at the start
- * of a line) leaves; the terminal is put back however it ends.
+ * `skein instance console`: joins the terminal to a guest's serial console, wherever it runs. ^] (or ~. at
+ * the start of a line) leaves; the terminal is put back however it ends.
  */
 
 import { isIP } from 'node:net';
@@ -56,7 +56,10 @@ export class EscapeFilter {
   }
 }
 
-/** As in Ganeti, the console starts a guest that was started `--paused`. A job does it, with the checks of any start. */
+/**
+ * As in Ganeti, the console starts a guest that was started `--paused`. A job does it, with the checks of any
+ * start.
+ */
 async function wake({ terminal, globals }: Session, name: string): Promise<void> {
   // The first connection has become the console.
   const session = new Session(terminal, globals);
@@ -72,7 +75,10 @@ async function wake({ terminal, globals }: Session, name: string): Promise<void>
   }
 }
 
-/** Keeps the text only: a guest's escape sequences would clear the screen, or make the terminal type an answer. */
+/**
+ * Keeps the text only: a guest's escape sequences would clear the screen, or make the terminal type an
+ * answer.
+ */
 export function plainText(output: string): string {
   return stripVTControlCharacters(output).replace(/[^\P{Cc}\n\t]/gu, '');
 }
@@ -196,7 +202,9 @@ async function attach(session: Session, name: string, options: ConsoleOptions): 
   }
 }
 
-/** What `gnt-instance console` prints in the place of a serial console; null: there is one, and it is wanted. */
+/**
+ * What `gnt-instance console` prints in the place of a serial console; null: there is one, and it is wanted.
+ */
 async function lineOfGaneti(
   session: Session,
   name: string,

@@ -84,7 +84,9 @@ function nicsOf(options: InstanceAddOptions): readonly KeyValues[] {
   );
 }
 
-/** The opcode of these options; keys that were not given are left out, so that the cluster's defaults hold. */
+/**
+ * The opcode of these options; keys that were not given are left out, so that the cluster's defaults hold.
+ */
 export function instanceCreateOp(name: string, options: InstanceAddOptions): OpInput {
   const op: Record<string, unknown> & { OP_ID: string } = {
     OP_ID: 'OP_INSTANCE_CREATE',

@@ -1,4 +1,7 @@
-/** `skein instance batch-create`: many instances from a file, in the form of gnt-instance's and of the remote API. */
+/**
+ * `skein instance batch-create`: many instances from a file, in the form of gnt-instance's and of the remote
+ * API.
+ */
 import type { Command } from 'commander';
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { parseJson } from '../../../src/text/decode.ts';

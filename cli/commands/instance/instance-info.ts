@@ -1,4 +1,6 @@
-/** The text of `skein instance info`: what matters most comes first, and the rest is grouped under headings. */
+/**
+ * The text of `skein instance info`: what matters most comes first, and the rest is grouped under headings.
+ */
 
 import { formatTime, type Row } from '../../output/fields.ts';
 import {

@@ -1,4 +1,6 @@
-/** `skein instance list`. Scripts run it most, so it can be loaded without the other commands of `instance`. */
+/**
+ * `skein instance list`. Scripts run it most, so it can be loaded without the other commands of `instance`.
+ */
 import type { Command } from 'commander';
 import { addListOptions, type ListOptions, printList } from '../../output/list.ts';
 import { addExamples } from '../../runtime/examples.ts';

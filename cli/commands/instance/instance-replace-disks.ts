@@ -1,4 +1,7 @@
-/** `skein instance replace-disks`, as gnt-instance's, and `verify-disks`: the secondary replicas of mirrored disks. */
+/**
+ * `skein instance replace-disks`, as gnt-instance's, and `verify-disks`: the secondary replicas of mirrored
+ * disks.
+ */
 
 import type { Command } from 'commander';
 import { addExamples } from '../../runtime/examples.ts';

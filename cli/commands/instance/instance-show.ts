@@ -17,7 +17,10 @@ const console_lines = 60;
 const console_line_chars = 200;
 const console_timeout_ms = 5_000;
 
-/** The guest's last console lines before it ended, made safe to print. `why` is useful without them, so errors are ignored. */
+/**
+ * The guest's last console lines before it ended, made safe to print. `why` is useful without them, so errors
+ * are ignored.
+ */
 async function lastWords(session: Session, instance: string): Promise<readonly string[]> {
   const { base64 } = await session
     .call('instance.console-log', { instance, ended: true }, { timeout_ms: console_timeout_ms })

@@ -1,4 +1,6 @@
-/** `skein firewall counters` and `skein firewall log`: what the filter of an instance does with its packets. */
+/**
+ * `skein firewall counters` and `skein firewall log`: what the filter of an instance does with its packets.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';

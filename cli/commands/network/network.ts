@@ -112,7 +112,8 @@ function addOps(name: string, options: NetworkOptions): readonly OpInput[] {
 async function modify(session: Session, name: string, options: NetworkOptions) {
   const op = networkModifyOp(name, options);
   const removed = removedGateways(options);
-  // On a private network, the opcode's `none` only resets the gateway's address. The job reports a wrong name.
+  // On a private network, the opcode's `none` only resets the gateway's address. The job reports a wrong
+  // name.
   const is_private = removed.length > 0 && (await isPrivate(session, name));
   const turned_off = is_private ? Object.fromEntries(removed.map((key) => [key, 'off'])) : {};
   return submitJobs(session, [[{ ...op, ...turned_off }]], options);

@@ -96,7 +96,10 @@ export async function evacuateCommand(
   return status;
 }
 
-/** Shows the plan, if that is all that was asked for; else asks whether it is to be carried out. To the node's name then, else null. */
+/**
+ * Shows the plan, if that is all that was asked for; else asks whether it is to be carried out. To the node's
+ * name then, else null.
+ */
 export async function proposeEvacuation(
   session: Session,
   name: string,

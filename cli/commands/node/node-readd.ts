@@ -14,7 +14,8 @@ const isSilent = ({ condition }: Row): boolean => String(condition).startsWith('
 const isConfirmedOff = ({ word }: Row): boolean => typeof word === 'string';
 
 /**
- * Whether a reinstalled host is to take the node's place. If so, this resolves when the confirmation has taken effect.
+ * Whether a reinstalled host is to take the node's place. If so, this resolves when the confirmation has
+ * taken effect.
  * @throws CliError if the node is down or silent, but not confirmed to be off
  */
 export async function awaitsNewHost(session: Session, name: string): Promise<boolean> {

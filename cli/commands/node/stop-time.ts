@@ -1,4 +1,7 @@
-/** When systemd stops the service, it kills the guests after a timeout. The shutdown of a host must end before that. */
+/**
+ * When systemd stops the service, it kills the guests after a timeout. The shutdown of a host must end before
+ * that.
+ */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { longest_service_moves_ms } from '../../../src/config/ha/ha-parameters.ts';
@@ -23,7 +26,10 @@ async function configuredLimit(session: Session): Promise<number> {
   return Math.ceil(host_shutdown_ms / 1000);
 }
 
-/** Node cannot write to systemd's datagram socket. The tool sends in the name of its parent, which the unit permits. */
+/**
+ * Node cannot write to systemd's datagram socket. The tool sends in the name of its parent, which the unit
+ * permits.
+ */
 function askForTime({ terminal }: Session, seconds: number): Promise<boolean> {
   const options = { env: terminal.env, timeout: ask_timeout_ms };
   return promisify(execFile)('systemd-notify', [`EXTEND_TIMEOUT_USEC=${seconds * 1e6}`], options).then(

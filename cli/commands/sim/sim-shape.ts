@@ -1,6 +1,7 @@
 /**
- * Reads the shape of the running cluster through the local agent, for a simulation of one like it. What leaves the
- * cluster are sizes, counts and settings: never a name, an address, a parameter of an OS, or a tag of people's own.
+ * Reads the shape of the running cluster through the local agent, for a simulation of one like it. What
+ * leaves the cluster are sizes, counts and settings: never a name, an address, a parameter of an OS, or a tag
+ * of people's own.
  */
 
 import { isReplicated, templatesWhere } from '../../../src/config/disk-templates.ts';

@@ -1,6 +1,6 @@
 /**
- * `skein sim`: the whole cluster in one process and virtual time, with every fault that it must survive. Only starts the
- * simulator of a checkout; no agent is asked or touched, unless its shape is to be read.
+ * `skein sim`: the whole cluster in one process and virtual time, with every fault that it must survive. Only
+ * starts the simulator of a checkout; no agent is asked or touched, unless its shape is to be read.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
@@ -66,7 +66,10 @@ function argumentsOf(session: Session, options: SimOptions): readonly string[] {
   ];
 }
 
-/** Resolves to the simulator's exit status. Signals are its business: it ends in order, and this command with it. */
+/**
+ * Resolves to the simulator's exit status. Signals are its business: it ends in order, and this command with
+ * it.
+ */
 function run(program: string, args: readonly string[]): Promise<number> {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [program, ...args], { stdio: 'inherit' });

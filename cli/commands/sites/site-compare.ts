@@ -1,4 +1,7 @@
-/** `skein site compare`. A copy submits what was shown, so the other site cannot change it after the confirmation. */
+/**
+ * `skein site compare`. A copy submits what was shown, so the other site cannot change it after the
+ * confirmation.
+ */
 
 import type { Command } from 'commander';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';

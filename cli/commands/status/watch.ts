@@ -22,7 +22,8 @@ export function eventLine(event: ClusterEvent): string {
 async function follow(session: Session, since: number, state: { readonly ended: boolean }): Promise<void> {
   session.terminal.endWithOutput?.();
   let next = since;
-  // If the node dies before the first event, another one must know where to continue. Every caller may query jobs.
+  // If the node dies before the first event, another one must know where to continue. Every caller may query
+  // jobs.
   if (since === 0 && session.remote)
     next = (
       await session.call('query2', { what: 'job', fields: ['id'], filter: ['==', 'status', 'running'] })

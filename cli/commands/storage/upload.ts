@@ -49,7 +49,10 @@ async function readPart({ file, path, stats }: Transfer, offset: number, length:
   throw new CliError(`${path} changed during the upload`, 'the same command when nothing writes to the file');
 }
 
-/** Sizes the parts to take about a second, and continues after a broken connection. Returns false if the node is lost. */
+/**
+ * Sizes the parts to take about a second, and continues after a broken connection. Returns false if the node
+ * is lost.
+ */
 async function sendParts(transfer: Transfer, { id, size_bytes }: Upload, origin: string): Promise<boolean> {
   const { remote, terminal, signal } = transfer;
   using progress = transferProgress(terminal, 'Uploading', size_bytes);

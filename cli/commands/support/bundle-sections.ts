@@ -1,4 +1,6 @@
-/** Collects the sections of a support bundle. A section that cannot be read says why, and the others go on. */
+/**
+ * Collects the sections of a support bundle. A section that cannot be read says why, and the others go on.
+ */
 import type { AgentStatus } from '../../../src/node/base/api/api-data.ts';
 import { version } from '../../../src/node/base/host/version.ts';
 import type { QueryKind } from '../../../src/node/services/api/api-types.ts';

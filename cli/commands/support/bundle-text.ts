@@ -1,4 +1,6 @@
-/** The text of a support bundle. It leaves the site, so it hides more than the API hides from a reader. Pure. */
+/**
+ * The text of a support bundle. It leaves the site, so it hides more than the API hides from a reader. Pure.
+ */
 import {
   cloud_init_params,
   os_image_param,

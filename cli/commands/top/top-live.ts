@@ -1,4 +1,7 @@
-/** The live view of `skein top`. It uses the terminal's alternate screen, and restores the terminal when it ends. */
+/**
+ * The live view of `skein top`. It uses the terminal's alternate screen, and restores the terminal when it
+ * ends.
+ */
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
 import type { Usage } from '../../../src/node/services/api/api-types.ts';
 import { formatTime } from '../../output/fields.ts';
@@ -32,7 +35,10 @@ function draw(terminal: Terminal, usage: Usage, order: Order, problem: string): 
   terminal.out(control.clear_rest);
 }
 
-/** Resolves when the user quits. While the agent does not answer, the last figures stay on the screen with a notice. */
+/**
+ * Resolves when the user quits. While the agent does not answer, the last figures stay on the screen with a
+ * notice.
+ */
 export async function showLive(
   session: Session,
   ask: () => Promise<Usage>,

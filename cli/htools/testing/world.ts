@@ -1,4 +1,7 @@
-/** A world for tests of the htools: nothing outside of it is touched, and what was printed and written is kept. */
+/**
+ * A world for tests of the htools: nothing outside of it is touched, and what was printed and written is
+ * kept.
+ */
 import { type Agent, AgentError } from '../agent.ts';
 import { type Program, runProgram, type World } from '../program.ts';
 

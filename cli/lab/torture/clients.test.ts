@@ -1,4 +1,7 @@
-/** What a client writes down for each answer of an agent: only what the API promises. The agents here are stand-ins. */
+/**
+ * What a client writes down for each answer of an agent: only what the API promises. The agents here are
+ * stand-ins.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';

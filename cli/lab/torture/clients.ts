@@ -1,7 +1,7 @@
 /**
- * Clients that read and change registers through the agents' API, many operations at a time, over one connection to each
- * agent. Every operation ends in the history, with the outcome that the API promised and nothing better: what may have
- * reached an agent and was not answered for sure is `unknown`.
+ * Clients that read and change registers through the agents' API, many operations at a time, over one
+ * connection to each agent. Every operation ends in the history, with the outcome that the API promised and
+ * nothing better: what may have reached an agent and was not answered for sure is `unknown`.
  */
 import { ApiCallError, type ApiClient, connectApi } from '../../../src/node/services/api/api-client.ts';
 import type { LabNode } from '../lab.ts';
@@ -47,7 +47,10 @@ export interface RunContext {
   readonly seen: Map<Register, number>;
 }
 
-/** Codes of the API that promise that nothing was done (docs of each: src/node/cluster/leader/leader-client.ts, api-server.ts). */
+/**
+ * Codes of the API that promise that nothing was done (docs of each:
+ * src/node/cluster/leader/leader-client.ts, api-server.ts).
+ */
 const not_done: ReadonlySet<string> = new Set(['no-quorum', 'no-cluster', 'refused']);
 
 /** A client's connections, one for each agent, made when needed and dropped when they are of no more use. */

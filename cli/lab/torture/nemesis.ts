@@ -1,6 +1,7 @@
 /**
- * What hurts the lab: one fault after the other, each with its end. All chance comes from the seed. Every process is one of
- * the lab and is signalled by its id; whatever was begun can be undone by {@link healAll}, at any moment.
+ * What hurts the lab: one fault after the other, each with its end. All chance comes from the seed. Every
+ * process is one of the lab and is signalled by its id; whatever was begun can be undone by {@link healAll},
+ * at any moment.
  */
 import { readFileSync } from 'node:fs';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
@@ -36,7 +37,10 @@ export interface NemesisOptions {
   readonly calm: number;
 }
 
-/** Faults in turn, in a new order each round, until the run ends. The lab may be left hurt: see {@link healAll}. */
+/**
+ * Faults in turn, in a new order each round, until the run ends. The lab may be left hurt: see
+ * {@link healAll}.
+ */
 export async function hurt(lab: Lab, options: NemesisOptions): Promise<void> {
   const { random, pause, ended } = options;
   while (!ended()) {

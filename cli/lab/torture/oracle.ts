@@ -1,4 +1,7 @@
-/** Judges the file that a run wrote, not what the run remembers: what is judged is what others can judge again. */
+/**
+ * Judges the file that a run wrote, not what the run remembers: what is judged is what others can judge
+ * again.
+ */
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { type CheckResult, checkHistory, type Operation } from '../../../sim/history/check.ts';
@@ -37,9 +40,9 @@ const isChange = (op: Operation): boolean =>
   op.return !== null && (op.kind === 'write' || (op.kind === 'cas' && op.result === true));
 
 /**
- * A second, simpler look than the checker's, which needs that no value is set twice: where a register ends with the value of
- * a change that had returned before an acknowledged one was called, that later one is lost. (The checker finds more; this
- * finds what an operator would call data loss, and counts it.)
+ * A second, simpler look than the checker's, which needs that no value is set twice: where a register ends
+ * with the value of a change that had returned before an acknowledged one was called, that later one is lost.
+ * (The checker finds more; this finds what an operator would call data loss, and counts it.)
  */
 export function lostChanges(history: readonly Operation[]): readonly Operation[] {
   const last = new Map<string, Operation>();

@@ -1,6 +1,6 @@
 /**
- * The registers that torture reads and writes: two fields of each of some instances that never run. Both live in the
- * replicated state, change by single commands, and are read by ordinary queries.
+ * The registers that torture reads and writes: two fields of each of some instances that never run. Both live
+ * in the replicated state, change by single commands, and are read by ordinary queries.
  *
  *   NAME/os   the OS parameter `v`: set without a condition
  *   NAME/tag  the one tag `vN`: replacing a tag is refused when the old one is not there, which is compare-and-set
@@ -40,7 +40,9 @@ export function readParams({ name }: Register): QueryParams {
   return { resource: 'instance', names: [name], fields: ['osparams', 'tags'] };
 }
 
-/** Both registers in a row; what no client can have set is shown as it is, and the checker will not place it. */
+/**
+ * Both registers in a row; what no client can have set is shown as it is, and the checker will not place it.
+ */
 export function valuesOf(row: Row): { readonly os: unknown; readonly tag: unknown } {
   const text = (row.osparams as { readonly v?: string } | undefined)?.v;
   const tags = row.tags as readonly string[];
@@ -65,7 +67,9 @@ async function run(node: LabNode, ops: readonly OpInput[]): Promise<void> {
   }
 }
 
-/** Makes `count` instances through the normal way of a job, and sets their registers to {@link initial_value}. */
+/**
+ * Makes `count` instances through the normal way of a job, and sets their registers to {@link initial_value}.
+ */
 export async function makeRegisters(lab: Lab, count: number): Promise<readonly Register[]> {
   const [node] = lab.nodes;
   if (!node) throw new CliError('the lab has no nodes', 'skein lab down');

@@ -1,4 +1,7 @@
-/** What a run counts while it goes on: outcomes, latencies, and the longest time in which nothing was acknowledged. */
+/**
+ * What a run counts while it goes on: outcomes, latencies, and the longest time in which nothing was
+ * acknowledged.
+ */
 import type { HistoryRecord, Outcome } from './oracle.ts';
 
 export type OpKind = HistoryRecord['op'];
@@ -14,7 +17,10 @@ class Latencies {
     this.#count++;
   }
 
-  /** The bound that a share of them does not exceed, in milliseconds, at most 4 % too high; 0 when there are none. */
+  /**
+   * The bound that a share of them does not exceed, in milliseconds, at most 4 % too high; 0 when there are
+   * none.
+   */
   percentile_ms(share: number): number {
     let left = share * this.#count;
     for (const [bucket, count] of [...this.#buckets].sort(([a], [b]) => a - b)) {

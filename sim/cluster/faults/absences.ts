@@ -1,6 +1,6 @@
 /**
- * Hosts that are away for longer than T, with guests on them that no keeper ends: only power, a boot or a word frees
- * those. The other faults (faults.ts) are too short for that, and most guests are guarded.
+ * Hosts that are away for longer than T, with guests on them that no keeper ends: only power, a boot or a
+ * word frees those. The other faults (faults.ts) are too short for that, and most guests are guarded.
  */
 import type { OpInput } from '../../../src/config/model.ts';
 import { Knobs } from '../../kit/knobs.ts';

@@ -1,6 +1,6 @@
 /**
- * Faults that bring about the moment which they then strike in: a change of the voters, a migration. Chance alone meets
- * such moments too seldom for a budget to prove anything about them.
+ * Faults that bring about the moment which they then strike in: a change of the voters, a migration. Chance
+ * alone meets such moments too seldom for a budget to prove anything about them.
  */
 import type { FaultScene } from './fault-scene.ts';
 

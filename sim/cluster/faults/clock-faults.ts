@@ -1,4 +1,6 @@
-/** Wall clocks that are wrong by years, and the tokens, sessions and timed tags that must survive them (O28). */
+/**
+ * Wall clocks that are wrong by years, and the tokens, sessions and timed tags that must survive them (O28).
+ */
 import { Knobs } from '../../kit/knobs.ts';
 import { timed_kinds } from '../oracles/lifetimes.ts';
 import type { FaultScene } from './fault-scene.ts';

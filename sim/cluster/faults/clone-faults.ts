@@ -16,8 +16,8 @@ export function startCloneFaults(scene: FaultScene, { calm, disaster }: FaultKno
   const mean_ms = calm * knobs.range(20_000, 80_000);
 
   /**
-   * A clone rightly takes the node's place once an operator confirms that the original is off, and nothing tells the two
-   * apart before the cluster has recorded the original's machine.
+   * A clone rightly takes the node's place once an operator confirms that the original is off, and nothing
+   * tells the two apart before the cluster has recorded the original's machine.
    */
   function mustBeRefused({ name }: SimHost): boolean {
     const leader = cluster.leader()?.member;

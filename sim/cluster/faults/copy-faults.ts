@@ -1,6 +1,7 @@
 /**
- * Copies of mirrored disks that answer writes with errors. They keep what they had: amid other faults one that does not may be
- * the only one left (docs/internals/mirror.md, "Disk errors"), and O2 is to hold without an excuse.
+ * Copies of mirrored disks that answer writes with errors. They keep what they had: amid other faults one
+ * that does not may be the only one left (docs/internals/mirror.md, "Disk errors"), and O2 is to hold without
+ * an excuse.
  */
 
 import { switchedTo } from '../../../src/config/disks/switched.ts';
@@ -62,7 +63,10 @@ export class CopyFaults {
     return instances?.every(({ beparams }) => Number(beparams.maxmem) < total_memory_mib / 16) === true;
   }
 
-  /** A guest that may start from its second copy alone, where repair does not take it, waits for an operator: this one. */
+  /**
+   * A guest that may start from its second copy alone, where repair does not take it, waits for an operator:
+   * this one.
+   */
   #tend(): void {
     const { cluster, acts } = this.#scene;
     acts.after(tend_every_ms, () => this.#tend());
@@ -70,7 +74,8 @@ export class CopyFaults {
     if (state === undefined) return;
     for (const instance of state.list('instances')) {
       const { name, uuid, admin_state } = instance;
-      // After a recovery: own copies keep what they had here, the others may have fallen behind unknown to this log.
+      // After a recovery: own copies keep what they had here, the others may have fallen behind unknown to
+      // this log.
       if (openChoice(state, instance) !== null) {
         const keep = {
           OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
@@ -81,7 +86,8 @@ export class CopyFaults {
           'nodes',
           contestedCopy(instance, (disk) => state.get('disks', disk)) ?? '',
         )?.name;
-        // A replica cannot be replaced on a host that is gone for good. Marking that node offline gives it up too.
+        // A replica cannot be replaced on a host that is gone for good. Marking that node offline gives it up
+        // too.
         const is_gone = cluster.hosts.some((host) => host.name === other && host.lost);
         const offline = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: other ?? '', offline: true };
         acts.perform({

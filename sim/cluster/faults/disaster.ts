@@ -1,8 +1,9 @@
 /**
- * A majority is lost for good, and the cluster is recovered on a survivor as docs/internals/consensus.md says. From then on nothing
- * else goes wrong, since what that page asks of an operator (switch the others off; keep the recovered host up and in
- * reach) could not be done otherwise. The old hosts stay off for good, and people say so; or they come back, on a whole
- * network, and have to stand down. Who stands down is made to follow.
+ * A majority is lost for good, and the cluster is recovered on a survivor as docs/internals/consensus.md
+ * says. From then on nothing else goes wrong, since what that page asks of an operator (switch the others
+ * off; keep the recovered host up and in reach) could not be done otherwise. The old hosts stay off for good,
+ * and people say so; or they come back, on a whole network, and have to stand down. Who stands down is made
+ * to follow.
  */
 import { meta_key } from '../../../src/config/keys.ts';
 import type { SimHost } from '../host/sim-host.ts';
@@ -113,8 +114,8 @@ export class Disaster {
 }
 
 /**
- * A host that was removed and has not heard of it is no survivor: the others do not know it any more, and would never hear of
- * the generation that begins there. Whoever of them all has the longest log can tell.
+ * A host that was removed and has not heard of it is no survivor: the others do not know it any more, and
+ * would never hear of the generation that begins there. Whoever of them all has the longest log can tell.
  */
 function notRemoved(up: readonly SimHost[]): readonly SimHost[] {
   const furthest = [...up].sort((a, b) => b.member!.state.index - a.member!.state.index)[0]!;

@@ -1,15 +1,17 @@
 /**
- * Faults of a host's storage: the disk of its log, the state image, the journal of steps. No more than one host in a run
- * has what it keeps damaged, or cannot write it at all, and never one without which the voters are no majority (where the
- * others are drained, there is one voter): every committed entry then has a sound copy, and the voters that are left are a
- * majority (docs/internals/consensus.md).
+ * Faults of a host's storage: the disk of its log, the state image, the journal of steps. No more than one
+ * host in a run has what it keeps damaged, or cannot write it at all, and never one without which the voters
+ * are no majority (where the others are drained, there is one voter): every committed entry then has a sound
+ * copy, and the voters that are left are a majority (docs/internals/consensus.md).
  */
 
 import type { SimHost } from '../host/sim-host.ts';
 import type { FaultScene } from './fault-scene.ts';
 
 const most_room_bytes = 64 * 1024;
-/** A run fails if an agent reports a fatal error five times in a row, 10 s apart, so this happens once a run. */
+/**
+ * A run fails if an agent reports a fatal error five times in a row, 10 s apart, so this happens once a run.
+ */
 const most_errors_ms = 30_000;
 const stores = ['image', 'journal'] as const;
 
@@ -47,7 +49,10 @@ export class DiskFaults {
     cluster.marks.hit('fault: disk errors');
   }
 
-  /** A bit of its log turns over; it is found when the log is opened next, soon: before it is the only one that votes. */
+  /**
+   * A bit of its log turns over; it is found when the log is opened next, soon: before it is the only one
+   * that votes.
+   */
   rot(host: SimHost): void {
     const { acts, knobs, cluster } = this.#scene;
     if (!this.#mayDamage(host)) return;

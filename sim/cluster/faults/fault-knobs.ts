@@ -1,6 +1,6 @@
 /**
- * Which kinds of faults there are, and how often each happens in a run. Each is on or off in a run, at a rate of its own,
- * so that faults do not hide one another (Groce et al., "Swarm Testing", ISSTA 2012).
+ * Which kinds of faults there are, and how often each happens in a run. Each is on or off in a run, at a rate
+ * of its own, so that faults do not hide one another (Groce et al., "Swarm Testing", ISSTA 2012).
  */
 import { Knobs } from '../../kit/knobs.ts';
 import type { Calm } from '../runs/calm.ts';

@@ -1,6 +1,6 @@
 /**
- * What faults of every kind are made with: the cluster, the acts, chances of their own, and whether faults happen still.
- * What is planned for later does not happen once they are over.
+ * What faults of every kind are made with: the cluster, the acts, chances of their own, and whether faults
+ * happen still. What is planned for later does not happen once they are over.
  */
 import { Knobs } from '../../kit/knobs.ts';
 import type { Act, Acts } from '../acts.ts';

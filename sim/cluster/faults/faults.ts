@@ -1,6 +1,6 @@
 /**
- * What goes wrong in a run: each kind of fault at its own rate (fault-knobs.ts). Every fault ends by itself, or by
- * {@link Faults.healAll}; except a disaster (disaster.ts), after which nothing else goes wrong.
+ * What goes wrong in a run: each kind of fault at its own rate (fault-knobs.ts). Every fault ends by itself,
+ * or by {@link Faults.healAll}; except a disaster (disaster.ts), after which nothing else goes wrong.
  */
 
 import { known_levels } from '../../../src/config/levels.ts';

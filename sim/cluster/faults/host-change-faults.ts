@@ -1,4 +1,7 @@
-/** Hosts get new addresses, one or all at a time, and hosts are reinstalled or restored. An operator then tells the cluster (host-changes.ts). */
+/**
+ * Hosts get new addresses, one or all at a time, and hosts are reinstalled or restored. An operator then
+ * tells the cluster (host-changes.ts).
+ */
 
 import { Knobs } from '../../kit/knobs.ts';
 import type { SimHost } from '../host/sim-host.ts';
@@ -62,8 +65,8 @@ export function startHostChanges(scene: FaultScene, { calm, disaster, every_ms }
 }
 
 /**
- * One host at a time is restored from a backup. Raft survives that if the other voters still have everything that was
- * committed, so they must all have the leader's log.
+ * One host at a time is restored from a backup. Raft survives that if the other voters still have everything
+ * that was committed, so they must all have the leader's log.
  */
 function startRestores(scene: FaultScene, calm: number): void {
   const { acts, cluster } = scene;

@@ -1,4 +1,7 @@
-/** What an operator does for a host with a new address, or for one that was reinstalled. Each goes on until it has worked. */
+/**
+ * What an operator does for a host with a new address, or for one that was reinstalled. Each goes on until it
+ * has worked.
+ */
 
 import { nodesInSync } from '../../../src/config/ha/protected.ts';
 import type { Node, OpInput } from '../../../src/config/model.ts';
@@ -70,7 +73,10 @@ async function clearWay(by: SimHost, node: Node, attempt: number, now_ms: number
   }
 }
 
-/** `node confirm-off`, `node add --readd` and `join`. A node that has been removed meanwhile joins as a new one. */
+/**
+ * `node confirm-off`, `node add --readd` and `join`. A node that has been removed meanwhile joins as a new
+ * one.
+ */
 export async function readd(
   cluster: SimCluster,
   host: SimHost,

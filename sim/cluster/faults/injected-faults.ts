@@ -1,4 +1,7 @@
-/** Remembers which faults a run has injected, so that O8 excuses a failed job only if one of them explains its error. */
+/**
+ * Remembers which faults a run has injected, so that O8 excuses a failed job only if one of them explains its
+ * error.
+ */
 
 interface Symptom {
   readonly error: RegExp;

@@ -86,7 +86,9 @@ export function swizzle(scene: FaultScene): void {
   marks.hit('fault: swizzle');
 }
 
-/** The leader, and with it a host that it has just granted a lease to: its successor knows nothing of that. */
+/**
+ * The leader, and with it a host that it has just granted a lease to: its successor knows nothing of that.
+ */
 export function loseLeaderAnd(scene: FaultScene): void {
   const { cluster, knobs } = scene;
   const { hosts, marks } = cluster;

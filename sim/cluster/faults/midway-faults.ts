@@ -1,12 +1,15 @@
 /**
- * Faults that wait for a moment which chance seldom meets, and strike then. What is armed strikes once, or never when
- * faults are over before.
+ * Faults that wait for a moment which chance seldom meets, and strike then. What is armed strikes once, or
+ * never when faults are over before.
  */
 import type { Job } from '../../../src/config/model.ts';
 import type { SimHost } from '../host/sim-host.ts';
 import type { FaultScene } from './fault-scene.ts';
 
-/** Takes the leader some entries into a failover or a migration, or while the group is between two configurations. */
+/**
+ * Takes the leader some entries into a failover or a migration, or while the group is between two
+ * configurations.
+ */
 export function armMidway(scene: FaultScene): void {
   const { knobs, acts, cluster } = scene;
   const { marks, oracles } = cluster;
@@ -57,9 +60,10 @@ const spawned_ms = 110;
 const kill_every_ms = 50;
 
 /**
- * Ends a guest, and strikes while it is started again, so that the keeper is asked for what was right when its agent looked,
- * and is not any more. Either the keeper stands still while the lease runs out; or no agent lives until the keeper has released
- * the guest, and the one that does then is asked for the same start once more.
+ * Ends a guest, and strikes while it is started again, so that the keeper is asked for what was right when
+ * its agent looked, and is not any more. Either the keeper stands still while the lease runs out; or no agent
+ * lives until the keeper has released the guest, and the one that does then is asked for the same start once
+ * more.
  *
  * @param freeze_ms the longest that a keeper may stand still: almost a lease
  */

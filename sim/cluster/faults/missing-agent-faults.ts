@@ -1,4 +1,6 @@
-/** Any set of agents, up to all of them, stays away for seconds or minutes while their hosts and keepers work. */
+/**
+ * Any set of agents, up to all of them, stays away for seconds or minutes while their hosts and keepers work.
+ */
 import { Knobs } from '../../kit/knobs.ts';
 import { absence_causes } from '../host/missing-agent.ts';
 import type { FaultScene } from './fault-scene.ts';

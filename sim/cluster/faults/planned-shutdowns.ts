@@ -1,13 +1,17 @@
 /**
- * Shuts hosts down as their service manager does, and judges the result. O25: a guest that runs after its host's reboot
- * does not wait for that host any more. O26: a planned shutdown asks every running guest to shut down, and ends in time.
+ * Shuts hosts down as their service manager does, and judges the result. O25: a guest that runs after its
+ * host's reboot does not wait for that host any more. O26: a planned shutdown asks every running guest to
+ * shut down, and ends in time.
  */
 import { waitsForHost } from '../../../src/config/ha/planned-shutdown.ts';
 import type { SimCluster } from '../cluster.ts';
 import type { Kernel } from '../host/kernel.ts';
 import type { SimHost } from '../host/sim-host.ts';
 
-/** Both limits of `node prepare-shutdown`. They are shorter than the defaults, so that a run has time for more. */
+/**
+ * Both limits of `node prepare-shutdown`. They are shorter than the defaults, so that a run has time for
+ * more.
+ */
 const limit_s = 20;
 /** The two limits, the agent's own stop of the guests, and every wait for a leader or another host. */
 const most_ms = 180_000;

@@ -1,4 +1,7 @@
-/** Reloads of agents, as in an upgrade. The new agent may start quickly, after its lease has ended, or after a failover. */
+/**
+ * Reloads of agents, as in an upgrade. The new agent may start quickly, after its lease has ended, or after a
+ * failover.
+ */
 import { Knobs } from '../../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 

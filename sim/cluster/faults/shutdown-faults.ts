@@ -1,4 +1,7 @@
-/** Planned shutdowns in a random run: of any set of hosts in any order, of the whole cluster, and a failure just after a reboot. */
+/**
+ * Planned shutdowns in a random run: of any set of hosts in any order, of the whole cluster, and a failure
+ * just after a reboot.
+ */
 import type { Knobs } from '../../kit/knobs.ts';
 import type { SimHost } from '../host/sim-host.ts';
 import type { FaultScene } from './fault-scene.ts';

@@ -1,12 +1,15 @@
 /**
- * Hosts that stand still for longer than any lease allows for, as a whole or but for their guests. Only those that the cluster
- * calls fenced by their watchdog: for them property P is promised all the same (docs/internals/fencing.md).
+ * Hosts that stand still for longer than any lease allows for, as a whole or but for their guests. Only those
+ * that the cluster calls fenced by their watchdog: for them property P is promised all the same
+ * (docs/internals/fencing.md).
  */
 import { timeOnlyReason } from '../../../src/config/ha/fencing.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 
-/** `skein node fence-test` of most hosts. It is refused for those that lead, or have got an instance first. */
+/**
+ * `skein node fence-test` of most hosts. It is refused for those that lead, or have got an instance first.
+ */
 export function testWatchdogs({ cluster, acts }: FaultScene, knobs: Knobs): void {
   for (const { name } of cluster.hosts) {
     const ops = [{ OP_ID: 'OP_NODE_FENCE_TEST', node_name: name, patience: 60 }];

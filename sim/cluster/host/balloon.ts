@@ -1,9 +1,11 @@
 /**
- * The memory of simulated guests, and oracle O13: no guest is asked for less than its minmem, none starts or grows
- * without free memory, and no size oscillates. It is all computed from the time, so it draws nothing and sets no timer.
+ * The memory of simulated guests, and oracle O13: no guest is asked for less than its minmem, none starts or
+ * grows without free memory, and no size oscillates. It is all computed from the time, so it draws nothing
+ * and sets no timer.
  *
- * A guest with a balloon touches little until its driver loads, and then all that it has. Its tags describe it:
- * `sim:minmem:MIB` repeats its minmem for the oracle, and with `sim:ignores-balloon` it reports but never follows.
+ * A guest with a balloon touches little until its driver loads, and then all that it has. Its tags describe
+ * it: `sim:minmem:MIB` repeats its minmem for the oracle, and with `sim:ignores-balloon` it reports but never
+ * follows.
  */
 import type { Balloon, BalloonSetting, GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import { total_memory_mib, type World } from '../world.ts';

@@ -1,8 +1,10 @@
 /**
- * The clients of RBD images, as Ceph treats them: a watch ends 30 s after its client fell silent, the lock fences nobody, and
- * only a blocklist entry stops a write. It answers Ceph's commands, so the agent's real fencing code runs against it.
+ * The clients of RBD images, as Ceph treats them: a watch ends 30 s after its client fell silent, the lock
+ * fences nobody, and only a blocklist entry stops a write. It answers Ceph's commands, so the agent's real
+ * fencing code runs against it.
  *
- * It is also the oracle O2 for RBD. A guest that did not close its image may have a write on its way for any length of time.
+ * It is also the oracle O2 for RBD. A guest that did not close its image may have a write on its way for any
+ * length of time.
  */
 import type { RunCeph } from '../../../src/drivers/storage/rbd/ceph-command.ts';
 import { createImageClients } from '../../../src/drivers/storage/rbd/image-clients.ts';

@@ -1,4 +1,6 @@
-/** A copy of a simulated host's data directory. The disks of its guests are elsewhere, and are not part of it. */
+/**
+ * A copy of a simulated host's data directory. The disks of its guests are elsewhere, and are not part of it.
+ */
 
 import { SimDisk } from './sim-disk.ts';
 import type { SimHost } from './sim-host.ts';

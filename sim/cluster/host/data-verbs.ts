@@ -1,6 +1,6 @@
 /**
- * Stand-ins for the verbs that move the data of backups, exports, snapshots and images. They take time, and they claim disks,
- * open captures and create volumes through the agent's own code, but they copy no bytes.
+ * Stand-ins for the verbs that move the data of backups, exports, snapshots and images. They take time, and
+ * they claim disks, open captures and create volumes through the agent's own code, but they copy no bytes.
  */
 import { identityOf } from '../../../src/config/backups/backup-owner.ts';
 import type { BackupEntry } from '../../../src/drivers/backup-store/types.ts';

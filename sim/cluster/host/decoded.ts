@@ -1,6 +1,6 @@
 /**
- * Commands that some replica of this process has read before. All of them read the same log, some of it again at each
- * start; what comes out of reading is frozen, so that they can share it.
+ * Commands that some replica of this process has read before. All of them read the same log, some of it again
+ * at each start; what comes out of reading is frozen, so that they can share it.
  */
 import { type Decoded, tryDecodeCommand } from '../../../src/config/store/codec.ts';
 import { readSnapshot } from '../../../src/node/base/store/snapshot-stream.ts';
@@ -23,7 +23,9 @@ type Snapshot = Awaited<ReturnType<typeof readSnapshot>>;
 
 let last_snapshot: { readonly bytes: Buffer; readonly snapshot: Snapshot } | null = null;
 
-/** As {@link readSnapshot}. Hosts that get the same snapshot share its objects, and with them their hashes. */
+/**
+ * As {@link readSnapshot}. Hosts that get the same snapshot share its objects, and with them their hashes.
+ */
 export async function readSnapshotOnce(chunks: AsyncIterable<Uint8Array>): Promise<Snapshot> {
   const parts: Uint8Array[] = [];
   for await (const chunk of chunks) parts.push(Uint8Array.from(chunk));

@@ -1,7 +1,8 @@
 /**
- * The hypervisor of a simulated host: guests under the keeper with a monitor each, spoken to as the kvm driver does
- * (spawned with stopped CPUs, then `cont`; paused by `stop`; a guest that stands still answers nothing, and does what
- * it was told once it goes on). Named `fake`, so that the configuration's defaults for it apply.
+ * The hypervisor of a simulated host: guests under the keeper with a monitor each, spoken to as the kvm
+ * driver does (spawned with stopped CPUs, then `cont`; paused by `stop`; a guest that stands still answers
+ * nothing, and does what it was told once it goes on). Named `fake`, so that the configuration's defaults for
+ * it apply.
  */
 
 import { postcopy_capability } from '../../../src/config/hypervisors/common-parameters.ts';

@@ -1,7 +1,7 @@
 /**
- * What outlives agent and keeper on a simulated host as long as its power is on: guests as processes with a monitor,
- * and the master address. Guarantees: the watcher hears of every moment in which a guest's virtual CPUs begin or cease
- * to run, from here and from nowhere else.
+ * What outlives agent and keeper on a simulated host as long as its power is on: guests as processes with a
+ * monitor, and the master address. Guarantees: the watcher hears of every moment in which a guest's virtual
+ * CPUs begin or cease to run, from here and from nowhere else.
  */
 import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import type { ProcessSpec } from '../../../src/drivers/process/types.ts';
@@ -41,7 +41,10 @@ export interface SimGuest {
   sending: Sending | null;
   /** How often its virtual CPUs have begun to run. */
   begun: number;
-  /** What its memory is of: a guest elsewhere, and how often that had begun to run when it was sent from its host. */
+  /**
+   * What its memory is of: a guest elsewhere, and how often that had begun to run when it was sent from its
+   * host.
+   */
   memory: { readonly of: SimGuest; readonly begun: number; readonly host: string } | null;
   /** Commands that wait in the monitor of a guest that stands still. */
   readonly waiting: (() => void)[];
@@ -155,12 +158,18 @@ export class Kernel {
     if (this.#programs.delete(pid)) this.onProgramExit();
   }
 
-  /** For so long no signal ends a guest, as when it waits for a device; at worst, as here, it runs on meanwhile. */
+  /**
+   * For so long no signal ends a guest, as when it waits for a device; at worst, as here, it runs on
+   * meanwhile.
+   */
   blockKills(duration_ms: number): void {
     this.#unkillable_until_ms = this.#world.time.now_ms + duration_ms;
   }
 
-  /** For so long a guest that is to be held cannot be proven to be frozen. At worst, as here, it keeps running. */
+  /**
+   * For so long a guest that is to be held cannot be proven to be frozen. At worst, as here, it keeps
+   * running.
+   */
   blockFreezes(duration_ms: number): void {
     this.#unfreezable_until_ms = this.#world.time.now_ms + duration_ms;
   }

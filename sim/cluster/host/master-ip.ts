@@ -1,6 +1,7 @@
 /**
- * The master address of a simulated host by a script that may be slow, fail or hang, with the promises of the real
- * driver: when `stop` has settled the address is off this host; a hanging script has it removed under it.
+ * The master address of a simulated host by a script that may be slow, fail or hang, with the promises of the
+ * real driver: when `stop` has settled the address is off this host; a hanging script has it removed under
+ * it.
  */
 
 import type { MasterIpDriver } from '../../../src/drivers/master-ip/types.ts';

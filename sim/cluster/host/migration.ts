@@ -1,8 +1,8 @@
 /**
- * A guest's state on its way between two simulated hosts, from process to process as with QEMU: once begun it needs no
- * agent. What goes wrong before all of it is there has the guest go on where it was, by itself; after that it stands
- * still until it is told to go on. With post-copy part of the memory follows its copy; the guest never goes on here then, unless
- * that was taken back while both processes were there.
+ * A guest's state on its way between two simulated hosts, from process to process as with QEMU: once begun it
+ * needs no agent. What goes wrong before all of it is there has the guest go on where it was, by itself;
+ * after that it stands still until it is told to go on. With post-copy part of the memory follows its copy;
+ * the guest never goes on here then, unless that was taken back while both processes were there.
  */
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
@@ -114,7 +114,10 @@ function arrived({ kernel, guest }: Copy): void {
   if (guest.monitor === 'running') kernel.settle(guest);
 }
 
-/** What was active is no more; a guest that stood still only for the last of it goes on, and one whose memory follows does not. */
+/**
+ * What was active is no more; a guest that stood still only for the last of it goes on, and one whose memory
+ * follows does not.
+ */
 export function cancelSending(world: World, kernel: Kernel, guest: SimGuest): void {
   const { sending } = guest;
   if (sending === null || isTorn(world, guest)) return;

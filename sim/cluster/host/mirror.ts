@@ -1,12 +1,13 @@
 /**
- * Mirrored disks of simulated hosts, as docs/internals/mirror.md has them: a guest writes one number after the other, to its own
- * copy and through its host's gate to the replica's; a write is acknowledged when both have it, or when the gate answers
- * an error. Gate and exports die with their keeper, copies and promises with nothing. What is on its way between two hosts
- * arrives late, and is judged when it arrives.
+ * Mirrored disks of simulated hosts, as docs/internals/mirror.md has them: a guest writes one number after
+ * the other, to its own copy and through its host's gate to the replica's; a write is acknowledged when both
+ * have it, or when the gate answers an error. Gate and exports die with their keeper, copies and promises
+ * with nothing. What is on its way between two hosts arrives late, and is judged when it arrives.
  *
- * A copy's content is the number that was written to it last: enough to tell whether it lacks an acknowledged write.
- * A copy that fails under its guest may lose that, as after a flush that failed; the guest writes no more then.
- * If the error pauses the guest instead, it can switch to its secondary replicas, and then writes only those.
+ * A copy's content is the number that was written to it last: enough to tell whether it lacks an acknowledged
+ * write. A copy that fails under its guest may lose that, as after a flush that failed; the guest writes no
+ * more then. If the error pauses the guest instead, it can switch to its secondary replicas, and then writes
+ * only those.
  */
 
 import type { GuestDisk, GuestInfo, GuestMirror } from '../../../src/drivers/hypervisor/types.ts';
@@ -123,7 +124,10 @@ export class MirrorNet {
   readonly #stores = new Map<string, MirrorStore>();
   readonly #written = new Map<string, number>();
   readonly #jobs = new WeakMap<SimGuest, readonly Job[]>();
-  /** Hosts whose copies answer every write with an error, and whether one that fails under its guest keeps what it had. */
+  /**
+   * Hosts whose copies answer every write with an error, and whether one that fails under its guest keeps
+   * what it had.
+   */
   readonly failing = new Map<string, CopyFault>();
 
   readonly stalled: StalledStorage;
@@ -206,7 +210,10 @@ export class MirrorNet {
       this.#world.fail(`O2: ${guest.guest.name} goes on on ${kernel.host} without its second copies`);
   }
 
-  /** Another host writes the copy from here on: what a guest of this one still wrote there would be in no other. */
+  /**
+   * Another host writes the copy from here on: what a guest of this one still wrote there would be in no
+   * other.
+   */
   followed(kernel: Kernel, disk: string): void {
     for (const guest of kernel.guests.values())
       if (!guest.gone && this.#jobs.get(guest)?.some((job) => job.disk.uuid === disk))
@@ -243,7 +250,10 @@ export class MirrorNet {
     });
   }
 
-  /** Told to stop its CPUs a guest waits for what it has written: as long as that is under way it does not answer. */
+  /**
+   * Told to stop its CPUs a guest waits for what it has written: as long as that is under way it does not
+   * answer.
+   */
   stalls(guest: SimGuest): boolean {
     return (this.#jobs.get(guest) ?? []).some(({ pending }) => pending !== null);
   }

@@ -1,6 +1,6 @@
 /**
- * The generations of one host's mirrored replicas, and which of them were replaced by an earlier copy or removed. A later
- * write does not make such a replica current again. Only a copy of the whole disk does.
+ * The generations of one host's mirrored replicas, and which of them were replaced by an earlier copy or
+ * removed. A later write does not make such a replica current again. Only a copy of the whole disk does.
  */
 import type { DiskSpec, Generation, Generations } from '../../../src/drivers/storage/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';

@@ -1,6 +1,6 @@
 /**
- * One life of an agent on a simulated host: as main.ts and agent.ts, without the local socket. Everything that it
- * reaches of its host goes through its process, so that its end is the end of all of it.
+ * One life of an agent on a simulated host: as main.ts and agent.ts, without the local socket. Everything
+ * that it reaches of its host goes through its process, so that its end is the end of all of it.
  */
 
 import { type KnownLevels, UnknownLevel } from '../../../src/config/levels.ts';
@@ -163,7 +163,10 @@ export class SimAgent {
     await begin();
   }
 
-  /** The first half of {@link join}: the host becomes a node. Resolves with the second half, which starts the member. */
+  /**
+   * The first half of {@link join}: the host becomes a node. Resolves with the second half, which starts the
+   * member.
+   */
   register(token: string): Promise<() => Promise<void>> {
     return this.#asClient(async () => {
       const deps = { ...this.#parts(), host: this.#host, life: this.#deps.life };
@@ -358,7 +361,9 @@ export class SimAgent {
   }
 }
 
-/** A disk that fails or is full is behind it: a fault of ours. Whatever else an agent calls fatal is a bug. */
+/**
+ * A disk that fails or is full is behind it: a fault of ours. Whatever else an agent calls fatal is a bug.
+ */
 function isOfDisk(cause: unknown): boolean {
   for (let at = cause; at instanceof Error; at = at.cause)
     if ('code' in at && (at.code === 'EIO' || at.code === 'ENOSPC')) return true;

@@ -1,7 +1,8 @@
 /**
- * The log's disk of a simulated host. What a real disk may lose at a power cut this one loses, by chance: names since
- * the last `syncDirectory`, contents since the last `sync`, in part or torn. Contents are kept in pages, and pages of
- * zeros not at all, so that a cluster of hundreds of hosts with a reserve file each fits into memory.
+ * The log's disk of a simulated host. What a real disk may lose at a power cut this one loses, by chance:
+ * names since the last `syncDirectory`, contents since the last `sync`, in part or torn. Contents are kept in
+ * pages, and pages of zeros not at all, so that a cluster of hundreds of hosts with a reserve file each fits
+ * into memory.
  */
 import { diskError } from '../../../src/consensus/testing/memory-disk.ts';
 import type { LogDisk, LogFile } from '../../../src/consensus/types.ts';
@@ -47,7 +48,10 @@ class Inode {
     this.#unsynced = this.#unsynced.slice(count);
   }
 
-  /** Back to what was synced, then as much of each later change as `keep` says (0 nothing, 1 all, between: torn). */
+  /**
+   * Back to what was synced, then as much of each later change as `keep` says (0 nothing, 1 all, between:
+   * torn).
+   */
   crash(keep: () => number): void {
     const lost = this.#unsynced;
     // Another list from here on: what is applied again is put down anew, and must not come up once more.
@@ -186,8 +190,8 @@ export class SimDisk {
   }
 
   /**
-   * One bit of what lies on the platter turns over, wherever something was written: `at` from 0 to 1 says where.
-   * Answers in which file; null: there is nothing.
+   * One bit of what lies on the platter turns over, wherever something was written: `at` from 0 to 1 says
+   * where. Answers in which file; null: there is nothing.
    */
   rot(at: number): string | null {
     const written = [...this.#names]
@@ -245,7 +249,9 @@ export class SimDisk {
   }
 }
 
-/** What the caller may write over. Zeros are shared: a reserve file would cost each host as much as it holds. */
+/**
+ * What the caller may write over. Zeros are shared: a reserve file would cost each host as much as it holds.
+ */
 function copyOf(bytes: Uint8Array): Uint8Array {
   const same = zeros.subarray(0, bytes.length);
   return same.equals(bytes) ? same : bytes.slice();

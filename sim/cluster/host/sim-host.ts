@@ -1,7 +1,7 @@
 /**
- * A simulated host: power, boot number, clock, disks, kernel, keeper, agent. What survives which kind of end is decided
- * here and nowhere else: a crash of the agent takes nothing written, a power cut takes what was not synced, and the
- * guests; a crash of the keeper takes agent and guests.
+ * A simulated host: power, boot number, clock, disks, kernel, keeper, agent. What survives which kind of end
+ * is decided here and nowhere else: a crash of the agent takes nothing written, a power cut takes what was
+ * not synced, and the guests; a crash of the keeper takes agent and guests.
  */
 
 import { isFinal } from '../../../src/config/jobs/job-status.ts';
@@ -235,7 +235,8 @@ export class SimHost {
     this.#shuts_down = null;
     this.#endAgent(true);
     this.#endKeeper();
-    // What stood still has ended: it must not go on for a moment, and write to a disk that has lost its power.
+    // What stood still has ended: it must not go on for a moment, and write to a disk that has lost its
+    // power.
     this.#frozen = false;
     kernel.powerOff();
     this.log_disk.powerCut(() =>
@@ -280,7 +281,10 @@ export class SimHost {
     });
   }
 
-  /** Its power goes, and its data directory is empty when it is back, but for its key: not even its boots were counted. */
+  /**
+   * Its power goes, and its data directory is empty when it is back, but for its key: not even its boots were
+   * counted.
+   */
   wipe(): void {
     this.powerOff();
     for (const store of [this.log_disk, this.image, this.journal, this.membership]) store.wipe();
@@ -296,7 +300,10 @@ export class SimHost {
     this.#note('is backed up');
   }
 
-  /** Its power goes, and its data directory is that of the backup when it is back. Returns false without a backup. */
+  /**
+   * Its power goes, and its data directory is that of the backup when it is back. Returns false without a
+   * backup.
+   */
   restore(): boolean {
     if (this.#backup === null) return false;
     this.powerOff();
@@ -306,7 +313,10 @@ export class SimHost {
     return true;
   }
 
-  /** The simulated network knows an agent's address from its start, so the agent is restarted, without a word to its peers. */
+  /**
+   * The simulated network knows an agent's address from its start, so the agent is restarted, without a word
+   * to its peers.
+   */
   readdress(ip: string): void {
     this.ip = ip;
     this.was_readdressed = true;

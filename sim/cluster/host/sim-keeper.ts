@@ -1,7 +1,8 @@
 /**
- * A simulated host's keeper: the real deciders (fence, watchdog, restart policy, master address) around simulated processes and
- * a pipe that has its own delays. It mirrors src/keeper/keeper.ts: the fence is looked at before every line is
- * served, guests and agent die with it, and the next keeper lets go of the master address first.
+ * A simulated host's keeper: the real deciders (fence, watchdog, restart policy, master address) around
+ * simulated processes and a pipe that has its own delays. It mirrors src/keeper/keeper.ts: the fence is
+ * looked at before every line is served, guests and agent die with it, and the next keeper lets go of the
+ * master address first.
  */
 import { hasFencedIo } from '../../../src/drivers/hypervisor/kvm/disks/needs-drain.ts';
 import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
@@ -64,7 +65,9 @@ export interface KeeperDeps {
   startAgent(): void;
   /** SIGKILL. */
   killAgent(): void;
-  /** Whether this host's state says that the guest should run here, and nothing is under way that may stop it. */
+  /**
+   * Whether this host's state says that the guest should run here, and nothing is under way that may stop it.
+   */
   isWanted(guest: GuestSpec): boolean;
 }
 

@@ -1,6 +1,7 @@
 /**
- * A process of a simulated host: what it waits for comes to it on its host's clock, later while it stands still, never
- * once it has ended. Guarantees: after `end` nothing of it happens any more, whatever it was waiting for.
+ * A process of a simulated host: what it waits for comes to it on its host's clock, later while it stands
+ * still, never once it has ended. Guarantees: after `end` nothing of it happens any more, whatever it was
+ * waiting for.
  */
 import type { VirtualTime } from '../virtual-time.ts';
 
@@ -96,7 +97,8 @@ export class SimProcess {
   end(): void {
     this.#ended = true;
     this.#held = [];
-    // What they would have called holds all of an agent: a run with many restarts must not keep each of its lives.
+    // What they would have called holds all of an agent: a run with many restarts must not keep each of its
+    // lives.
     for (const timer of this.#timers) timer.fn = null;
     this.#timers.clear();
   }

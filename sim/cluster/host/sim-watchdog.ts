@@ -1,6 +1,7 @@
 /**
- * A hardware watchdog for one boot of a simulated host: it counts true time, whatever stands still. With it O7 for hosts: none
- * is reset unless somebody asked for that, or its keeper or kernel was made faulty while something was to be guarded.
+ * A hardware watchdog for one boot of a simulated host: it counts true time, whatever stands still. With it
+ * O7 for hosts: none is reset unless somebody asked for that, or its keeper or kernel was made faulty while
+ * something was to be guarded.
  */
 import type { WatchdogDevice, WatchdogFacts } from '../../../src/keeper/watchdog-device.ts';
 import type { World } from '../world.ts';

@@ -1,8 +1,12 @@
-/** Steps of jobs that are slow or hang, because they wait for something outside the cluster or copy much data. */
+/**
+ * Steps of jobs that are slow or hang, because they wait for something outside the cluster or copy much data.
+ */
 import type { VerbName } from '../../../src/ops/verbs/node-verbs.ts';
 import type { SimProcess } from './sim-process.ts';
 
-/** This list is not taken from the job engine, so that a verb which the engine cannot interrupt is noticed. */
+/**
+ * This list is not taken from the job engine, so that a verb which the engine cannot interrupt is noticed.
+ */
 export const slow_verbs = [
   'backup.probe',
   'backup.take-over',

@@ -1,6 +1,7 @@
 /**
- * Hosts whose storage for mirrored replicas hangs or is full, and the oracle for a killed process that cannot exit
- * (docs/internals/hung-primary.md). A hang is of the worst kind: it stops QEMU in the middle of a request to its gate.
+ * Hosts whose storage for mirrored replicas hangs or is full, and the oracle for a killed process that cannot
+ * exit (docs/internals/hung-primary.md). A hang is of the worst kind: it stops QEMU in the middle of a
+ * request to its gate.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import { isolate, storageHang } from '../../../src/drivers/hypervisor/storage-hangs.ts';

@@ -1,7 +1,7 @@
 /**
- * Disk images as sizes by path, on a host's own file system or on the one that all hosts mount, with the promises of
- * the real driver: done twice is done once, another size under that name is refused, and the answer may be lost after
- * the act.
+ * Disk images as sizes by path, on a host's own file system or on the one that all hosts mount, with the
+ * promises of the real driver: done twice is done once, another size under that name is refused, and the
+ * answer may be lost after the act.
  */
 import {
   hasDisks,
@@ -51,7 +51,10 @@ export function createSimStorage(
   drbd: Pick<DrbdDeps, 'net' | 'here'>,
   rbd: RbdDeps,
 ): ReadonlyMap<string, StorageDriver> {
-  /** The act, and its answer a while after: an agent that dies between the two has done it and knows nothing of it. */
+  /**
+   * The act, and its answer a while after: an agent that dies between the two has done it and knows nothing
+   * of it.
+   */
   async function act<T>(fn: () => T): Promise<T> {
     const result = await proc.answer(knobs.range(0.5, 30), fn);
     await proc.sleep(knobs.range(0.1, 10));

@@ -1,4 +1,6 @@
-/** What is being written when its agent or the power goes is there or not, whole; a device that fails says so. */
+/**
+ * What is being written when its agent or the power goes is there or not, whole; a device that fails says so.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ImageMeta } from '../../../src/node/base/store/image.ts';

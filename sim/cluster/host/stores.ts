@@ -1,7 +1,8 @@
 /**
- * Image and records of a simulated host: durable when the promise resolves, as image.ts and durable-file.ts promise. Of
- * a write that is under way when its agent or the power ends, the disk has the old or the new and nothing between. What
- * is read back is what was written: two lives of an agent share nothing but objects that nobody can change.
+ * Image and records of a simulated host: durable when the promise resolves, as image.ts and durable-file.ts
+ * promise. Of a write that is under way when its agent or the power ends, the disk has the old or the new and
+ * nothing between. What is read back is what was written: two lives of an agent share nothing but objects
+ * that nobody can change.
  */
 import type { Change } from '../../../src/config/api.ts';
 import { deepFreeze } from '../../../src/config/store/plain-data.ts';

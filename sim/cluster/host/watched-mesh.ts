@@ -1,7 +1,7 @@
 /**
- * What crosses the wire, seen from outside the agents: what leaders grant, so that a keeper can be held to it, and
- * leaders to their majority; which steps they ask of nodes; how large frames of Raft are and how many calls wait for an
- * answer, so that bounds can be kept. It looks on and changes nothing.
+ * What crosses the wire, seen from outside the agents: what leaders grant, so that a keeper can be held to
+ * it, and leaders to their majority; which steps they ask of nodes; how large frames of Raft are and how many
+ * calls wait for an answer, so that bounds can be kept. It looks on and changes nothing.
  */
 import type { RawMesh } from '../../../src/mesh/mesh-types.ts';
 import type { StepKey } from '../../../src/ops/types.ts';

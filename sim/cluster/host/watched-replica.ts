@@ -1,5 +1,6 @@
 /**
- * What waits in a replica, seen from outside: proposals whose answer somebody waits for. It looks on and changes nothing.
+ * What waits in a replica, seen from outside: proposals whose answer somebody waits for. It looks on and
+ * changes nothing.
  */
 import type { ReplicaApi } from '../../../src/consensus/api.ts';
 

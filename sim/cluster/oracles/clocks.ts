@@ -1,6 +1,7 @@
 /**
- * O7, no needless harm: nobody's clock is said to be off by more than it differs from another host's. Judged when it is said,
- * on the leader's configuration, by the rates that the clocks really have, or had while they were measured.
+ * O7, no needless harm: nobody's clock is said to be off by more than it differs from another host's. Judged
+ * when it is said, on the leader's configuration, by the rates that the clocks really have, or had while they
+ * were measured.
  */
 import type { StateView } from '../../../src/config/api.ts';
 

@@ -1,6 +1,6 @@
 /**
- * O10 for the mesh: in a cluster at rest, a non-voter is connected only to the voters, to four neighbours, and to the
- * nodes above and below it in the relay tree. It counts the connections of the simulated network.
+ * O10 for the mesh: in a cluster at rest, a non-voter is connected only to the voters, to four neighbours,
+ * and to the nodes above and below it in the relay tree. It counts the connections of the simulated network.
  */
 import type { SimCluster } from '../cluster.ts';
 

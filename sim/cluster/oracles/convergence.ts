@@ -1,6 +1,6 @@
 /**
- * What must come to pass once nothing goes wrong any more: O8 everything converges, O11 every job has ended, O12
- * nothing is left over. Each answers with the first thing that is not so yet, or null.
+ * What must come to pass once nothing goes wrong any more: O8 everything converges, O11 every job has ended,
+ * O12 nothing is left over. Each answers with the first thing that is not so yet, or null.
  */
 
 import { stoppedSyncObstacle } from '../../../src/config/disks/stopped-sync.ts';
@@ -83,7 +83,10 @@ function wrongPlace(cluster: SimCluster, instance: Instance, owner: string): str
     : `instance ${instance.name} is ${instance.admin_state} on ${owner} and runs on [${on.join(' ')}]`;
 }
 
-/** The result of a shutdown, or the warning of a failed start that could not stop the guest again. Other ops have neither. */
+/**
+ * The result of a shutdown, or the warning of a failed start that could not stop the guest again. Other ops
+ * have neither.
+ */
 function stopReports({ input, log, result }: Job['ops'][number], name: string): readonly string[] {
   if (input['instance_name'] !== name) return [];
   if (input.OP_ID === 'OP_INSTANCE_SHUTDOWN') return [JSON.stringify(result)];
@@ -94,7 +97,10 @@ function stopReports({ input, log, result }: Job['ops'][number], name: string): 
     .filter((text) => text.startsWith('step "start" was not rolled back'));
 }
 
-/** Whether the last job that was to stop the guest failed, and an injected fault explains a failure since the last success. */
+/**
+ * Whether the last job that was to stop the guest failed, and an injected fault explains a failure since the
+ * last success.
+ */
 function couldNotStop(cluster: SimCluster, name: string, host: string): boolean {
   const jobs = (cluster.leader()?.member.state.list('jobs') ?? [])
     .map(({ id, status, ops }) => ({ id, status, reports: ops.flatMap((op) => stopReports(op, name)) }))
@@ -176,7 +182,8 @@ export function leftOver(cluster: SimCluster): string | null {
   for (const host of cluster.hosts) {
     for (const guest of host.kernel?.guests.values() ?? []) {
       const instance = instances.get(guest.guest.uuid);
-      // On a host that was removed while it was lost a guest stands still until its operator says `node leave --force`.
+      // On a host that was removed while it was lost a guest stands still until its operator says
+      // `node leave --force`.
       const still = !cluster.oracles.hostsRunning(guest.guest.uuid).has(host.name);
       if (!here.includes(host) && still) continue;
       if (

@@ -1,6 +1,7 @@
 /**
- * O15: nothing deletes the last good copy. Each deletion of a volume is judged when it happens, by the latest state that any
- * host has applied. The oracle works out for itself which replicas must be kept, and does not read the state's list of them.
+ * O15: nothing deletes the last good copy. Each deletion of a volume is judged when it happens, by the latest
+ * state that any host has applied. The oracle works out for itself which replicas must be kept, and does not
+ * read the state's list of them.
  */
 
 import type { StateView } from '../../../src/config/api.ts';
@@ -24,12 +25,17 @@ const keeping_level = 4;
 export class DeletionOracle {
   readonly #deps: DeletionOracleDeps;
   #latest: { readonly state: StateView; readonly generation: number; readonly index: number } | null = null;
-  /** By disk: its nodes when it was last seen, and the nodes that it has left since two replicas were last in sync. */
+  /**
+   * By disk: its nodes when it was last seen, and the nodes that it has left since two replicas were last in
+   * sync.
+   */
   readonly #replicas = new Map<
     string,
     { readonly nodes: readonly string[]; readonly replaced: Set<string> }
   >();
-  /** Instances whose removal has begun. A host that was frozen in it may finish it after the job has failed. */
+  /**
+   * Instances whose removal has begun. A host that was frozen in it may finish it after the job has failed.
+   */
   readonly #condemned = new Set<string>();
 
   constructor(deps: DeletionOracleDeps) {

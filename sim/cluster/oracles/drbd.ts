@@ -1,6 +1,6 @@
 /**
- * The rules for DRBD disks. O2 compares what the devices do with the latest committed entries, at the moment they do it.
- * O8 and O12 say what must hold when the faults have ended.
+ * The rules for DRBD disks. O2 compares what the devices do with the latest committed entries, at the moment
+ * they do it. O8 and O12 say what must hold when the faults have ended.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import type { SimCluster } from '../cluster.ts';
@@ -15,7 +15,10 @@ export class DrbdOracle implements DrbdObserver {
   /** By disk: the host on which a guest has used it last. */
   readonly #users = new Map<string, string>();
   readonly #last_write_ms = new Map<string, number>();
-  /** Volumes whose disk failed, until their next resync. DRBD continues without them before any agent can know. */
+  /**
+   * Volumes whose disk failed, until their next resync. DRBD continues without them before any agent can
+   * know.
+   */
   readonly #failed = new WeakSet<Volume>();
 
   constructor(cluster: SimCluster, hostOf: (name: string) => DrbdHost | undefined) {
@@ -63,7 +66,9 @@ export class DrbdOracle implements DrbdObserver {
     }
   }
 
-  /** The keeper holds a guest although its writes are pending. That is safe only as long as this rule holds. */
+  /**
+   * The keeper holds a guest although its writes are pending. That is safe only as long as this rule holds.
+   */
   replicates(from: Device, { disk, host }: Device, record: number): void {
     if (this.#users.get(disk) === host)
       this.#cluster.fail(
@@ -127,7 +132,9 @@ export class DrbdOracle implements DrbdObserver {
     );
   }
 
-  /** O8: both replicas are connected, equal and in sync, and only a guest's host is primary. null: it is so. */
+  /**
+   * O8: both replicas are connected, equal and in sync, and only a guest's host is primary. null: it is so.
+   */
   notConnected(state: StateView, disk: string): string | null {
     const { mirror, instance = '' } = state.get('disks', disk) ?? {};
     const names = mirror?.nodes.map((uuid) => state.get('nodes', uuid)?.name ?? '?') ?? [];

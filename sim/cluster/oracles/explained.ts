@@ -1,12 +1,15 @@
 /**
- * O6, what does not run is explained: at the end each instance that is declared up and runs nowhere is asked about as an
- * operator would, `instance why` of the leader's agent. Its node must be gone for good, and the answer must say so and
- * why nobody has started it elsewhere. Nothing is excused for any other reason.
+ * O6, what does not run is explained: at the end each instance that is declared up and runs nowhere is asked
+ * about as an operator would, `instance why` of the leader's agent. Its node must be gone for good, and the
+ * answer must say so and why nobody has started it elsewhere. Nothing is excused for any other reason.
  */
 import type { SimCluster } from '../cluster.ts';
 
 const answer_ms = 30_000;
-/** Words of src/node/services/api/instance-why.ts for what keeps an instance from being started on another node. */
+/**
+ * Words of src/node/services/api/instance-why.ts for what keeps an instance from being started on another
+ * node.
+ */
 const reasons = [
   /^not HA-managed: /,
   /^its disks .* exist only on its primary node/,

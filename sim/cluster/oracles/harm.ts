@@ -1,7 +1,7 @@
 /**
- * O7, no needless harm: a guest is paused, frozen or killed for its host's lease only where something was done to the
- * host, the leader, or what is between them and a majority. Judged by the weather (weather.ts), with time to get over
- * what was.
+ * O7, no needless harm: a guest is paused, frozen or killed for its host's lease only where something was
+ * done to the host, the leader, or what is between them and a majority. Judged by the weather (weather.ts),
+ * with time to get over what was.
  *
  * O34 is the same rule for hosts with two networks: the loss of one of them is no such cause.
  */
@@ -44,7 +44,8 @@ export class HarmOracle {
       served_ms > spent_ms
         ? `the leader was in reach for ${Math.round(served_ms)} ms`
         : // A lease that is shorter than an election does not outlast one.
-          // Whom the leader's entries have not reached for T is refused, though its renewals come through others.
+          // Whom the leader's entries have not reached for T is refused, though its renewals come through
+          // others.
           spent_ms > election_ms &&
             quorate_ms > spent_ms + elect_ms &&
             this.#weather.passedOverMs(host) < this.#horizon_ms

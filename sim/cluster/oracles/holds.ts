@@ -1,6 +1,6 @@
 /**
- * O31: no guest is killed for its host's lease if it could have been held. That is so whatever has happened to the agent.
- * Only a keeper that was stalled, or a guest that does not freeze, excuses a kill.
+ * O31: no guest is killed for its host's lease if it could have been held. That is so whatever has happened
+ * to the agent. Only a keeper that was stalled, or a guest that does not freeze, excuses a kill.
  */
 import type { SimGuest } from '../host/kernel.ts';
 
@@ -19,7 +19,10 @@ export class HoldOracle {
     this.#had_no_chance = false;
   }
 
-  /** The keeper is stalled, or was armed too late, so it may miss the time to hold the guests under this lease. */
+  /**
+   * The keeper is stalled, or was armed too late, so it may miss the time to hold the guests under this
+   * lease.
+   */
   excuse(): void {
     this.#had_no_chance = true;
   }

@@ -1,8 +1,8 @@
 /**
- * What clients may rely on with jobs, judged from the configuration once it is at rest: O3 a request that was asked
- * several times is one job; O11 a job that did not succeed has left nothing, so that each instance was made by a job
- * that succeeded, and each name that a successful job removed is free. And, whenever a leader asks a node for something:
- * O11 a step that has ended is not done again. Pure.
+ * What clients may rely on with jobs, judged from the configuration once it is at rest: O3 a request that was
+ * asked several times is one job; O11 a job that did not succeed has left nothing, so that each instance was
+ * made by a job that succeeded, and each name that a successful job removed is free. And, whenever a leader
+ * asks a node for something: O11 a step that has ended is not done again. Pure.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import { stepKey } from '../../../src/config/keys.ts';

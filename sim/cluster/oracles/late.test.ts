@@ -193,7 +193,8 @@ test('a leader takes up its duties with less applied than somebody had in an ear
   all.knows('n1', member(1, 3, 40));
   all.knows('n2', member(1, 3, 39));
   all.leads('n2', member(1, 4, 40));
-  // A follower may apply the first entry of a term before its leader does; terms of another generation are others.
+  // A follower may apply the first entry of a term before its leader does; terms of another generation are
+  // others.
   all.knows('n1', member(1, 4, 42));
   all.leads('n2', member(1, 4, 41));
   all.leads('n3', member(2, 5, 12));

@@ -1,9 +1,10 @@
 /**
- * What property P rests on, judged from outside, before a guest has run twice: a keeper's deadline is that of a grant
- * which came over the wire, counted from the sending of the renewal it answers (docs/internals/fencing.md, "Rules for the leader", "The node");
- * a renewal that is sent when a leader of a later term is elected already is granted by no leader of an earlier one, as
- * the round that a grant waits for needs a majority that knows no later term; and an epoch of an instance is started in
- * one boot of one host only ("Ownership"). They must never ask an agent.
+ * What property P rests on, judged from outside, before a guest has run twice: a keeper's deadline is that of
+ * a grant which came over the wire, counted from the sending of the renewal it answers
+ * (docs/internals/fencing.md, "Rules for the leader", "The node"); a renewal that is sent when a leader of a
+ * later term is elected already is granted by no leader of an earlier one, as the round that a grant waits
+ * for needs a majority that knows no later term; and an epoch of an instance is started in one boot of one
+ * host only ("Ownership"). They must never ask an agent.
  */
 
 /** Deadlines are sums of the same two numbers on both sides: they differ by rounding at most. */

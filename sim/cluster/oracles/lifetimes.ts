@@ -1,6 +1,6 @@
 /**
- * O28: the wall clock ends no token, session or timed tag for good, and extends none. It issues them with the clock of a
- * host, as the API does, and then judges the leader's state by true time.
+ * O28: the wall clock ends no token, session or timed tag for good, and extends none. It issues them with the
+ * clock of a host, as the API does, and then judges the leader's state by true time.
  */
 import { hash } from 'node:crypto';
 import type { StateView } from '../../../src/config/api.ts';

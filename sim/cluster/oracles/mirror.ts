@@ -1,7 +1,7 @@
 /**
- * O2: of mirrored disks no acknowledged write is lost. Judged at each acknowledgement, by what is committed then: whoever
- * acknowledges owns a copy that counts, and every copy that counts has the write. And at each start of a guest: the copy
- * that it starts from has all that was acknowledged.
+ * O2: of mirrored disks no acknowledged write is lost. Judged at each acknowledgement, by what is committed
+ * then: whoever acknowledges owns a copy that counts, and every copy that counts has the write. And at each
+ * start of a guest: the copy that it starts from has all that was acknowledged.
  */
 
 import { isSwitched } from '../../../src/config/disks/switched.ts';

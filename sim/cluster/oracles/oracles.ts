@@ -1,8 +1,8 @@
 /**
- * What must hold whatever goes wrong, judged from outside the agents: O1 no instance runs twice, O3 no acknowledged
- * write is lost, O4 one leader a term, who knows all that was applied before, and one holder of the master address, O5
- * the same index hashes the same on every replica, O10 bounds. They look at what the hosts really do, never at what an
- * agent says of itself alone.
+ * What must hold whatever goes wrong, judged from outside the agents: O1 no instance runs twice, O3 no
+ * acknowledged write is lost, O4 one leader a term, who knows all that was applied before, and one holder of
+ * the master address, O5 the same index hashes the same on every replica, O10 bounds. They look at what the
+ * hosts really do, never at what an agent says of itself alone.
  */
 import type { State } from '../../../src/config/api.ts';
 import { limits } from '../../../src/config/limits.ts';
@@ -52,7 +52,10 @@ export class Oracles {
   readonly #leaders = new Map<number, string>();
   /** By index, for each generation: one that was recovered goes on where its survivor's log ended. */
   readonly #hashes = new Map<number, Map<number, string>>();
-  /** By generation, then by the term that a replica was in: the highest index it had applied, and which replica. */
+  /**
+   * By generation, then by the term that a replica was in: the highest index it had applied, and which
+   * replica.
+   */
   readonly #known = new Map<number, Map<number, { readonly index: number; readonly host: string }>>();
   #generation = 1;
   #survives: ReadonlySet<number> = new Set();
@@ -165,7 +168,10 @@ export class Oracles {
       );
   }
 
-  /** The member that runs there, whatever stands for it: another one cannot commit what the one before led to. Set by the cluster. */
+  /**
+   * The member that runs there, whatever stands for it: another one cannot commit what the one before led to.
+   * Set by the cluster.
+   */
   actingOn: (host: string) => unknown = () => null;
 
   /** Whether a host stands still as a whole. Set by the cluster. */
@@ -195,7 +201,10 @@ export class Oracles {
 
   // ---- O4: what a leader knows
 
-  /** At each thing that a replica has applied: in a term of which it has heard, so it was committed in that or before. */
+  /**
+   * At each thing that a replica has applied: in a term of which it has heard, so it was committed in that or
+   * before.
+   */
   knows(host: string, member: Member): void {
     const { generation } = member.file;
     const terms = this.#known.get(generation) ?? new Map<number, { index: number; host: string }>();
@@ -218,7 +227,10 @@ export class Oracles {
 
   // ---- O3, O4, O5: at each thing that a replica has applied
 
-  /** O5: what it has applied is what others had at this index. A hash costs what has changed since the last one. */
+  /**
+   * O5: what it has applied is what others had at this index. A hash costs what has changed since the last
+   * one.
+   */
   compareHash(host: SimHost, member: Member): void {
     const { index, hash } = member.stateHash();
     const { generation } = member.file;
@@ -249,7 +261,8 @@ export class Oracles {
   }
 
   /**
-   * The cluster is to go on from a survivor: what only the lost hosts knew is no promise any more, once it does.
+   * The cluster is to go on from a survivor: what only the lost hosts knew is no promise any more, once it
+   * does.
    * @param kept the jobs that the survivor has applied
    */
   recovering(kept: ReadonlySet<number>): void {

@@ -1,8 +1,8 @@
 /**
- * O9, an instance goes only where it may, as far as there are rules: whenever the configuration gives one to another
- * node, that node takes new instances, and has the memory for all that it is to run. Judged on the leader's
- * configuration right after the entry that gave it; never for what stays where it was. That it is still
- * well is no rule: it may be lost while a job that chose it goes on.
+ * O9, an instance goes only where it may, as far as there are rules: whenever the configuration gives one to
+ * another node, that node takes new instances, and has the memory for all that it is to run. Judged on the
+ * leader's configuration right after the entry that gave it; never for what stays where it was. That it is
+ * still well is no rule: it may be lost while a job that chose it goes on.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import type { Instance, Node } from '../../../src/config/model.ts';
@@ -51,13 +51,19 @@ export class PlacementOracle {
   }
 }
 
-/** A failover whose guest did not start may return it to its former node, even if that is drained (failover-start.ts). */
+/**
+ * A failover whose guest did not start may return it to its former node, even if that is drained
+ * (failover-start.ts).
+ */
 function wentBack({ owner, owner_log }: Instance): boolean {
   const first = owner_log.findLastIndex(({ evidence }) => !evidence.text.startsWith('did not start on node'));
   return first < owner_log.length - 1 && owner_log[first]?.from?.node === owner.node;
 }
 
-/** A guest with replicated disks that was already down has nowhere else to go. A planned move has no such excuse. */
+/**
+ * A guest with replicated disks that was already down has nowhere else to go. A planned move has no such
+ * excuse.
+ */
 function hadNoOtherReplica(state: StateView, { disks, owner_log }: Instance): boolean {
   const was_down = ['horizon', 'power', 'word', 'boot', 'released'].includes(
     owner_log.at(-1)?.evidence.kind ?? '',

@@ -1,12 +1,15 @@
 /**
- * O1 for programs of steps: once the log has ended a step because its node is lost, the disks are another job's, and its
- * program writes them no more.
+ * O1 for programs of steps: once the log has ended a step because its node is lost, the disks are another
+ * job's, and its program writes them no more.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import { stepKey } from '../../../src/config/keys.ts';
 import type { Kernel } from '../host/kernel.ts';
 
-/** The key of the open step that runs a script on this instance's disks; null when no other host can get these. */
+/**
+ * The key of the open step that runs a script on this instance's disks; null when no other host can get
+ * these.
+ */
 export function writingStep(state: StateView, instance: string): string | null {
   if (!['sharedfile', 'mirror'].includes(state.get('instances', instance)?.disk_template ?? '')) return null;
   const found = state

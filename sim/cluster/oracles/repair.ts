@@ -1,6 +1,7 @@
 /**
- * O16: no job delays a repair. O17: `ha what-if` predicts which guests fail over. Both judge a single fault in a healthy
- * cluster, so they cause that fault themselves. The exceptions are listed here, and are not taken from the job engine.
+ * O16: no job delays a repair. O17: `ha what-if` predicts which guests fail over. Both judge a single fault
+ * in a healthy cluster, so they cause that fault themselves. The exceptions are listed here, and are not
+ * taken from the job engine.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import { hasDisks, isShared } from '../../../src/config/disk-templates.ts';

@@ -1,6 +1,6 @@
 /**
- * O14, the rules of adaptive timing. A voter gives a leader up early only if it cannot reach that host. A host that is cut off
- * has removed the master IP before another one takes it.
+ * O14, the rules of adaptive timing. A voter gives a leader up early only if it cannot reach that host. A
+ * host that is cut off has removed the master IP before another one takes it.
  */
 import { levelHas } from '../../../src/config/levels.ts';
 import type { SimCluster } from '../cluster.ts';

@@ -1,4 +1,7 @@
-/** A removal that fails while it deletes disks leaves an instance without them. An administrator then repeats it. */
+/**
+ * A removal that fails while it deletes disks leaves an instance without them. An administrator then repeats
+ * it.
+ */
 import type { Acts } from '../acts.ts';
 import type { SimCluster } from '../cluster.ts';
 

@@ -1,7 +1,8 @@
 /**
- * How things really stand between the simulated hosts, looked at from outside a few times a second: who is well, whom
- * the leader reaches, where a majority is together. Oracles of liveness judge by it. It must never ask an agent how it
- * feels, only what is being done to it; who leads, who votes and who is sent a snapshot is read off the replicas.
+ * How things really stand between the simulated hosts, looked at from outside a few times a second: who is
+ * well, whom the leader reaches, where a majority is together. Oracles of liveness judge by it. It must never
+ * ask an agent how it feels, only what is being done to it; who leads, who votes and who is sent a snapshot
+ * is read off the replicas.
  */
 import { cluster_key, meta_key } from '../../../src/config/keys.ts';
 import { levelHas } from '../../../src/config/levels.ts';
@@ -46,21 +47,25 @@ export class Weather {
   }
 
   /**
-   * For how long the host has had the same leader in reach, and that leader a majority, after all of them had the time to
-   * connect: who makes up the majority may change, from hosts that are lost to others that have just come back.
+   * For how long the host has had the same leader in reach, and that leader a majority, after all of them had
+   * the time to connect: who makes up the majority may change, from hosts that are lost to others that have
+   * just come back.
    */
   servedMs(host: string): number {
     return this.#ageMs(this.#served, host);
   }
 
-  /** For how long the host has been in one unchanged company of well hosts that all reach one another and hold a majority. */
+  /**
+   * For how long the host has been in one unchanged company of well hosts that all reach one another and hold
+   * a majority.
+   */
   quorateMs(host: string): number {
     return this.#ageMs(this.#quorate, host);
   }
 
   /**
-   * For how long the host has been in such a company while somebody outside of it leads, with a majority of its own: nobody else
-   * is elected, and this host hears no entries.
+   * For how long the host has been in such a company while somebody outside of it leads, with a majority of
+   * its own: nobody else is elected, and this host hears no entries.
    */
   passedOverMs(host: string): number {
     return this.#ageMs(this.#passed_over, host);
@@ -122,14 +127,16 @@ export class Weather {
     if (member === null || this.#members.get(host) !== member || host.stands_still) return false;
     if (host.disk_is_slow) return false;
     if (host.was_readdressed && this.#cluster.hosts.some((other) => hasOldAddress(other, host))) return false;
-    // Nobody was told that it lost its power: others take their old connections for good until it has asked to be dialled, which
-    // a cut or a slow network may delay, or they have been silent for long.
+    // Nobody was told that it lost its power: others take their old connections for good until it has asked
+    // to be dialled, which a cut or a slow network may delay, or they have been silent for long.
     if (this.#cluster.time.now_ms - host.on_since_ms < old_connection_ms) return false;
     const node = member.state.get('nodes', member.node_uuid);
     return node !== undefined && !node.offline;
   }
 
-  /** To whom a run with tiny chunks (run-seed.ts) sends a snapshot: that takes as long as the state is large. */
+  /**
+   * To whom a run with tiny chunks (run-seed.ts) sends a snapshot: that takes as long as the state is large.
+   */
   #loading(leader: ReturnType<SimCluster['leader']>): ReadonlySet<number> {
     if (leader === null || this.#cluster.options.habits.raft_limits === undefined) return new Set();
     const progress = leader.member.replica.progress();
@@ -160,7 +167,10 @@ export class Weather {
   }
 }
 
-/** Of the voters of both configurations, by the newest one that is known among them; damaged storage counts for nothing. */
+/**
+ * Of the voters of both configurations, by the newest one that is known among them; damaged storage counts
+ * for nothing.
+ */
 function majority(hosts: readonly SimHost[]): boolean {
   const members = hosts.flatMap((host) => (host.member === null ? [] : [host.member]));
   const statuses = members.map((member) => member.replica.status());
@@ -174,7 +184,9 @@ function majority(hosts: readonly SimHost[]): boolean {
     .every((set) => 2 * set.filter((id) => there.has(id)).length > set.length);
 }
 
-/** Whether every agent has a configuration in which every node has a secondary address that the mesh may use. */
+/**
+ * Whether every agent has a configuration in which every node has a secondary address that the mesh may use.
+ */
 function knowSecondaryNetwork(hosts: readonly SimHost[]): boolean {
   return hosts.every(({ member }) => {
     const level = member?.state.get('cluster', cluster_key)?.feature_level ?? 1;
@@ -183,7 +195,10 @@ function knowSecondaryNetwork(hosts: readonly SimHost[]): boolean {
   });
 }
 
-/** After a recovery leaders may grant nothing for T, as long as there is a node not seen since that nobody said is off. */
+/**
+ * After a recovery leaders may grant nothing for T, as long as there is a node not seen since that nobody
+ * said is off.
+ */
 function awaited(hosts: readonly SimHost[]): boolean {
   return hosts.some((host) => {
     const recovery = host.member?.state.get('meta', meta_key)?.recovery;

@@ -1,4 +1,6 @@
-/** A short run in which the jobs of one project compete for the last of its quota while leaders lose power. */
+/**
+ * A short run in which the jobs of one project compete for the last of its quota while leaders lose power.
+ */
 import { Knobs } from '../../kit/knobs.ts';
 import { create_in_project, join_project, project, tight_quota } from '../recipes/projects.ts';
 import { onInstance, op, type Recipe, whileStopped } from '../recipes/recipe.ts';

@@ -1,7 +1,8 @@
 /**
- * How much calmer a long run is than a short one. Long ones are there for what takes long (repairs, maintenance, compaction,
- * clocks that drift apart): with all that happens in a short one, at the same rate, most of their time would go into what
- * short ones show as well. Some seeds have almost as many faults all the same.
+ * How much calmer a long run is than a short one. Long ones are there for what takes long (repairs,
+ * maintenance, compaction, clocks that drift apart): with all that happens in a short one, at the same rate,
+ * most of their time would go into what short ones show as well. Some seeds have almost as many faults all
+ * the same.
  */
 import { Knobs } from '../../kit/knobs.ts';
 import type { RunOptions } from './run-seed.ts';

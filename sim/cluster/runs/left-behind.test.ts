@@ -1,6 +1,6 @@
 /**
- * A host loses power while it makes a disk: the job is undone without it. What it made goes when it is back, or, on shared
- * storage, at once by another host; what belongs to an instance is not touched.
+ * A host loses power while it makes a disk: the job is undone without it. What it made goes when it is back,
+ * or, on shared storage, at once by another host; what belongs to an instance is not touched.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,6 +1,7 @@
 /**
- * An instance that becomes protected while it runs: its keeper does not know and will not end it without the agent's
- * help, so it must not be started elsewhere for silence alone before it was started anew (docs/internals/fencing.md, property P).
+ * An instance that becomes protected while it runs: its keeper does not know and will not end it without the
+ * agent's help, so it must not be started elsewhere for silence alone before it was started anew
+ * (docs/internals/fencing.md, property P).
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

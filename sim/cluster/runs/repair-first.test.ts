@@ -1,4 +1,7 @@
-/** No job delays a repair: a job hangs in its long step, and then the host of its instance dies or the guest crashes. */
+/**
+ * No job delays a repair: a job hangs in its long step, and then the host of its instance dies or the guest
+ * crashes.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../../src/config/defaults.ts';

@@ -1,4 +1,7 @@
-/** A short run in which only wall clocks go wrong, so that O28 can also judge failovers, `ha disarm` and the health check. */
+/**
+ * A short run in which only wall clocks go wrong, so that O28 can also judge failovers, `ha disarm` and the
+ * health check.
+ */
 import { createFactCollector } from '../../../src/node/services/health/collect-facts.ts';
 import { findProblems } from '../../../src/node/services/health/find-problems.ts';
 import { Knobs } from '../../kit/knobs.ts';

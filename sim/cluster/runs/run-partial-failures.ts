@@ -1,7 +1,7 @@
 /**
- * Hosts that are only partly broken, in a cluster in which nothing else goes wrong. O36: if a protected guest could work
- * on some host, it soon does. It is restarted only if it cannot migrate, it never returns to a host that it has left,
- * and it stays where it is if no host is better or its repair is suspended.
+ * Hosts that are only partly broken, in a cluster in which nothing else goes wrong. O36: if a protected guest
+ * could work on some host, it soon does. It is restarted only if it cannot migrate, it never returns to a
+ * host that it has left, and it stays where it is if no host is better or its repair is suspended.
  */
 import { suspend_tag } from '../../../src/config/ha/protected.ts';
 import { Knobs } from '../../kit/knobs.ts';
@@ -22,7 +22,10 @@ const look_every_ms = 250;
 const repair_ms = 60_000;
 const restart_ms = 75_000;
 const watch_ms = 80_000;
-/** The hosts learn in this time that their bridges reach each other, and earlier repairs stop counting as recent. */
+/**
+ * The hosts learn in this time that their bridges reach each other, and earlier repairs stop counting as
+ * recent.
+ */
 const rest_ms = 65_000;
 
 interface Episode {
@@ -32,7 +35,9 @@ interface Episode {
   readonly hosts: 'one' | 'two' | 'all';
 }
 
-/** What the oracle knows of a guest. It is taken from the hosts, and from the configuration before the fault. */
+/**
+ * What the oracle knows of a guest. It is taken from the hosts, and from the configuration before the fault.
+ */
 interface Watched {
   readonly uuid: string;
   readonly name: string;

@@ -1,6 +1,6 @@
 /**
- * One run from one seed: found, join, go wrong for a while under load, heal, converge. The seed decides everything;
- * the same seed gives the same run, to the last line of its trace.
+ * One run from one seed: found, join, go wrong for a while under load, heal, converge. The seed decides
+ * everything; the same seed gives the same run, to the last line of its trace.
  */
 
 import { default_ha, scaled_ha } from '../../../src/config/defaults.ts';
@@ -99,8 +99,8 @@ function drawHabits(knobs: Knobs, seed: number): HostHabits {
 }
 
 /**
- * With the product's limits a run is too short for any member to need a snapshot, and a snapshot is over in a moment.
- * Draws of their own: all others stay as they are.
+ * With the product's limits a run is too short for any member to need a snapshot, and a snapshot is over in a
+ * moment. Draws of their own: all others stay as they are.
  */
 function drawRaftLimits(knobs: Knobs): Pick<HostHabits, 'raft_limits'> {
   if (knobs.chance(0.5)) return {};
@@ -201,8 +201,9 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
 }
 
 /**
- * Waits until nothing is under way and everything is as it should be; at most `most_ms` from when the queue was last
- * shorter than ever: a long one may take its time, as long as it moves. @throws Breach
+ * Waits until nothing is under way and everything is as it should be; at most `most_ms` from when the queue
+ * was last shorter than ever: a long one may take its time, as long as it moves.
+ * @throws Breach
  */
 export async function settle(
   cluster: SimCluster,

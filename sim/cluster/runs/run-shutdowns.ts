@@ -1,7 +1,7 @@
 /**
- * Planned shutdowns in a cluster in which nothing else goes wrong, so that the rules can be strict. O27: no guest is
- * paused, stalled or killed, a shutdown of the cluster keeps the reverse start order and both replicas, and all guests
- * run again afterwards. A host then dies at once, and O16 judges the failover.
+ * Planned shutdowns in a cluster in which nothing else goes wrong, so that the rules can be strict. O27: no
+ * guest is paused, stalled or killed, a shutdown of the cluster keeps the reverse start order and both
+ * replicas, and all guests run again afterwards. A host then dies at once, and O16 judges the failover.
  */
 import type { DiskMirror } from '../../../src/config/model.ts';
 import { Knobs } from '../../kit/knobs.ts';

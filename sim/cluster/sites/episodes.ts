@@ -1,4 +1,7 @@
-/** What happens to two sites between two recoveries. Each episode gets a site that is the primary of some instances. */
+/**
+ * What happens to two sites between two recoveries. Each episode gets a site that is the primary of some
+ * instances.
+ */
 
 import type { OpInput } from '../../../src/config/model.ts';
 import { op } from '../recipes/recipe.ts';

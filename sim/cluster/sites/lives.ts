@@ -1,6 +1,6 @@
 /**
- * O29 and O30: both sites remove, restore, replace, rename and promote instances, with the link up and down. A tag names
- * each guest, so the oracles do not depend on the identity that Skein keeps.
+ * O29 and O30: both sites remove, restore, replace, rename and promote instances, with the link up and down.
+ * A tag names each guest, so the oracles do not depend on the identity that Skein keeps.
  */
 
 import type { Instance, OpInput } from '../../../src/config/model.ts';

@@ -1,6 +1,7 @@
 /**
- * O19 to O24. A number stands for the content of a disk: a guest writes a new one to all of its disks whenever it begins or
- * ceases to run, and at each capture. The oracle learns what hosts do and what the operator has asked for, and reads no roles.
+ * O19 to O24. A number stands for the content of a disk: a guest writes a new one to all of its disks
+ * whenever it begins or ceases to run, and at each capture. The oracle learns what hosts do and what the
+ * operator has asked for, and reads no roles.
  */
 
 /** One copy of an instance, with the names of its volumes. */

@@ -1,4 +1,7 @@
-/** Stand-ins for the verbs that move the bytes of recovery points. The calls before and after a transfer are the real ones. */
+/**
+ * Stand-ins for the verbs that move the bytes of recovery points. The calls before and after a transfer are
+ * the real ones.
+ */
 
 import { guestSettings } from '../../../src/config/sites/guest-settings.ts';
 import {

@@ -8,7 +8,9 @@ import { type Pair, withRole } from './pair.ts';
 import type { SimSite } from './site.ts';
 
 const convergence_ms = 420_000;
-/** From the moment at which all hosts have leases. It includes the timeouts of calls that were lost before. */
+/**
+ * From the moment at which all hosts have leases. It includes the timeouts of calls that were lost before.
+ */
 const stop_ms = 30_000;
 
 type Problem = (site: SimSite) => string | null;
@@ -55,7 +57,10 @@ const disagreement: Problem = ({ state, peer }) => {
   return null;
 };
 
-/** The workload leaves no guest stopped, so each must run at its primary site, and its standby must have a new point. */
+/**
+ * The workload leaves no guest stopped, so each must run at its primary site, and its standby must have a new
+ * point.
+ */
 function unprotected({ oracle }: Pair, site: SimSite, since_s: number): string | null {
   const { state, store } = site.peer;
   for (const { instance, folder, error } of withRole(site, 'primary')) {
@@ -115,7 +120,9 @@ export async function recover(pair: Pair): Promise<void> {
       oracle.agreed(site.copyOf(site.state.get('instances', instance)!));
 }
 
-/** Waits until a single fault is a fair test: every node is a full member, and no job of the operator is left. */
+/**
+ * Waits until a single fault is a fair test: every node is a full member, and no job of the operator is left.
+ */
 export function awaitCalm(pair: Pair): Promise<void> {
   return awaitNone(pair, 'O8', convergence_ms, (site) =>
     site.state.list('nodes').every(({ health }) => health === 'member')

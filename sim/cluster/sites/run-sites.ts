@@ -1,4 +1,7 @@
-/** One run of two sites: every episode once, in an order that the seed decides, and then the rounds of lives.ts. */
+/**
+ * One run of two sites: every episode once, in an order that the seed decides, and then the rounds of
+ * lives.ts.
+ */
 
 import { Trace } from '../../kit/trace.ts';
 import { op } from '../recipes/recipe.ts';

@@ -1,8 +1,8 @@
 /**
- * What people ask of agents, and how they go on when they are not answered: a client that does not know whether its job
- * was taken asks again, elsewhere, under the same request id. What chance a request needs is its own. An operator who
- * recovers a cluster types what docs/internals/consensus.md says, once; one whose new host is in the configuration and in no cluster
- * tries on, each time with a new token.
+ * What people ask of agents, and how they go on when they are not answered: a client that does not know
+ * whether its job was taken asks again, elsewhere, under the same request id. What chance a request needs is
+ * its own. An operator who recovers a cluster types what docs/internals/consensus.md says, once; one whose
+ * new host is in the configuration and in no cluster tries on, each time with a new token.
  */
 
 import type { OpInput } from '../../../src/config/model.ts';

@@ -1,4 +1,7 @@
-/** Drills: random jobs hang in a healthy cluster, and then one host dies or one guest crashes. oracles/repair.ts judges them. */
+/**
+ * Drills: random jobs hang in a healthy cluster, and then one host dies or one guest crashes.
+ * oracles/repair.ts judges them.
+ */
 import type { Instance } from '../../../src/config/model.ts';
 import { stable_ms } from '../../../src/node/cluster/ha/repair/attempts.ts';
 import { Knobs } from '../../kit/knobs.ts';
@@ -11,7 +14,10 @@ import type { RecipeJobs } from './recipe-jobs.ts';
 const drill_salt = 0xd411;
 /** A repair that interrupted this many jobs one by one would be late, so it has to overtake them. */
 const long_queue = 40;
-/** Steps hang for longer than any repair may take. Then they continue, because some repairs rightly wait for them. */
+/**
+ * Steps hang for longer than any repair may take. Then they continue, because some repairs rightly wait for
+ * them.
+ */
 const hang_after_fault_ms = 90_000;
 
 export class Drills {

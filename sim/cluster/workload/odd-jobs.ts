@@ -1,6 +1,7 @@
 /**
- * What people do with a cluster now and then, beside their daily work (workload.ts): other disks, another operating system, other
- * leases, an hour without repairs, a node that is drained for a while. Draws of its own.
+ * What people do with a cluster now and then, beside their daily work (workload.ts): other disks, another
+ * operating system, other leases, an hour without repairs, a node that is drained for a while. Draws of its
+ * own.
  */
 import { isReplicated } from '../../../src/config/disk-templates.ts';
 import { Knobs } from '../../kit/knobs.ts';

@@ -61,7 +61,9 @@ export class RecipeJobs {
     this.#acts.perform({ do: 'slow-steps', verbs, ms: this.#knobs.pick([5_000, 30_000, hang_ms, hang_ms]) });
   }
 
-  /** The ops of a job for this instance or for any. There are none while there is no leader or no instance. */
+  /**
+   * The ops of a job for this instance or for any. There are none while there is no leader or no instance.
+   */
   draw(recipe: Recipe, given?: Instance): readonly OpInput[] {
     const knobs = this.#knobs;
     const state = this.#cluster.leader()?.member.state;

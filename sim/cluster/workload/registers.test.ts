@@ -1,4 +1,7 @@
-/** What clients write down of the registers, for each answer of an agent; and that an agent which errs is found out. */
+/**
+ * What clients write down of the registers, for each answer of an agent; and that an agent which errs is
+ * found out.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { formatRecord, type HistoryRecord, parseRecord } from '../../history/jsonl.ts';

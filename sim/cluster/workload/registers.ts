@@ -1,14 +1,14 @@
 /**
- * Registers in the replicated state, and clients that read and change them through the agents' API on any host. What each
- * asked and was told is a history (docs/internals/testing.md), which must be linearizable key by key (O3): no change that
- * was acknowledged is lost, no read is older than what anybody had been told.
+ * Registers in the replicated state, and clients that read and change them through the agents' API on any
+ * host. What each asked and was told is a history (docs/internals/testing.md), which must be linearizable key
+ * by key (O3): no change that was acknowledged is lost, no read is older than what anybody had been told.
  *
  *   tag/a, tag/b   a tag of the node group, replaced: refused unless the old one is there, which is compare-and-set
  *   os             a parameter of an OS that nothing uses: set without a condition
  *
- * Clients take what the API promises and nothing better: a change that may have reached an agent and was not surely
- * refused is of unknown outcome. They end with the first generation of the cluster: what a recovery keeps of promises is
- * another matter (docs/internals/consensus.md).
+ * Clients take what the API promises and nothing better: a change that may have reached an agent and was not
+ * surely refused is of unknown outcome. They end with the first generation of the cluster: what a recovery
+ * keeps of promises is another matter (docs/internals/consensus.md).
  */
 import type { Command } from '../../../src/config/commands.ts';
 import { type CheckResult, checkHistory } from '../../history/check.ts';
@@ -23,8 +23,8 @@ import { begin_wall_s } from '../world.ts';
 /** Beyond this a client gives up; the agent may still be at it. */
 const patience_ms = 5_000;
 /**
- * Of a run. Judged in a second or two, however many are of unknown outcome, since no register is both written and
- * compared-and-set: with both, ways in which it may have gone multiply.
+ * Of a run. Judged in a second or two, however many are of unknown outcome, since no register is both written
+ * and compared-and-set: with both, ways in which it may have gone multiply.
  */
 const most_operations = 20_000;
 const last_reads = 8;
@@ -43,7 +43,10 @@ const cas_share = 0.35;
 const hurry = 0.5;
 const hurry_ms = 30;
 
-/** Codes of the API that promise that nothing was done (src/node/cluster/leader/leader-client.ts, api-server.ts). */
+/**
+ * Codes of the API that promise that nothing was done (src/node/cluster/leader/leader-client.ts,
+ * api-server.ts).
+ */
 const not_done: ReadonlySet<string> = new Set(['no-quorum', 'no-cluster', 'refused']);
 
 type Answer =
@@ -101,7 +104,10 @@ export class Registers {
     return [...this.#ended, ...open];
   }
 
-  /** When all is well again: what every agent shows now belongs to the history, which is judged. @throws Breach */
+  /**
+   * When all is well again: what every agent shows now belongs to the history, which is judged.
+   * @throws Breach
+   */
   async finish(): Promise<void> {
     if (this.#clients === 0) return;
     this.stop();
@@ -307,7 +313,10 @@ export function judged(records: readonly HistoryRecord[]): CheckResult {
 
 const tagOf = (tag: Tag, value: number): string => `${tag}:${value}`;
 
-/** The value of one tag; null: it is not set; what no client can have made is shown as it is, and cannot be placed. */
+/**
+ * The value of one tag; null: it is not set; what no client can have made is shown as it is, and cannot be
+ * placed.
+ */
 function tagValue(tag: Tag, all: readonly string[]): unknown {
   const mine = all.filter((one) => one.startsWith(`${tag}:`));
   if (mine.length > 1) return mine;

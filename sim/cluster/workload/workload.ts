@@ -1,6 +1,7 @@
 /**
- * What people do with the cluster while things go wrong: jobs of every kind from clients on any host. A client that
- * does not know whether its job was taken asks again, elsewhere, under the same request id: it must get the same job.
+ * What people do with the cluster while things go wrong: jobs of every kind from clients on any host. A
+ * client that does not know whether its job was taken asks again, elsewhere, under the same request id: it
+ * must get the same job.
  */
 import { isReplicated } from '../../../src/config/disk-templates.ts';
 import { Knobs } from '../../kit/knobs.ts';
@@ -241,7 +242,10 @@ export class Workload {
     this.#on = false;
   }
 
-  /** A person who sees a host gone moves what is on it, at once and without knowing whether it runs there still. */
+  /**
+   * A person who sees a host gone moves what is on it, at once and without knowing whether it runs there
+   * still.
+   */
   hostLost(host: SimHost): void {
     if (!this.#on || !this.#knobs.chance(this.#settings.rescues)) return;
     const state = this.#cluster.leader()?.member.state;

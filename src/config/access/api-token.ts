@@ -1,4 +1,7 @@
-/** Tokens of the remote API and their rights (docs/reference/remote-api.md). The state holds the hash of a token, never the token. */
+/**
+ * Tokens of the remote API and their rights (docs/reference/remote-api.md). The state holds the hash of a
+ * token, never the token.
+ */
 
 import { refuse, shown } from '../store/refused.ts';
 
@@ -56,7 +59,10 @@ const presets: ReadonlyMap<string, readonly string[]> = new Map([
   ['read-only', ['*:read']],
 ]);
 
-/** Replaces the names of presets by their rights. Only rights are stored, so a later release cannot widen them. */
+/**
+ * Replaces the names of presets by their rights. Only rights are stored, so a later release cannot widen
+ * them.
+ */
 export function expandPresets(words: readonly string[]): string[] {
   return [...new Set(words.flatMap((word) => presets.get(word) ?? word))];
 }

@@ -33,7 +33,10 @@ function addApiToken(draft: Draft, token: ApiToken, time: number): void {
 }
 
 export const token_commands = {
-  /** Below feature level 5 it forgets tokens that expired more than a day ago. Later, `lifetimes-count` does that. */
+  /**
+   * Below feature level 5 it forgets tokens that expired more than a day ago. Later, `lifetimes-count` does
+   * that.
+   */
   'token-add': command({
     level: 1,
     fields: {

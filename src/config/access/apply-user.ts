@@ -1,4 +1,7 @@
-/** Commands on users and their sessions. The state holds neither a password nor a session's cookie, only their hashes. */
+/**
+ * Commands on users and their sessions. The state holds neither a password nor a session's cookie, only their
+ * hashes.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -31,7 +34,10 @@ function endSessions(draft: Draft, sessions: readonly Session[]): void {
   for (const { id } of sessions) draft.delete('sessions', id);
 }
 
-/** Returns the user with the TOTP step used up. The Raft log orders logins, so no two nodes accept the same step. */
+/**
+ * Returns the user with the TOTP step used up. The Raft log orders logins, so no two nodes accept the same
+ * step.
+ */
 function withProof(draft: Draft, user: User, { password_hash, totp_step }: LoginProof): User {
   if (password_hash !== user.password_hash) refuse('denied', `the password of ${user.name} has changed`);
   if (user.totp === null) return user;

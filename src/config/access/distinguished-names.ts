@@ -1,6 +1,6 @@
 /**
- * Compares the spellings of a DN (RFC 4514). The result depends on the host's Unicode tables, so only the proposer of a
- * command may use it.
+ * Compares the spellings of a DN (RFC 4514). The result depends on the host's Unicode tables, so only the
+ * proposer of a command may use it.
  */
 import { canonicalDn } from './external-users.ts';
 
@@ -27,7 +27,10 @@ function pairKey(pair: string): string {
   return JSON.stringify(sides.map((side) => unescaped(side).normalize('NFC').toLowerCase()));
 }
 
-/** Two DNs have the same key if they differ only in case, escapes, spaces around separators or the order within an RDN. */
+/**
+ * Two DNs have the same key if they differ only in case, escapes, spaces around separators or the order
+ * within an RDN.
+ */
 export function dnKey(dn: string): string {
   try {
     return JSON.stringify(split(dn, ',').map((rdn) => split(rdn, '+').map(pairKey).sort()));

@@ -22,14 +22,19 @@ export function isConfirmed(state: Realms, { realm, confirmed_at }: ExternalUser
   return wall_s >= confirmed_at - clock_tolerance_s && wall_s < confirmed_at + valid_s;
 }
 
-/** No local user and no entry of the users file can contain a colon. The suffix tells subjects of the same name apart. */
+/**
+ * No local user and no entry of the users file can contain a colon. The suffix tells subjects of the same
+ * name apart.
+ */
 export function externalName({ realm, login, shown_login, id }: ExternalUser): string {
   // A directory accepts several spellings of one name.
   const name = login.normalize('NFKC').trim().toLowerCase();
   return `${realm}:${shown_login ?? name.replace(/[^\w.@-]/g, '_').slice(0, 64)}:${id.slice(0, 8)}`;
 }
 
-/** The form in which a DN is stored. Replicas compute it, so it cannot change; `dnKey` knows more spellings. */
+/**
+ * The form in which a DN is stored. Replicas compute it, so it cannot change; `dnKey` knows more spellings.
+ */
 export function canonicalDn(dn: string): string {
   return dn.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/(?<!\\), +/g, ',');
 }

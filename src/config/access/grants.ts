@@ -6,15 +6,18 @@ export interface Holder {
   readonly is_token: boolean;
 }
 
-/** A token needs the verb by name, so that one which was made with `*` before there were consoles gains nothing. */
+/**
+ * A token needs the verb by name, so that one which was made with `*` before there were consoles gains
+ * nothing.
+ */
 export function consolesAllowed({ rights, is_token }: Holder): readonly string[] {
   const effective = rights.filter((right) => !is_token || namesConsole([right]));
   return namesAllowed(effective, 'instance', 'console');
 }
 
 /**
- * A `*` in `right` is compared as an ordinary character, so only another `*` covers it. A list of all verbs does not,
- * because a later release may add one.
+ * A `*` in `right` is compared as an ordinary character, so only another `*` covers it. A list of all verbs
+ * does not, because a later release may add one.
  */
 function covers(rights: readonly string[], right: string): boolean {
   const [kind, verbs = '', name = '*'] = right.split(':');

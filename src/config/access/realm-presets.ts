@@ -1,4 +1,7 @@
-/** The settings that common directories and providers need. A realm stores the settings, not the name of the preset. */
+/**
+ * The settings that common directories and providers need. A realm stores the settings, not the name of the
+ * preset.
+ */
 import type { LdapSettings, OidcSettings } from './realm-schemas.ts';
 
 export const oidc_defaults = {

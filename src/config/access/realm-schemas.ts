@@ -86,7 +86,10 @@ export const externalUser = z.strictObject({
   subject: filled,
   /** What the provider calls the user. It may change, and need not be unique. */
   login: is.name,
-  /** The login as it is shown, if it has letters beyond ASCII. The proposer decides, because Unicode tables differ. */
+  /**
+   * The login as it is shown, if it has letters beyond ASCII. The proposer decides, because Unicode tables
+   * differ.
+   */
   shown_login: is.name.exactOptional(),
   groups: z.array(groupName).max(max_groups),
   /** When the last successful check began. Null if the provider has withdrawn its confirmation. */

@@ -1,6 +1,7 @@
 /**
- * Which time steps of a user's one-time codes are used up. A code that was accepted while the clock was far ahead must not
- * lock the user out until that time, so the steps that a long leap has skipped stay usable. Pure.
+ * Which time steps of a user's one-time codes are used up. A code that was accepted while the clock was far
+ * ahead must not lock the user out until that time, so the steps that a long leap has skipped stay usable.
+ * Pure.
  */
 import { levelHas } from '../levels.ts';
 import type { Totp } from './user-schemas.ts';

@@ -57,7 +57,9 @@ export type AcmeAccount = z.infer<typeof account>;
 export type AcmeCertificate = z.infer<typeof certificate>;
 
 export interface Acme {
-  /** It changes with the settings and with each step of an order. A command for another revision is refused. */
+  /**
+   * It changes with the settings and with each step of an order. A command for another revision is refused.
+   */
   readonly revision: string;
   readonly settings: AcmeSettings;
   readonly account: AcmeAccount;

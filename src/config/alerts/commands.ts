@@ -1,6 +1,6 @@
 /**
- * Commands on alerts and their targets. The table of alerts is also the queue of every target: a target is owed the
- * alerts whose serial is above its own. A resolved alert stays until all targets have been told.
+ * Commands on alerts and their targets. The table of alerts is also the queue of every target: a target is
+ * owed the alerts whose serial is above its own. A resolved alert stays until all targets have been told.
  */
 
 import * as z from 'zod';
@@ -41,8 +41,8 @@ export const commands = {
     },
   }),
   /**
-   * Replaces the target that has the UUID `replaces`, and keeps what it is owed. The new UUID makes a concurrent change
-   * fail, and ends the wait after failed deliveries.
+   * Replaces the target that has the UUID `replaces`, and keeps what it is owed. The new UUID makes a
+   * concurrent change fail, and ends the wait after failed deliveries.
    */
   'alert-target-set': command({
     level: 4,
@@ -65,8 +65,8 @@ export const commands = {
     },
   }),
   /**
-   * An alert that is raised replaces the one with the same id. If the table overflows, the resolved alerts that have
-   * waited longest are dropped.
+   * An alert that is raised replaces the one with the same id. If the table overflows, the resolved alerts
+   * that have waited longest are dropped.
    */
   'alerts-change': command({
     level: 3,
@@ -96,8 +96,8 @@ export const commands = {
     },
   }),
   /**
-   * The target with this uuid is owed nothing up to `serial`. `sent` says whether that took a message. It changes
-   * nothing if the target has been removed, or is further already.
+   * The target with this uuid is owed nothing up to `serial`. `sent` says whether that took a message. It
+   * changes nothing if the target has been removed, or is further already.
    */
   'alerts-delivered': command({
     level: 3,

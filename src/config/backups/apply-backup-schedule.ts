@@ -63,8 +63,9 @@ export const backup_schedule_commands = {
     },
   }),
   /**
-   * Sets when a schedule is due next, unless that has changed meanwhile. With `run`, it also submits the job of a run.
-   * One entry both submits the job and moves the due time on, so a run starts once, whichever host leads.
+   * Sets when a schedule is due next, unless that has changed meanwhile. With `run`, it also submits the job
+   * of a run. One entry both submits the job and moves the due time on, so a run starts once, whichever host
+   * leads.
    */
   'backup-schedule-due': command({
     level: 3,

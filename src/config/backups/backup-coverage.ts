@@ -29,7 +29,10 @@ export function covers(
 
 export const keepsAll = (keep: Retention): boolean => retention_rules.every((rule) => keep[rule] === 0);
 
-/** Schedules with one target share an instance's backups, so none may delete what another one keeps. Null: keep all. */
+/**
+ * Schedules with one target share an instance's backups, so none may delete what another one keeps. Null:
+ * keep all.
+ */
 export function retentionOf(state: State, instance: Instance, target: string): Retention | null {
   return mostKept(schedulesOf(state, target).filter((schedule) => covers(state, schedule, instance)));
 }
@@ -65,7 +68,8 @@ export interface OverdueBackup {
 export const graceOf = (period_s: number): number => Math.min(Math.max(period_s / 2, 900), 43_200);
 
 /**
- * When a backup becomes overdue. A time in the future is ignored, because it would hide missing backups until then.
+ * When a backup becomes overdue. A time in the future is ignored, because it would hide missing backups until
+ * then.
  * @param times of the last success, and of the changes that give a schedule a new period
  */
 export function overdueAt(times: readonly number[], period_s: number, now_s: number): number {

@@ -21,7 +21,8 @@ function isLater(a: PlacedBackup, b: PlacedBackup, now_s: number): boolean {
 
 /**
  * Merges the backups of several folders or targets, and keeps the order of each. All lists are oldest first.
- * @param now_s where only dates can be compared, one in the future counts as older. No deletion may rely on that.
+ * @param now_s where only dates can be compared, one in the future counts as older. No deletion may rely on
+ * that.
  */
 export function mergeInOrder<T extends PlacedBackup>(
   lists: readonly (readonly T[])[],

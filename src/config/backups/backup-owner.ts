@@ -1,4 +1,7 @@
-/** Which instance a backup belongs to. Backups are filed under a name, but several instances may have had that name. Pure. */
+/**
+ * Which instance a backup belongs to. Backups are filed under a name, but several instances may have had that
+ * name. Pure.
+ */
 
 import type { Instance } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';

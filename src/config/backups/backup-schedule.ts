@@ -16,7 +16,10 @@ export const backupSchedule = z.strictObject({
   /** Five fields, as in a crontab. */
   cron: is.name,
   timezone: is.name,
-  /** It covers instances that have one of the tags or are in one of the groups (by uuid); all if both lists are empty. */
+  /**
+   * It covers instances that have one of the tags or are in one of the groups (by uuid); all if both lists
+   * are empty.
+   */
   tags: z.array(is.tag).max(64).readonly(),
   groups: z.array(is.id).max(64).readonly(),
   keep: z.strictObject({ last: is.count, daily: is.count, weekly: is.count, monthly: is.count }),

@@ -1,6 +1,6 @@
 /**
- * Where backups go, and how the last ones ended. Which backups exist is not in the state: the target itself says that, so
- * that it can be read without this cluster.
+ * Where backups go, and how the last ones ended. Which backups exist is not in the state: the target itself
+ * says that, so that it can be read without this cluster.
  */
 
 import * as z from 'zod';
@@ -102,7 +102,10 @@ export const backupSuccess = z.strictObject({
 });
 
 export interface BackupTarget extends Readonly<z.infer<typeof backupTarget>> {
-  /** Present while its schedules also save the configuration. `since` is the last success, or when that was turned on. */
+  /**
+   * Present while its schedules also save the configuration. `since` is the last success, or when that was
+   * turned on.
+   */
   readonly config_backup?: { readonly since: number; readonly failure: BackupStatus['failure'] };
   readonly ctime: number;
 }

@@ -1,6 +1,6 @@
 /**
- * How the objects and jobs of a burn-in are recognized. Each run has a random UUID. Its guests store that UUID, and its
- * other objects are named after it. This file imports nothing, because the CLI loads it too.
+ * How the objects and jobs of a burn-in are recognized. Each run has a random UUID. Its guests store that
+ * UUID, and its other objects are named after it. This file imports nothing, because the CLI loads it too.
  */
 
 export const run_pattern = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;

@@ -1,4 +1,7 @@
-/** Whether a burn-in may disconnect a node. The leader asks first, and the node asks again just before it disconnects. */
+/**
+ * Whether a burn-in may disconnect a node. The leader asks first, and the node asks again just before it
+ * disconnects.
+ */
 
 import type { TableReader } from '../store/table-reader.ts';
 

@@ -142,8 +142,8 @@ export const cluster_commands = {
     },
   }),
   /**
-   * Clears every table but `meta`, so that no member number or job id is given twice even if the same Raft log
-   * continues. Refused while an instance is left. The job that asks for it is removed too.
+   * Clears every table but `meta`, so that no member number or job id is given twice even if the same Raft
+   * log continues. Refused while an instance is left. The job that asks for it is removed too.
    */
   'cluster-destroy': command({
     level: 1,

@@ -1,7 +1,7 @@
 /**
- * A cluster's new generation, after a majority of its voters was lost for good (docs/internals/consensus.md). Until a node is seen
- * in it, whatever the lost voters decided last may be in force there: such a node is never given up on for its silence
- * or its boot number, only on out-of-band power or an operator's word.
+ * A cluster's new generation, after a majority of its voters was lost for good (docs/internals/consensus.md).
+ * Until a node is seen in it, whatever the lost voters decided last may be in force there: such a node is
+ * never given up on for its silence or its boot number, only on out-of-band power or an operator's word.
  */
 
 import * as z from 'zod';
@@ -18,8 +18,8 @@ const unseen_reason = 'not seen since the cluster was recovered';
 
 export const recover_commands = {
   /**
-   * The first command of a new generation. `cluster recover` writes it into the Raft log. Every node but the recovered
-   * one counts as not seen.
+   * The first command of a new generation. `cluster recover` writes it into the Raft log. Every node but the
+   * recovered one counts as not seen.
    */
   'cluster-recover': command({
     level: 1,
@@ -83,7 +83,10 @@ export function forgetUnseen(draft: Draft, uuid: string): void {
   draft.put('meta', meta_key, { ...meta, recovery: { ...recovery, unseen } });
 }
 
-/** Refuses to take an instance from a node that was not seen in this generation on anything less than power or word. */
+/**
+ * Refuses to take an instance from a node that was not seen in this generation on anything less than power or
+ * word.
+ */
 export function refuseUnseen(draft: Draft, owner_node: string, evidence: Evidence): void {
   if (evidence.kind === 'power' || evidence.kind === 'word') return;
   if (!unseenNodes(draft.meta().recovery).has(owner_node)) return;

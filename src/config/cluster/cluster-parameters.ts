@@ -1,7 +1,8 @@
 /**
- * The parameters of a cluster, each described once. From this table come the type and schema of the stored cluster, the
- * values of a new cluster, the feature-level checks, the parameters of OP_CLUSTER_SET_PARAMS, the options of `cluster init`
- * and `cluster modify`, `cluster list-parameters`, the query fields, `/2/info`, and the import from and export to Ganeti.
+ * The parameters of a cluster, each described once. From this table come the type and schema of the stored
+ * cluster, the values of a new cluster, the feature-level checks, the parameters of OP_CLUSTER_SET_PARAMS,
+ * the options of `cluster init` and `cluster modify`, `cluster list-parameters`, the query fields, `/2/info`,
+ * and the import from and export to Ganeti.
  *
  * A new parameter is one row with `optional` and a new `level`. Read its value with {@link clusterParameter}.
  */
@@ -11,9 +12,14 @@ import { boolean, choice, integer, number, structured, text, type ValueType } fr
 export interface ClusterParameter {
   readonly type: ValueType;
   readonly default: unknown;
-  /** It is not stored until it is set. Existing clusters lack a new parameter, so a new one must be optional. */
+  /**
+   * It is not stored until it is set. Existing clusters lack a new parameter, so a new one must be optional.
+   */
   readonly optional?: true;
-  /** The feature level that introduced it. It is stored only while it differs from its default, so that the level can be lowered. */
+  /**
+   * The feature level that introduced it. It is stored only while it differs from its default, so that the
+   * level can be lowered.
+   */
   readonly level?: number;
   /** Heading of its column in query results. */
   readonly title: string;
@@ -24,7 +30,10 @@ export interface ClusterParameter {
   readonly init?: 'also' | 'only';
   /** The command that changes it, if that is not `skein cluster modify` with `flag`. */
   readonly changed_with?: string;
-  /** Ganeti has it in the same form: `/2/info` and the export include it. With `import`, the import takes it over too. */
+  /**
+   * Ganeti has it in the same form: `/2/info` and the export include it. With `import`, the import takes it
+   * over too.
+   */
   readonly ganeti?: 'export' | 'import';
 }
 

@@ -18,7 +18,9 @@ export const haParams = z.strictObject(ha_fields).refine((ha) => ha.lease_ms >= 
   message: 'lease_ms must be at least three times renew_ms',
 });
 
-/** Checks each part by itself. Applying the command checks that they fit together with the inherited parts. */
+/**
+ * Checks each part by itself. Applying the command checks that they fit together with the inherited parts.
+ */
 function ipolicyParts<T>(of: 'cluster' | 'group'): z.ZodType<T> {
   return z.custom<T>().check((context) => {
     const wrong = checkIPolicyParts(context.value, of);
@@ -33,7 +35,10 @@ const gain = z.number().min(0).max(1_000);
 export const balancing = z
   .strictObject({
     moves_per_hour: z.int().min(1).max(60),
-    /** Balancing starts when all moves together would gain this much, and continues while a move gains `min_gain`. */
+    /**
+     * Balancing starts when all moves together would gain this much, and continues while a move gains
+     * `min_gain`.
+     */
     start_gain: gain,
     min_gain: gain,
     /** The extra gain that a move needs for each GiB that it copies. */
@@ -96,7 +101,10 @@ export const cluster_fields = {
   primary_ip_family: z.literal([2, 10]),
   /** True while the master IP is deactivated. */
   master_ip_down: z.exactOptional(z.boolean()),
-  /** The CA certificate (PEM) of the remote API; its key is never stored here. Absent or '' until one is created. */
+  /**
+   * The CA certificate (PEM) of the remote API; its key is never stored here. Absent or '' until one is
+   * created.
+   */
   rapi_authority: z.exactOptional(is.text),
   /** An operator's own certificate and key for the remote API, encrypted. A change to '' removes it. */
   rapi_pem: z.exactOptional(sealed),

@@ -1,9 +1,10 @@
 /**
- * Instance policies: what a cluster and its node groups let instances be like. Their inheritance, and what makes one
- * sound. Whether an instance keeps to one is not decided here.
+ * Instance policies: what a cluster and its node groups let instances be like. Their inheritance, and what
+ * makes one sound. Whether an instance keeps to one is not decided here.
  *
- * Stored is only what was set, so that states of before there were policies are read as they are: what is missing is
- * the cluster's, and what the cluster does not say is the built-in value. Each key is inherited or replaced as a whole.
+ * Stored is only what was set, so that states of before there were policies are read as they are: what is
+ * missing is the cluster's, and what the cluster does not say is the built-in value. Each key is inherited or
+ * replaced as a whole.
  */
 
 import { policy_template_names } from '../disk-templates.ts';
@@ -67,7 +68,10 @@ const least_spec: InstanceSpec = {
   'spindle-use': 1,
 };
 
-/** Ganeti's values. Its disk templates are those that are enabled, as in a cluster that Ganeti has just founded. */
+/**
+ * Ganeti's values. Its disk templates are those that are enabled, as in a cluster that Ganeti has just
+ * founded.
+ */
 export const default_ipolicy: Omit<IPolicy, 'disk-templates'> = {
   minmax: [
     {
@@ -112,7 +116,10 @@ export const loose_ipolicy: Partial<IPolicy> = {
   ],
 };
 
-/** The policy in force in a group (null: the cluster's own), complete. Built-in, cluster, group; later ones win. */
+/**
+ * The policy in force in a group (null: the cluster's own), complete. Built-in, cluster, group; later ones
+ * win.
+ */
 export function fillIPolicy(
   cluster: { readonly ipolicy?: Partial<IPolicy>; readonly enabled_disk_templates: readonly string[] },
   group: { readonly ipolicy?: GroupIPolicy } | null,

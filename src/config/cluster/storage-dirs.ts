@@ -9,11 +9,17 @@ export interface StorageDir {
   readonly shared: boolean;
   /** For messages. */
   readonly label: string;
-  /** false: a shared directory that holds no disk yet. New clusters enable sharedfile whether they have a share or not. */
+  /**
+   * false: a shared directory that holds no disk yet. New clusters enable sharedfile whether they have a
+   * share or not.
+   */
   readonly needed: boolean;
 }
 
-/** The volume group that a node needs; undefined if no enabled disk template uses one, or the node runs no guests. */
+/**
+ * The volume group that a node needs; undefined if no enabled disk template uses one, or the node runs no
+ * guests.
+ */
 export function volumeGroupOf(state: Pick<TableReader, 'get'>, node_uuid: string): string | undefined {
   const cluster = state.get('cluster', cluster_key);
   const needed =
@@ -47,7 +53,10 @@ export function storageDirsOf(
   return found;
 }
 
-/** Where a node's report for `cluster verify` has the problem of a template's shared pool. No directory has such a name. */
+/**
+ * Where a node's report for `cluster verify` has the problem of a template's shared pool. No directory has
+ * such a name.
+ */
 export function sharedPoolKey(template: string): string {
   return `disk template ${template}`;
 }

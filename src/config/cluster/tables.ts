@@ -25,7 +25,10 @@ export type StaticState = Pick<Cluster, keyof typeof is.static_state>;
 export interface Recovery {
   readonly generation: number;
   readonly time: number;
-  /** The uuid of the node that was recovered. The other nodes join the generation when they are first seen in it. */
+  /**
+   * The uuid of the node that was recovered. The other nodes join the generation when they are first seen in
+   * it.
+   */
   readonly node: string;
   /** By uuid. `word`: an operator has confirmed that the node is powered off. */
   readonly unseen: readonly { readonly node: string; readonly word: boolean }[];
@@ -40,7 +43,9 @@ export interface Meta {
   readonly queue_drained?: true;
   /** Absent while high availability is armed. */
   readonly disarmed?: Disarmed;
-  /** Set while planned shutdowns end the quorum: the `disarmed` of the hosts that stay up. It is never reused. */
+  /**
+   * Set while planned shutdowns end the quorum: the `disarmed` of the hosts that stay up. It is never reused.
+   */
   readonly shutdown_disarm?: string;
   readonly cold_start?: ColdStart;
 }

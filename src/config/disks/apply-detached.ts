@@ -1,9 +1,10 @@
 /**
- * Disks that no instance has (docs/reference/instance-operations.md). They stay in the table, so that nothing takes their files for leftovers,
- * until `disk-remove`.
+ * Disks that no instance has (docs/reference/instance-operations.md). They stay in the table, so that nothing
+ * takes their files for leftovers, until `disk-remove`.
  *
- * None is mirrored. Data leaves a mirrored instance, and comes to one, as in a conversion: linked or copied to a disk of another uuid and
- * path, so that nothing that any host has or remembers of the former one can be taken for the new one's.
+ * None is mirrored. Data leaves a mirrored instance, and comes to one, as in a conversion: linked or copied
+ * to a disk of another uuid and path, so that nothing that any host has or remembers of the former one can be
+ * taken for the new one's.
  */
 
 import { unseenNodes } from '../cluster/apply-recover.ts';
@@ -64,7 +65,10 @@ export function detachDisk(
     });
 }
 
-/** Refuses unless just a mirrored instance has a `copy`, and there can be nothing newer or better than what its owner has. */
+/**
+ * Refuses unless just a mirrored instance has a `copy`, and there can be nothing newer or better than what
+ * its owner has.
+ */
 function checkCopy(draft: Draft, instance: Instance, copy: string | undefined): void {
   const { name, disk_template } = instance;
   if ((copy !== undefined) !== (detachedTemplate(disk_template) !== disk_template))
@@ -80,7 +84,8 @@ function checkCopy(draft: Draft, instance: Instance, copy: string | undefined): 
       'invalid',
       `instance ${name} has mirrored disks and must be stopped first: skein instance shutdown ${name}`,
     );
-  // Of all its disks, since the choice between its two nodes goes by all. The owner's copies are always in `in_sync`.
+  // Of all its disks, since the choice between its two nodes goes by all. The owner's copies are always in
+  // `in_sync`.
   for (const { mirror, iv_name } of instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? [])) {
     if (!mirror?.own_failed && !mirror?.doubted) continue;
     const what = mirror.own_failed

@@ -1,6 +1,6 @@
 /**
- * A disk grows, and never shrinks. The log is first: each host brings its copy up to the size that the log says whenever it
- * uses it, so that no file is ever larger than its disk, nor one that is used smaller.
+ * A disk grows, and never shrinks. The log is first: each host brings its copy up to the size that the log
+ * says whenever it uses it, so that no file is ever larger than its disk, nor one that is used smaller.
  */
 
 import * as z from 'zod';
@@ -56,8 +56,8 @@ export const disk_commands = {
 };
 
 /**
- * Identical replicas grow alike, because both get zeros. Otherwise the guest may be running, and continues alone until
- * the secondary is exported with the new size.
+ * Identical replicas grow alike, because both get zeros. Otherwise the guest may be running, and continues
+ * alone until the secondary is exported with the new size.
  */
 function grown(mirror: DiskMirror, owner: string, template: string, zeroed: boolean): DiskMirror {
   const epoch = mirror.epoch + 1;

@@ -1,4 +1,7 @@
-/** Which disks an instance has. A disk belongs to one instance at most, and is entered before anything of it is made. */
+/**
+ * Which disks an instance has. A disk belongs to one instance at most, and is entered before anything of it
+ * is made.
+ */
 
 import * as z from 'zod';
 import { hasDisks, isReplicated } from '../disk-templates.ts';
@@ -20,8 +23,8 @@ import { deleteDisk } from './generations.ts';
 
 export const disks_commands = {
   /**
-   * Sets the instance's disks and their order. New ones are added, and those left out are deleted from the state. The
-   * name, mode and size of an existing disk may change.
+   * Sets the instance's disks and their order. New ones are added, and those left out are deleted from the
+   * state. The name, mode and size of an existing disk may change.
    */
   'disks-set': command({
     level: 1,
@@ -30,14 +33,14 @@ export const disks_commands = {
       if_epoch: is.ordinal,
       disks: z.array(schemas.newDisk).max(limits.disks_per_instance),
       /**
-       * Those of `disks` that were detached, and have not changed since they had that serial number. For a mirrored
-       * instance, `copy` is the new disk in `disks` that has the data, and the detached disk is deleted from the
-       * state.
+       * Those of `disks` that were detached, and have not changed since they had that serial number. For a
+       * mirrored instance, `copy` is the new disk in `disks` that has the data, and the detached disk is
+       * deleted from the state.
        */
       attach: z.exactOptional(z.array(schemas.attached).max(limits.disks_per_instance)),
       /**
-       * Disks that are left out but kept, detached, with that name and mode. A mirrored disk is deleted from the
-       * state, and `copy` is the `file` disk with the data of the owner's replica that is kept instead.
+       * Disks that are left out but kept, detached, with that name and mode. A mirrored disk is deleted from
+       * the state, and `copy` is the `file` disk with the data of the owner's replica that is kept instead.
        */
       detach: z.exactOptional(z.array(schemas.detached).max(limits.disks_per_instance)),
     },

@@ -1,4 +1,7 @@
-/** Jobs choose ports and minors without a lock, so the entry that records a DRBD disk checks that they are still free. */
+/**
+ * Jobs choose ports and minors without a lock, so the entry that records a DRBD disk checks that they are
+ * still free.
+ */
 
 import { usesDrbd } from '../disk-templates.ts';
 import type { Cluster, Disk } from '../model.ts';

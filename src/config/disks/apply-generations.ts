@@ -21,8 +21,9 @@ export const generations_per_entry = 64;
 
 export const generation_commands = {
   /**
-   * The node has durably stored these generations with its replicas, which are therefore not outdated. A replica is
-   * skipped if it has a later generation, or if `since` has changed, because it may then have been re-created.
+   * The node has durably stored these generations with its replicas, which are therefore not outdated. A
+   * replica is skipped if it has a later generation, or if `since` has changed, because it may then have been
+   * re-created.
    */
   'mirror-generations': command({
     level: 6,
@@ -52,7 +53,9 @@ export const generation_commands = {
       }
     },
   }),
-  /** The node's replica does not show its recorded generation, which is `if_number`. No data is given up yet. */
+  /**
+   * The node's replica does not show its recorded generation, which is `if_number`. No data is given up yet.
+   */
   'mirror-outdated': command({
     level: 6,
     fields: {
@@ -80,14 +83,15 @@ export const generation_commands = {
         const epoch = mirror.epoch + 1;
         if (isUnwritten(draft, each))
           putMirror(draft, each, { ...mirror, epoch, in_sync: mirror.nodes }, time);
-        // A new epoch ends a resync. One from a deleted file continues, because the guest still has that file open.
+        // A new epoch ends a resync. One from a deleted file continues, because the guest still has that file
+        // open.
         else if (!isAbsent(fault)) putMirror(draft, each, { ...mirror, epoch }, time);
       }
     },
   }),
   /**
-   * The owner has found its own replicas current, and gives up an outdated secondary replica. No bitmap is credited to
-   * that replica any more. It may be overwritten from now on, unless it is absent.
+   * The owner has found its own replicas current, and gives up an outdated secondary replica. No bitmap is
+   * credited to that replica any more. It may be overwritten from now on, unless it is absent.
    */
   'mirror-rebuild': command({
     level: 6,

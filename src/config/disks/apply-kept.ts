@@ -1,4 +1,7 @@
-/** Keeps and releases replaced replicas. A kept replica is also listed in `stale`, so releasing it only drops it from `kept`. */
+/**
+ * Keeps and releases replaced replicas. A kept replica is also listed in `stale`, so releasing it only drops
+ * it from `kept`.
+ */
 
 import { usesDrbd } from '../disk-templates.ts';
 import { checkLevel, levelHas } from '../levels.ts';
@@ -14,7 +17,9 @@ import { isKeptOn, isOutOfSyncOn, isReleasedOn } from './kept-replicas.ts';
 /** `all`: those that leave now, and those that were kept before. `earlier`: only the latter. Absent: none. */
 export type Keep = 'all' | 'earlier' | undefined;
 
-/** The lists `stale` and `kept` of a disk whose replicas are on `nodes` from now on. Empty lists are left out. */
+/**
+ * The lists `stale` and `kept` of a disk whose replicas are on `nodes` from now on. Empty lists are left out.
+ */
 export function formerReplicas(
   { iv_name, mirror }: Pick<Disk, 'iv_name'> & { readonly mirror: DiskMirror },
   instance_name: string,
@@ -39,7 +44,10 @@ export function formerReplicas(
 const disksOf = (draft: Draft, { disks }: Instance): readonly Disk[] =>
   disks.flatMap((uuid) => draft.get('disks', uuid) ?? []);
 
-/** Releases the kept replicas once every disk has two good ones. A part of an instance's disks would be of no use for a recovery. */
+/**
+ * Releases the kept replicas once every disk has two good ones. A part of an instance's disks would be of no
+ * use for a recovery.
+ */
 export function releaseIfInSync(draft: Draft, instance: Instance, time: number): void {
   const disks = disksOf(draft, instance);
   if (
@@ -55,9 +63,10 @@ export function releaseIfInSync(draft: Draft, instance: Instance, time: number):
 }
 
 /**
- * Makes the replicas that `node` has kept the only current ones. All others are kept in turn, so that a wrong choice can be
- * corrected. A disk that was added after the replacement must have been created on that node. A secondary replica that
- * is out of sync counts as kept, and so does either replica while the primary one is outdated.
+ * Makes the replicas that `node` has kept the only current ones. All others are kept in turn, so that a wrong
+ * choice can be corrected. A disk that was added after the replacement must have been created on that node. A
+ * secondary replica that is out of sync counts as kept, and so does either replica while the primary one is
+ * outdated.
  */
 export function promoteKept(draft: Draft, instance: Instance, node: Node, time: number): void {
   checkLevel('a kept replica', draft.cluster().feature_level);

@@ -1,8 +1,9 @@
 /**
- * Mirrored disks: which copies count. The rules of this file (docs/internals/mirror.md): the owner's copy always counts; whatever
- * takes a copy out of the set raises the disk's epoch in the same entry, so that whoever acts under the old one is
- * refused; a copy comes into the set under the epoch in which it was brought up to date, and under no other; none
- * leaves it in favour of one that has failed. apply-switch.ts has the one exception to the first two rules.
+ * Mirrored disks: which copies count. The rules of this file (docs/internals/mirror.md): the owner's copy
+ * always counts; whatever takes a copy out of the set raises the disk's epoch in the same entry, so that
+ * whoever acts under the old one is refused; a copy comes into the set under the epoch in which it was
+ * brought up to date, and under no other; none leaves it in favour of one that has failed. apply-switch.ts
+ * has the one exception to the first two rules.
  */
 
 import * as z from 'zod';
@@ -34,8 +35,8 @@ const disksInEpoch = z
 
 export const mirror_commands = {
   /**
-   * Only the owner's replicas of these disks are in sync from now on, each under a new epoch. Refused unless the
-   * instance and every disk are in the epochs named.
+   * Only the owner's replicas of these disks are in sync from now on, each under a new epoch. Refused unless
+   * the instance and every disk are in the epochs named.
    */
   'mirror-alone': command({
     level: 1,
@@ -59,7 +60,10 @@ export const mirror_commands = {
       }
     },
   }),
-  /** Both replicas of these disks are identical: the guest was paused with no write in flight, and has stopped. */
+  /**
+   * Both replicas of these disks are identical: the guest was paused with no write in flight, and has
+   * stopped.
+   */
   'mirror-even': command({
     level: 1,
     fields: { uuid: is.id, if_epoch: is.ordinal, disks: disksInEpoch },
@@ -93,7 +97,10 @@ export const mirror_commands = {
       );
     },
   }),
-  /** Both replicas have every acknowledged write, and in this epoch no write is acknowledged before both have it. */
+  /**
+   * Both replicas have every acknowledged write, and in this epoch no write is acknowledged before both have
+   * it.
+   */
   'mirror-in-sync': command({
     level: 1,
     fields: { uuid: is.id, if_epoch: is.ordinal, disk: is.id, if_disk_epoch: is.ordinal },
@@ -110,8 +117,8 @@ export const mirror_commands = {
     },
   }),
   /**
-   * Moves the secondary replicas of all the instance's disks to `node`, or drops them if that is null. The new
-   * replicas start out of sync.
+   * Moves the secondary replicas of all the instance's disks to `node`, or drops them if that is null. The
+   * new replicas start out of sync.
    */
   'mirror-secondary': command({
     level: 1,
@@ -196,9 +203,9 @@ export function keepSoundCopy(draft: Draft, instance: Instance): void {
 }
 
 /**
- * The instance gets an owner: only that one's copies count from here on. Of one that was migrated, `together`, all count that
- * did: its guest stands still, and what it wrote is on both. The new owner says that it goes on alone before it does. Copies that are
- * the same stay so, for the same reason.
+ * The instance gets an owner: only that one's copies count from here on. Of one that was migrated,
+ * `together`, all count that did: its guest stands still, and what it wrote is on both. The new owner says
+ * that it goes on alone before it does. Copies that are the same stay so, for the same reason.
  * @throws a refusal unless every mirrored disk of the instance has a copy there that counts
  */
 export function promoteMirrors(
@@ -213,7 +220,8 @@ export function promoteMirrors(
   if (stays) keepSoundCopy(draft, instance);
   for (const disk of mirroredDisks(draft, instance)) {
     const { own_failed, ...sound } = disk.mirror;
-    // DRBD's owner reports by itself when it goes on alone. Until then the secondary can take over if the start fails.
+    // DRBD's owner reports by itself when it goes on alone. Until then the secondary can take over if the
+    // start fails.
     const keeps_peer = together || (stays && usesDrbd(disk.dev_type) && disk.mirror.in_sync.length > 1);
     if (!own_failed && !keeps_peer && !disk.mirror.even) noteUnwritten(draft, disk);
     if (own_failed && !stays) putAlone(draft, { ...disk, mirror: sound }, node.uuid, time);
@@ -274,8 +282,9 @@ export function checkNewMirror(
 }
 
 /**
- * What the lost voters decided last is not known here: a copy may have left the set, under epochs that are not used again.
- * Only owners' copies count until they are brought up to date. A switched instance stays switched.
+ * What the lost voters decided last is not known here: a copy may have left the set, under epochs that are
+ * not used again. Only owners' copies count until they are brought up to date. A switched instance stays
+ * switched.
  */
 export function recoverMirrors(draft: Draft, survivor: string, time: number): void {
   for (const disk of [...draft.values('disks')]) {
@@ -304,7 +313,10 @@ export function doubtedCopy(disks: readonly Pick<Disk, 'mirror'>[]): string | nu
   return mirror?.nodes.find((node) => !mirror.in_sync.includes(node)) ?? null;
 }
 
-/** On a person's word only the doubted copies count from here on. @throws a refusal unless that node has them */
+/**
+ * On a person's word only the doubted copies count from here on.
+ * @throws a refusal unless that node has them
+ */
 export function promoteDoubted(draft: Draft, instance: Instance, node: Node, time: number): void {
   const disks = mirroredDisks(draft, instance);
   if (doubtedCopy(disks) !== node.uuid)
@@ -318,7 +330,10 @@ export function promoteDoubted(draft: Draft, instance: Instance, node: Node, tim
   }
 }
 
-/** An owner is back after a recovery: it writes over its second copies, which are of no use until that is done. Not with one that has failed. */
+/**
+ * An owner is back after a recovery: it writes over its second copies, which are of no use until that is
+ * done. Not with one that has failed.
+ */
 export function endDoubts(draft: Draft, owner_node: string, time: number): void {
   for (const disk of copiesOn(draft, owner_node)) {
     if (disk.mirror?.doubted !== true || draft.instance(disk.instance).owner.node !== owner_node) continue;

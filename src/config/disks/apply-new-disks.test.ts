@@ -1,4 +1,6 @@
-/** An instance gets other disks: all of them in one entry, with another node only when its data is given up. */
+/**
+ * An instance gets other disks: all of them in one entry, with another node only when its data is given up.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../commands.ts';

@@ -1,6 +1,6 @@
 /**
- * An instance gets other disks in the place of those that it has: after a conversion, or because its data is lost for good.
- * One entry, so that at any index it has the former ones or the new ones, all of them.
+ * An instance gets other disks in the place of those that it has: after a conversion, or because its data is
+ * lost for good. One entry, so that at any index it has the former ones or the new ones, all of them.
  */
 
 import * as z from 'zod';
@@ -23,9 +23,9 @@ import { deleteDisk } from './generations.ts';
 
 export const new_disks_commands = {
   /**
-   * Replaces the instance's disks with others that are complete, or new and empty. Without `owner`, the instance stays
-   * on its node and must not be up. With `owner`, it moves to that node, which is refused unless its old data is given
-   * up (`isDataLost` in protected.ts). Result: the `Owner`.
+   * Replaces the instance's disks with others that are complete, or new and empty. Without `owner`, the
+   * instance stays on its node and must not be up. With `owner`, it moves to that node, which is refused
+   * unless its old data is given up (`isDataLost` in protected.ts). Result: the `Owner`.
    */
   'instance-disks': command({
     level: 1,

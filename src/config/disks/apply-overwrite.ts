@@ -1,4 +1,7 @@
-/** A rollback or a restore in place overwrites the disks of a stopped instance. Until it is complete, the guest must not start. */
+/**
+ * A rollback or a restore in place overwrites the disks of a stopped instance. Until it is complete, the
+ * guest must not start.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';

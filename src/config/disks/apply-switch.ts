@@ -30,8 +30,9 @@ export function switchObstacle(
 
 export const switch_commands = {
   /**
-   * Only the replicas on `node` are in sync from now on. The epochs stay, so the gates keep their connection, and the
-   * primary's gate cannot be released, because the release of an epoch is withdrawn before a secondary is in sync.
+   * Only the replicas on `node` are in sync from now on. The epochs stay, so the gates keep their connection,
+   * and the primary's gate cannot be released, because the release of an epoch is withdrawn before a
+   * secondary is in sync.
    */
   'mirror-switched': command({
     level: switch_level,

@@ -1,4 +1,6 @@
-/** The results of comparing the two replicas of a disk. A difference prevents a migration, but no failover. */
+/**
+ * The results of comparing the two replicas of a disk. A difference prevents a migration, but no failover.
+ */
 import * as is from '../field-schemas.ts';
 import type { Disk, Instance } from '../model.ts';
 import { command } from '../store/declare-command.ts';

@@ -1,4 +1,6 @@
-/** The disk parameters that limit a guest's I/O. Every template has them, and they have no stored defaults. */
+/**
+ * The disk parameters that limit a guest's I/O. Every template has them, and they have no stored defaults.
+ */
 
 import type { Params } from '../value-types.ts';
 
@@ -24,7 +26,9 @@ export const isLimitName = (name: string): name is LimitName => Object.hasOwn(no
 export const isLimitValue = (value: unknown): value is number =>
   typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= largest_limit;
 
-/** Invalid values are ignored, because release 0.1.0 stored any parameter of some templates without a check. */
+/**
+ * Invalid values are ignored, because release 0.1.0 stored any parameter of some templates without a check.
+ */
 export function limitsIn(params: Params): DiskLimits | undefined {
   const set = Object.entries(params).filter(
     ([name, value]) => isLimitName(name) && isLimitValue(value) && value > 0,

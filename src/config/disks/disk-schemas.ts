@@ -5,29 +5,42 @@ import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
 import { disk_roles } from './state-disks.ts';
 
-/** Where the replicas of a disk are, and which are in sync. This record decides, never the data found on a host. */
+/**
+ * Where the replicas of a disk are, and which are in sync. This record decides, never the data found on a
+ * host.
+ */
 export const diskMirror = z.strictObject({
   /** The uuids of the nodes with a replica: the owner, and the secondary node if there is one. */
   nodes: z.array(is.id).min(1).max(2),
-  /** Raised whenever the set of replicas in sync changes, which ends whatever was permitted under the last one. */
+  /**
+   * Raised whenever the set of replicas in sync changes, which ends whatever was permitted under the last
+   * one.
+   */
   epoch: is.ordinal,
-  /** The uuids of the nodes whose replicas have every acknowledged write. See switched.ts for when the owner is not among them. */
+  /**
+   * The uuids of the nodes whose replicas have every acknowledged write. See switched.ts for when the owner
+   * is not among them.
+   */
   in_sync: z.array(is.id).min(1).max(2),
   /**
-   * The epoch in which the two nodes became a pair. A record of differences from before it is about another replica.
+   * The epoch in which the two nodes became a pair. A record of differences from before it is about another
+   * replica.
    */
   since: is.ordinal,
   /**
-   * Both replicas are known to be identical: the guest stopped with no write in flight. It is cleared before the
-   * next write.
+   * Both replicas are known to be identical: the guest stopped with no write in flight. It is cleared before
+   * the next write.
    */
   even: z.exactOptional(z.literal(true)),
   /**
-   * The owner's replica has returned an I/O error and may lack writes that the other has. Cleared when the owner
-   * changes.
+   * The owner's replica has returned an I/O error and may lack writes that the other has. Cleared when the
+   * owner changes.
    */
   own_failed: z.exactOptional(z.literal(true)),
-  /** The uuids of nodes that had a replica and may still have it. They remove it themselves, unless it is kept. */
+  /**
+   * The uuids of nodes that had a replica and may still have it. They remove it themselves, unless it is
+   * kept.
+   */
   stale: z.exactOptional(z.array(is.id).max(limits.stale_copies)),
 });
 

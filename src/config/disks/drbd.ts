@@ -1,13 +1,17 @@
 /**
- * The `logical_id` of a DRBD disk, which has Ganeti's form. Each disk has a TCP port of its own, and its minor number on
- * both nodes is that port. One allocation therefore covers both, and the low minors that other software uses stay free.
+ * The `logical_id` of a DRBD disk, which has Ganeti's form. Each disk has a TCP port of its own, and its
+ * minor number on both nodes is that port. One allocation therefore covers both, and the low minors that
+ * other software uses stay free.
  */
 import { usesDrbd } from '../disk-templates.ts';
 import type { LogicalId } from '../value-types.ts';
 
 export const drbd_ports = { first: 11_000, last: 14_999 } as const;
 
-/** What the owner reports if DRBD has detached the secondary's volume. Other nodes match this text, so it must not change. */
+/**
+ * What the owner reports if DRBD has detached the secondary's volume. Other nodes match this text, so it must
+ * not change.
+ */
 export const failed_volume = 'its volume has failed';
 
 export interface DrbdId {
@@ -52,7 +56,9 @@ export function drbdClaims(logical_id: LogicalId): readonly `claim ${string}`[] 
   ];
 }
 
-/** A `logical_id` for users to see: the secret lets any host on the replication network connect as the peer. */
+/**
+ * A `logical_id` for users to see: the secret lets any host on the replication network connect as the peer.
+ */
 export function shownLogicalId(template: string, logical_id: LogicalId): readonly (string | number | null)[] {
   return usesDrbd(template) ? [...logical_id.slice(0, 5), null] : logical_id;
 }

@@ -1,6 +1,6 @@
 /**
- * What the Raft log knows about the age of mirrored replicas (docs/internals/replica-generations.md). A replica is
- * "outdated" while its storage does not show the generation that its node has recorded.
+ * What the Raft log knows about the age of mirrored replicas (docs/internals/replica-generations.md). A
+ * replica is "outdated" while its storage does not show the generation that its node has recorded.
  */
 
 import type { Disk, DiskMirror, Instance, ReplicaFault, ReplicaGeneration } from '../model.ts';
@@ -26,7 +26,9 @@ export function currentNodes(mirror: DiskMirror): readonly string[] {
   return mirror.outdated ? mirror.in_sync.filter((node) => !faultOn(mirror, node)) : mirror.in_sync;
 }
 
-/** Whether the secondary left `in_sync` only because of a change of owner, and nothing has been written since. */
+/**
+ * Whether the secondary left `in_sync` only because of a change of owner, and nothing has been written since.
+ */
 export function isUnwritten(state: Reader, { uuid, mirror }: Pick<Disk, 'uuid' | 'mirror'>): boolean {
   return mirror !== undefined && state.get('replica_generations', uuid)?.unwritten_in === mirror.epoch;
 }
@@ -54,7 +56,10 @@ export function outdatedReplicas(state: Reader, { disks }: Instance, only_on?: s
     );
 }
 
-/** Whether the owner's replica is outdated, or has failed while the one that was to take its place is outdated. */
+/**
+ * Whether the owner's replica is outdated, or has failed while the one that was to take its place is
+ * outdated.
+ */
 export function lacksCurrentPrimary(mirror: DiskMirror | undefined, owner: string): boolean {
   const relied_on = mirror?.own_failed ? [owner, ...mirror.in_sync] : [owner];
   return relied_on.some((node) => faultOn(mirror, node));
@@ -67,7 +72,9 @@ export function choosableNodes(state: Reader, { disks, owner }: Instance): reado
   return nodes.filter((node) => !mirrors.some((mirror) => isAbsent(faultOn(mirror, node))));
 }
 
-/** Forgets the generations of all replicas but the one on `except`. They get new ones, whatever they contain. */
+/**
+ * Forgets the generations of all replicas but the one on `except`. They get new ones, whatever they contain.
+ */
 export function forgetGenerations(draft: Draft, disk: string, except?: string): void {
   const record = draft.get('replica_generations', disk);
   if (record === undefined) return;

@@ -26,8 +26,8 @@ export function keptReplicas(
 }
 
 /**
- * Whether a kept replica can become the secondary again without being deleted first. DRBD refuses a peer whose generation it has
- * forgotten, so its replica is always re-created.
+ * Whether a kept replica can become the secondary again without being deleted first. DRBD refuses a peer
+ * whose generation it has forgotten, so its replica is always re-created.
  */
 export function isReusable({ dev_type, mirror }: Pick<Disk, 'dev_type' | 'mirror'>, node: string): boolean {
   return usesDiskGate(dev_type) && isKeptOn(mirror, node);

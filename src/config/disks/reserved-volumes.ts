@@ -1,4 +1,7 @@
-/** The cluster parameter `reserved_lvs`: regular expressions for logical volumes that `cluster verify` does not report. */
+/**
+ * The cluster parameter `reserved_lvs`: regular expressions for logical volumes that `cluster verify` does
+ * not report.
+ */
 
 import { RE2JS } from 're2js';
 

@@ -1,7 +1,7 @@
 /**
- * State disks hold an instance's UEFI variables and its TPM. They are ordinary volumes with a `role`, so they are
- * replicated, fenced, moved and backed up with the other disks. They come last in the instance's list, in the order of
- * `disk_roles`, so the other disks keep their indexes.
+ * State disks hold an instance's UEFI variables and its TPM. They are ordinary volumes with a `role`, so they
+ * are replicated, fenced, moved and backed up with the other disks. They come last in the instance's list, in
+ * the order of `disk_roles`, so the other disks keep their indexes.
  */
 
 /** What a state disk holds. Each role has the name of the parameter that needs it. */

@@ -1,4 +1,7 @@
-/** When the mirrored disks of a stopped instance are synchronized (docs/internals/mirror.md, "Stopped instances"). Pure. */
+/**
+ * When the mirrored disks of a stopped instance are synchronized (docs/internals/mirror.md, "Stopped
+ * instances"). Pure.
+ */
 
 import { cluster_key } from '../keys.ts';
 import { levelHas } from '../levels.ts';

@@ -1,7 +1,7 @@
 /**
- * An instance is "switched" when its primary storage has failed and its guest uses only the secondary replicas
- * (docs/internals/failed-primary.md). It is the only state in which the owner's replicas are not in sync, and it ends
- * with the next change of owner.
+ * An instance is "switched" when its primary storage has failed and its guest uses only the secondary
+ * replicas (docs/internals/failed-primary.md). It is the only state in which the owner's replicas are not in
+ * sync, and it ends with the next change of owner.
  */
 
 import { usesDiskGate } from '../disk-templates.ts';
@@ -16,7 +16,9 @@ export function isSwitched(mirror: DiskMirror | undefined, owner_node: string): 
   return mirror?.own_failed === true && !mirror.in_sync.includes(owner_node);
 }
 
-/** The UUID of the secondary node if the instance is switched, and otherwise null. All disks switch together. */
+/**
+ * The UUID of the secondary node if the instance is switched, and otherwise null. All disks switch together.
+ */
 export function switchedTo(
   state: Reader,
   { disks, owner }: Pick<Instance, 'disks' | 'owner'>,
@@ -35,9 +37,9 @@ export function switchedText(state: Reader, { name, owner }: Instance, secondary
 }
 
 /**
- * Whether a guest that starts on `node` pauses at a disk error, instead of seeing it. QEMU cannot change that later, so
- * it is off if no switch could follow: on a replica that has already failed, and with a read-only disk, which has no
- * mirror job.
+ * Whether a guest that starts on `node` pauses at a disk error, instead of seeing it. QEMU cannot change that
+ * later, so it is off if no switch could follow: on a replica that has already failed, and with a read-only
+ * disk, which has no mirror job.
  */
 export function pausesOnError(state: Reader, instance: Instance, node: string): boolean {
   if (!usesDiskGate(instance.disk_template)) return false;

@@ -25,7 +25,9 @@ export interface OutdatedReplica {
   readonly fault: ReplicaFault;
 }
 
-/** Its key is the UUID of the disk. It changes too often to be a part of the disk, which has a serial number. */
+/**
+ * Its key is the UUID of the disk. It changes too often to be a part of the disk, which has a serial number.
+ */
 export interface ReplicaGenerations {
   readonly disk: string;
   readonly replicas: readonly ReplicaGeneration[];
@@ -51,16 +53,21 @@ export interface ReplicaComparison {
 
 export interface DiskMirror extends Infer<typeof schemas.diskMirror> {
   /**
-   * According to this Raft log, the secondary replica was in sync when the cluster was recovered, and the owner has not been
-   * seen since. An operator may start the guest from it. If the owner's replica has failed, the mark stays until an operator
-   * has chosen, even if the owner is seen.
+   * According to this Raft log, the secondary replica was in sync when the cluster was recovered, and the
+   * owner has not been seen since. An operator may start the guest from it. If the owner's replica has
+   * failed, the mark stays until an operator has chosen, even if the owner is seen.
    */
   readonly doubted?: true;
-  /** These replicas do not show their recorded generations, and are not used even if they are listed in `in_sync`. */
+  /**
+   * These replicas do not show their recorded generations, and are not used even if they are listed in
+   * `in_sync`.
+   */
   readonly outdated?: readonly OutdatedReplica[];
   /** Those of the `stale` replicas that are not deleted yet, because no successor is in sync. */
   readonly kept?: readonly KeptReplica[];
-  /** The administrator has activated the disk of a stopped instance, and may be writing the primary replica. */
+  /**
+   * The administrator has activated the disk of a stopped instance, and may be writing the primary replica.
+   */
   readonly activated?: true;
 }
 

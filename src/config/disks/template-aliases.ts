@@ -1,4 +1,7 @@
-/** Ganeti's clients say `drbd` for disks on two nodes. That means `mirror` until the cluster enables real DRBD. */
+/**
+ * Ganeti's clients say `drbd` for disks on two nodes. That means `mirror` until the cluster enables real
+ * DRBD.
+ */
 import { type DrbdSetting, fromGanetiTemplate } from '../disk-templates.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -16,7 +19,9 @@ function translated(name: string, value: unknown, cluster: DrbdSetting): unknown
   return is_list ? value.map((each) => fromGanetiTemplate(each, cluster)) : value;
 }
 
-/** Translates the template names in an opcode. An opcode that sets `drbd_enabled` is read with its new value. */
+/**
+ * Translates the template names in an opcode. An opcode that sets `drbd_enabled` is read with its new value.
+ */
 export function withOwnTemplates<T extends Fields>(op: T, cluster: DrbdSetting): T {
   const { drbd_enabled } = op;
   const setting = typeof drbd_enabled === 'boolean' ? { drbd_enabled } : cluster;

@@ -9,8 +9,8 @@ const leading_uuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/;
 export const isDiskVolumeName = (name: string): boolean => leading_uuid.test(name) && name.includes('.disk');
 
 /**
- * A disk with one volume names it in its `logical_id`. The volumes of a replicated disk share a name that begins with a
- * UUID, which is the disk's own unless Ganeti created them.
+ * A disk with one volume names it in its `logical_id`. The volumes of a replicated disk share a name that
+ * begins with a UUID, which is the disk's own unless Ganeti created them.
  */
 export function volumeOwners(
   disks: readonly Disk[],

@@ -1,4 +1,7 @@
-/** What a storage driver is told about a disk. Steps record it, so a disk without parameters of its own has no `params`. */
+/**
+ * What a storage driver is told about a disk. Steps record it, so a disk without parameters of its own has no
+ * `params`.
+ */
 
 import { usesProviders } from '../disk-templates.ts';
 import type { Disk } from '../model.ts';

@@ -102,7 +102,9 @@ export function checkNicFilters(view: FilterView, instance: Guest): void {
   checkFilterSupport(view, instance);
 }
 
-/** Checks a network and its instances after the network or one of its connections was written to the draft. */
+/**
+ * Checks a network and its instances after the network or one of its connections was written to the draft.
+ */
 export function checkNetworkFilters(draft: Draft, network: Network): void {
   if (needsFilter({ nicparams: {} }, network)) checkConnections(draft, network, `network ${network.name}`);
   for (const instance of draft.find('instances', `network ${network.uuid}`))

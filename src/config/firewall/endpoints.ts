@@ -37,7 +37,10 @@ function formerHolder(state: TableReader, instance: Instance, address: string): 
   return [{ label: instance.name, guest, network: networkOfNic(state, former), addresses: [address] }];
 }
 
-/** Guests that share an address, as with VRRP, usually share their groups too, so one stands for all in each scope. */
+/**
+ * Guests that share an address, as with VRRP, usually share their groups too, so one stands for all in each
+ * scope.
+ */
 function extraHolders(state: TableReader, address: string): readonly Endpoint[] {
   const hasIt = (nic: Nic): boolean => nicFilter(nic, undefined).extra_sources.includes(address);
   const ends = state

@@ -1,4 +1,7 @@
-/** Explains from the configuration what happens to a new connection. It cannot know of routers or of a guest's own firewall. */
+/**
+ * Explains from the configuration what happens to a new connection. It cannot know of routers or of a guest's
+ * own firewall.
+ */
 
 import { cluster_key } from '../keys.ts';
 import { contains, parseRange } from '../networks/addresses.ts';
@@ -175,7 +178,8 @@ function existsIn(family: Family, { protocol, icmp_type = 'echo-request' }: Prob
 }
 
 /**
- * Returns one path for each address family that both ends have. A NIC without a recorded address may have either.
+ * Returns one path for each address family that both ends have. A NIC without a recorded address may have
+ * either.
  * @param name_servers the addresses at which Skein serves DNS to the sender
  */
 export function explainConnection(

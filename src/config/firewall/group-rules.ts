@@ -22,7 +22,10 @@ export function storedRules(texts: readonly string[]): string[] {
   return [...new Set(stored)];
 }
 
-/** The groups whose stored rules have `group:NAME` as a peer. It does not parse them, because there can be very many. */
+/**
+ * The groups whose stored rules have `group:NAME` as a peer. It does not parse them, because there can be
+ * very many.
+ */
 export function groupsNaming(groups: Iterable<SecurityGroup>, name: string): readonly string[] {
   const peer = `group:${name}`;
   const names = (rule: string): boolean => rule.endsWith(peer) || rule.includes(`${peer},`);
@@ -31,10 +34,16 @@ export function groupsNaming(groups: Iterable<SecurityGroup>, name: string): rea
     .map((group) => group.name);
 }
 
-/** A host loads the rules of a NIC with 16 groups of this size within three seconds. Stored groups may be larger. */
+/**
+ * A host loads the rules of a NIC with 16 groups of this size within three seconds. Stored groups may be
+ * larger.
+ */
 export const max_entries = 1_536;
 
-/** Counts the peers and ports of a group. A host lists a rule's ports once for its addresses, and once for each `group:NAME`. */
+/**
+ * Counts the peers and ports of a group. A host lists a rule's ports once for its addresses, and once for
+ * each `group:NAME`.
+ */
 export function entryCount({ allow, drop }: Pick<SecurityGroup, 'allow' | 'drop'>): number {
   return [...allow, ...drop].map(parseRule).reduce((sum, { addresses, groups, ports, icmp_types = [] }) => {
     const lists = Math.max(1, groups.length + Math.min(1, addresses.length));

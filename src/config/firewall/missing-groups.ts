@@ -1,6 +1,7 @@
 /**
- * Gives each NIC its missing security groups as soon as it may have them. Until then they are not in its parameter `firewall`,
- * so that a group of another project with the same name neither filters its traffic nor trusts it.
+ * Gives each NIC its missing security groups as soon as it may have them. Until then they are not in its
+ * parameter `firewall`, so that a group of another project with the same name neither filters its traffic nor
+ * trusts it.
  */
 
 import { levelHas } from '../levels.ts';

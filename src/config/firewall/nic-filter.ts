@@ -1,11 +1,17 @@
-/** The NIC parameters that filter a guest's traffic. They need feature level 4, and only a NIC itself can have them. */
+/**
+ * The NIC parameters that filter a guest's traffic. They need feature level 4, and only a NIC itself can have
+ * them.
+ */
 
 import type { Network, Nic } from '../model.ts';
 
 export interface FilterParams {
   /** Names of security groups, joined by `+`. They apply in addition to those of the NIC's network. */
   readonly firewall?: string;
-  /** Groups that it must have too, but that this cluster lacks. Until they exist, it drops all traffic. Feature level 5. */
+  /**
+   * Groups that it must have too, but that this cluster lacks. Until they exist, it drops all traffic.
+   * Feature level 5.
+   */
   readonly missing_firewall?: string;
   /** If absent, the NIC's network decides. */
   readonly source_check?: boolean;

@@ -46,7 +46,10 @@ export function networkOfNic(
   return network === null ? undefined : state.get('networks', network);
 }
 
-/** Private networks may overlap, so an address identifies a guest only within one of them, or outside all of them (''). */
+/**
+ * Private networks may overlap, so an address identifies a guest only within one of them, or outside all of
+ * them ('').
+ */
 export const addressScope = (network: Network | undefined): string =>
   network?.vni === undefined ? '' : network.uuid;
 

@@ -36,7 +36,10 @@ const protocol_numbers: ReadonlyMap<string, readonly number[]> = new Map([
 const peer_words = { in: 'from', out: 'to' } as const;
 const group_prefix = 'group:';
 
-/** Returns why this cannot name a security group, or null. `none` and `default` are values of the NIC parameter. */
+/**
+ * Returns why this cannot name a security group, or null. `none` and `default` are values of the NIC
+ * parameter.
+ */
 export function checkGroupName(name: string): string | null {
   if (/^[a-z0-9][\w.-]{0,62}$/i.test(name) && !/^(none|default)$/i.test(name)) return null;
   return `${shown(name)} cannot name a security group: expected up to 63 letters, digits, ".", "_" or "-", and neither "none" nor "default"`;

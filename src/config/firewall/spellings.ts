@@ -1,4 +1,7 @@
-/** What other firewalls call protocols and ports. These words are only read, so a stored rule never depends on them. */
+/**
+ * What other firewalls call protocols and ports. These words are only read, so a stored rule never depends on
+ * them.
+ */
 
 export const meansAll = (word: string): boolean => /^(any|all|\*)$/i.test(word);
 

@@ -1,6 +1,6 @@
 /**
- * Writes the history of node failures as a side effect of the commands that handle them, so that it needs no entries of
- * its own and every node has it. It never refuses a command.
+ * Writes the history of node failures as a side effect of the commands that handle them, so that it needs no
+ * entries of its own and every node has it. It never refuses a command.
  */
 
 import { limits } from '../limits.ts';
@@ -71,7 +71,8 @@ export function recordOwner(
 ): void {
   const from = draft.get('nodes', before.owner.node);
   const text = shortened(evidence.text);
-  // A host that reboots within the failover timeout is never declared lost, and still its guests may have to leave.
+  // A host that reboots within the failover timeout is never declared lost, and still its guests may have to
+  // leave.
   const leaves_rebooted = evidence.kind === 'boot' && before.admin_state === 'up' && from?.uuid !== to.uuid;
   if (from && leaves_rebooted && !waiting(draft, ({ uuid }) => uuid === before.uuid))
     beginRecord(draft, from, before.owner.boot, { time, kind: 'rebooted', text }, null);

@@ -26,7 +26,10 @@ export const commands = {
       draft.put('meta', meta_key, is_over ? meta : { ...meta, cold_start: { sites, priority } });
     },
   }),
-  /** Turns high availability off on every node for a limited time. From here on no node's silence proves anything. */
+  /**
+   * Turns high availability off on every node for a limited time. From here on no node's silence proves
+   * anything.
+   */
   'ha-disarm': command({
     level: 1,
     fields: { id: is.id, for_s: z.int().min(1).max(86_400) },
@@ -58,8 +61,8 @@ export const commands = {
     },
   }),
   /**
-   * The node has stopped these instances and will never start them again under these epochs. Instances that it does
-   * not own under that epoch are left unchanged.
+   * The node has stopped these instances and will never start them again under these epochs. Instances that
+   * it does not own under that epoch are left unchanged.
    */
   'instances-released': command({
     level: 1,
@@ -80,7 +83,10 @@ export const commands = {
       }
     },
   }),
-  /** Records the keeper's watchdog, or null for none. Refused in another boot. Within a boot, the timeout only rises. */
+  /**
+   * Records the keeper's watchdog, or null for none. Refused in another boot. Within a boot, the timeout only
+   * rises.
+   */
   'node-watchdog': command({
     level: 1,
     fields: {

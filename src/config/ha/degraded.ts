@@ -1,8 +1,8 @@
 /**
  * Which nodes are taken for ailing, by everybody who acts on it: placement, repair, jobs. Pure.
  *
- * When many nodes say so at once, it is what they look with that is broken, or the power of the whole room: there is
- * nowhere better to go then, and nobody acts on any of them.
+ * When many nodes say so at once, it is what they look with that is broken, or the power of the whole room:
+ * there is nowhere better to go then, and nobody acts on any of them.
  */
 import type { Node } from '../model.ts';
 

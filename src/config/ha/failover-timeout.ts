@@ -1,5 +1,6 @@
 /**
- * How long after a node's last lease renewal its loss may be acted upon (docs/internals/fencing.md, rule 6 for the leader).
+ * How long after a node's last lease renewal its loss may be acted upon (docs/internals/fencing.md, rule 6
+ * for the leader).
  */
 import type { HaParams } from '../model.ts';
 
@@ -11,8 +12,8 @@ export interface HeldLease {
 }
 
 /**
- * T = (L + K + 2 W)(1 + 2 drift) + G, in milliseconds, rounded up. W counts twice because a keeper that stalls may
- * act once more, late; drift counts twice because both clocks may be off, in opposite directions.
+ * T = (L + K + 2 W)(1 + 2 drift) + G, in milliseconds, rounded up. W counts twice because a keeper that
+ * stalls may act once more, late; drift counts twice because both clocks may be off, in opposite directions.
  */
 export function horizonMs(ha: Pick<HaParams, 'drift' | 'margin_ms'>, held: HeldLease): number {
   const own_ms = held.lease_ms + held.guard_slack_ms + 2 * held.kill_ms;
@@ -27,8 +28,8 @@ export interface Shrinking {
 }
 
 /**
- * For shorter leases: a host that fell silent just before them holds a longer one, and a leader that is elected after them has
- * not heard that host and cannot tell. null: no lease gets shorter.
+ * For shorter leases: a host that fell silent just before them holds a longer one, and a leader that is
+ * elected after them has not heard that host and cannot tell. null: no lease gets shorter.
  */
 export function shrinking(before: HaParams, changes: Partial<HaParams>): Shrinking | null {
   const { lease_ms = before.lease_ms, guard_slack_ms = before.guard_slack_ms } = changes;

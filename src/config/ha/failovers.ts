@@ -1,16 +1,23 @@
-/** The history of node failures, which every replica keeps (apply-failovers.ts). Nothing is decided from it. */
+/**
+ * The history of node failures, which every replica keeps (apply-failovers.ts). Nothing is decided from it.
+ */
 
 /** The feature level from which it is kept. */
 export const failover_history_level = 3;
 
-/** Nodes are recorded by name, because the history outlasts them. Times are in seconds, by the leader's clock. */
+/**
+ * Nodes are recorded by name, because the history outlasts them. Times are in seconds, by the leader's clock.
+ */
 export interface Failover {
   readonly id: number;
   readonly node: string;
   readonly node_uuid: string;
   /** The boot of the node that failed. */
   readonly boot: number;
-  /** null if the leader that declared the node lost had never heard from it, as when the node itself was the leader. */
+  /**
+   * null if the leader that declared the node lost had never heard from it, as when the node itself was the
+   * leader.
+   */
   readonly last_heartbeat: number | null;
   /** The first one is the failure. `member` ends the record: a later failure starts a new one. */
   readonly events: readonly NodeEvent[];
@@ -29,7 +36,10 @@ export interface NodeEvent {
 export interface FailoverInstance {
   readonly name: string;
   readonly uuid: string;
-  /** When it was assigned to a node again, and the proof that it no longer ran on the failed one. null: not yet. */
+  /**
+   * When it was assigned to a node again, and the proof that it no longer ran on the failed one. null: not
+   * yet.
+   */
   readonly assigned: {
     readonly time: number;
     readonly node: string;

@@ -1,12 +1,14 @@
 /**
- * What a host's watchdog is worth (docs/internals/fencing.md, "Watchdog"): how long it makes a leader wait, and whether a host that
- * stands still as a whole is sure to be reset by it. Pure.
+ * What a host's watchdog is worth (docs/internals/fencing.md, "Watchdog"): how long it makes a leader wait,
+ * and whether a host that stands still as a whole is sure to be reset by it. Pure.
  */
 
 import type { Disarmed, HaParams, Meta, Node } from '../model.ts';
 import type { HeldLease } from './failover-timeout.ts';
 
-/** What may be in force on a node that nobody has heard: what is set, and its watchdog's W if that is longer. */
+/**
+ * What may be in force on a node that nobody has heard: what is set, and its watchdog's W if that is longer.
+ */
 export function loggedLease(
   ha: Pick<HaParams, 'lease_ms' | 'guard_slack_ms' | 'kill_ms'>,
   node: Pick<Node, 'watchdog'> | undefined,

@@ -1,4 +1,7 @@
-/** Mirrored disks whose owner's copy has failed: where the better one is (docs/internals/mirror.md, "Disk errors"). Pure. */
+/**
+ * Mirrored disks whose owner's copy has failed: where the better one is (docs/internals/mirror.md, "Disk
+ * errors"). Pure.
+ */
 
 import {
   choosableNodes,
@@ -13,8 +16,8 @@ import type { Disk, Instance, Node } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
 
 /**
- * The node that has all of a disk whose owner's copy may not; null: there is none, or it was marked offline, which gives up
- * what it has.
+ * The node that has all of a disk whose owner's copy may not; null: there is none, or it was marked offline,
+ * which gives up what it has.
  */
 export function soundNode(
   { disks, owner }: Pick<Instance, 'disks' | 'owner'>,
@@ -26,7 +29,8 @@ export function soundNode(
     if (mirror?.own_failed !== true) continue;
     const node = nodeOf(mirror.in_sync.find((one) => one !== owner.node) ?? '');
     if (node?.offline === false) return node;
-    // The primary replica lacks acknowledged writes, so only an explicit failover to it gives the other one up.
+    // The primary replica lacks acknowledged writes, so only an explicit failover to it gives the other one
+    // up.
     if (node !== undefined && isSwitched(mirror, owner.node)) return node;
   }
   const mirrors = disks.flatMap((uuid) => diskOf(uuid)?.mirror ?? []);
@@ -38,7 +42,9 @@ export function soundNode(
   return node?.offline === false ? node : null;
 }
 
-/** Says what is wrong and what to do if a primary replica of the instance is outdated, and is null otherwise. */
+/**
+ * Says what is wrong and what to do if a primary replica of the instance is outdated, and is null otherwise.
+ */
 export function outdatedPrimary(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
   const { name, owner } = instance;
   if (!instance.disks.some((uuid) => lacksCurrentPrimary(state.get('disks', uuid)?.mirror, owner.node)))
@@ -64,8 +70,8 @@ export function soundNodeIn(state: Pick<TableReader, 'get'>, instance: Instance)
 }
 
 /**
- * uuid of the node whose copies were the sound ones until the cluster was recovered; null: there is none. Either side may lack
- * writes now: a person chooses, and until then these are not written over.
+ * uuid of the node whose copies were the sound ones until the cluster was recovered; null: there is none.
+ * Either side may lack writes now: a person chooses, and until then these are not written over.
  */
 export function contestedCopy(
   { disks, owner }: Pick<Instance, 'disks' | 'owner'>,
@@ -76,7 +82,9 @@ export function contestedCopy(
   return mirrors.find((mirror) => mirror?.own_failed)?.nodes.find((one) => one !== owner.node) ?? null;
 }
 
-/** The choice that a person has to make of a {@link contestedCopy}; null: none, or its node is marked offline. */
+/**
+ * The choice that a person has to make of a {@link contestedCopy}; null: none, or its node is marked offline.
+ */
 export function openChoice(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
   const node = state.get('nodes', contestedCopy(instance, (uuid) => state.get('disks', uuid)) ?? '');
   if (node?.offline !== false) return null;

@@ -1,6 +1,6 @@
 /**
- * The parameters of leases, fencing and repair (`skein cluster modify --ha`), each described once. Their type, schema,
- * defaults and listing are derived from this table.
+ * The parameters of leases, fencing and repair (`skein cluster modify --ha`), each described once. Their
+ * type, schema, defaults and listing are derived from this table.
  */
 import { choice, integer, number, type ValueOf, type ValueType } from '../value-types.ts';
 
@@ -15,7 +15,10 @@ export interface HaParameter {
 }
 
 const day_ms = 86_400_000;
-/** Half of what a keeper accepts (`max_ahead_ms`). If it rejected a lease, it would keep the last one and stop every guest with it. */
+/**
+ * Half of what a keeper accepts (`max_ahead_ms`). If it rejected a lease, it would keep the last one and stop
+ * every guest with it.
+ */
 const longest_lease_ms = 300_000;
 
 export const ha_parameters = {
@@ -130,7 +133,7 @@ export const ha_parameter_list = Object.entries<HaParameter>(ha_parameters) as r
 ])[];
 
 /**
- * The longest time for moving guests while systemd stops the service. It forces a reboot or a poweroff after 30 minutes,
- * and the remaining guests and the host's other services must have stopped by then.
+ * The longest time for moving guests while systemd stops the service. It forces a reboot or a poweroff after
+ * 30 minutes, and the remaining guests and the host's other services must have stopped by then.
  */
 export const longest_service_moves_ms = 22 * 60_000;

@@ -12,7 +12,10 @@ export function copyPatienceMs(ha: Pick<HaParams, 'fix_storage_after_ms'>): numb
   return ha.fix_storage_after_ms ?? default_ha.fix_storage_after_ms!;
 }
 
-/** Times are given for the default lease of 10 s. A cluster with a shorter lease reacts sooner, and so do its alerts. */
+/**
+ * Times are given for the default lease of 10 s. A cluster with a shorter lease reacts sooner, and so do its
+ * alerts.
+ */
 export function timeScale({ ha }: Pick<Cluster, 'ha'>): number {
   return Math.min(1, ha.lease_ms / 10_000);
 }

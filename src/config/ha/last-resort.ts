@@ -1,11 +1,15 @@
-/** A drained or returning node takes no instances, unless it has the only replica from which a guest can be started. Pure. */
+/**
+ * A drained or returning node takes no instances, unless it has the only replica from which a guest can be
+ * started. Pure.
+ */
 
 import type { Instance, Node } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { nodesInSync } from './protected.ts';
 
 /**
- * For an instance whose primary node is down: its secondary node, if only this rule lets the instance fail over to it.
+ * For an instance whose primary node is down: its secondary node, if only this rule lets the instance fail
+ * over to it.
  * @param wanted the UUID of the only node that will do, or null
  */
 export function lastResort(

@@ -1,4 +1,7 @@
-/** What the planned shutdown of hosts means for instances, replicas and the quorum (docs/internals/shutdown.md). Pure. */
+/**
+ * What the planned shutdown of hosts means for instances, replicas and the quorum
+ * (docs/internals/shutdown.md). Pure.
+ */
 
 import { meta_key } from '../keys.ts';
 import type { Instance, Node } from '../model.ts';
@@ -10,8 +13,8 @@ type Reader = Pick<TableReader, 'get'>;
 export const shutdown_disarm_prefix = 'shutdown-';
 
 /**
- * Whether the instance was stopped for the shutdown of its host, so that it starts only when that host is back. An
- * administrator who confirms that the host is off ends the wait.
+ * Whether the instance was stopped for the shutdown of its host, so that it starts only when that host is
+ * back. An administrator who confirms that the host is off ends the wait.
  * @param node the owner of the instance
  */
 export function waitsForHost(
@@ -22,7 +25,10 @@ export function waitsForHost(
   return node.returns !== undefined && (home !== undefined || node.shutdown !== undefined);
 }
 
-/** Whether the node was left without a quorum by planned shutdowns, and has not reported since that it is armed. */
+/**
+ * Whether the node was left without a quorum by planned shutdowns, and has not reported since that it is
+ * armed.
+ */
 export const isDisarmedForShutdown = ({ disarmed }: Pick<Node, 'disarmed'>): boolean =>
   disarmed?.startsWith(shutdown_disarm_prefix) === true;
 
@@ -39,8 +45,8 @@ export function endsQuorum(
 }
 
 /**
- * Whether a running guest must stop writing to its secondary replica on this node now. Once the quorum has ended, no
- * replica could be given up any more, and the guest would stall when that host is switched off.
+ * Whether a running guest must stop writing to its secondary replica on this node now. Once the quorum has
+ * ended, no replica could be given up any more, and the guest would stall when that host is switched off.
  */
 export function secondaryLeaves(state: Reader, secondary: string): boolean {
   return (

@@ -1,6 +1,7 @@
 /**
- * Which instances may be started elsewhere without a person, and so are paused, killed and fenced when their host is
- * cut off (docs/internals/fencing.md). Every replica, agent and keeper must come to the same answer: pure, and time comes in.
+ * Which instances may be started elsewhere without a person, and so are paused, killed and fenced when their
+ * host is cut off (docs/internals/fencing.md). Every replica, agent and keeper must come to the same answer:
+ * pure, and time comes in.
  */
 import { isReplicated, runsOnAnyNode, usesDrbd } from '../disk-templates.ts';
 import { currentNodes } from '../disks/generations.ts';
@@ -42,7 +43,10 @@ export function policyOfTags(tags: readonly string[], time: number): AutorepairP
   return enabled;
 }
 
-/** A warning for each tag that looks like an autorepair policy and that {@link policyOfTags} ignores, such as `off`. */
+/**
+ * A warning for each tag that looks like an autorepair policy and that {@link policyOfTags} ignores, such as
+ * `off`.
+ */
 export function ignoredRepairTags(tags: readonly string[]): readonly string[] {
   return (
     tags
@@ -58,8 +62,9 @@ export function ignoredRepairTags(tags: readonly string[]): readonly string[] {
 }
 
 /**
- * The autorepair policy in force: the nearest object with tags decides (instance, its node, group, cluster), then the
- * cluster's default. Of several types on one object the least counts. `time` in seconds ends suspensions that carry one.
+ * The autorepair policy in force: the nearest object with tags decides (instance, its node, group, cluster),
+ * then the cluster's default. Of several types on one object the least counts. `time` in seconds ends
+ * suspensions that carry one.
  */
 export function autorepairPolicy(
   cluster: Pick<Cluster, 'tags' | 'ha'>,
@@ -98,8 +103,9 @@ export function permitsReinstall(policy: AutorepairPolicy): boolean {
 }
 
 /**
- * Whether an instance's data is lost for good: every host that has any of it is off by an operator's word, in the last boot
- * that was seen of it, and marked offline besides. A host that is silent, or has no power, may come back with its disks.
+ * Whether an instance's data is lost for good: every host that has any of it is off by an operator's word, in
+ * the last boot that was seen of it, and marked offline besides. A host that is silent, or has no power, may
+ * come back with its disks.
  */
 export function isDataLost(
   instance: Pick<Instance, 'disk_template' | 'owner'>,
@@ -127,7 +133,10 @@ export function isReachableEverywhere(
   return runsOnAnyNode(instance.disk_template) && disks.every((disk) => runsOnAnyNode(disk.dev_type));
 }
 
-/** Whether its disks can be used elsewhere once its host is lost: from any node, or from the one that has the other copy. */
+/**
+ * Whether its disks can be used elsewhere once its host is lost: from any node, or from the one that has the
+ * other copy.
+ */
 export function outlivesItsHost(
   instance: Pick<Instance, 'disk_template'>,
   disks: readonly Pick<Disk, 'dev_type'>[],
@@ -137,8 +146,8 @@ export function outlivesItsHost(
 }
 
 /**
- * Nodes whose copies of all of an instance's mirrored disks count; null: it has none, and any node that reaches its disks
- * will do.
+ * Nodes whose copies of all of an instance's mirrored disks count; null: it has none, and any node that
+ * reaches its disks will do.
  */
 export function nodesInSync(disks: readonly Pick<Disk, 'mirror'>[]): ReadonlySet<string> | null {
   const sets = disks.flatMap(({ mirror }) => (mirror === undefined ? [] : [currentNodes(mirror)]));
@@ -165,7 +174,10 @@ export function tooSmallPool({ candidate_pool_size }: Pick<Cluster, 'candidate_p
   return `only one node votes, because candidate_pool_size is ${candidate_pool_size}: if it fails, HA-managed instances on all nodes are paused until it is back or you run skein cluster recover; for three voters: skein cluster modify --candidate-pool-size 3`;
 }
 
-/** Whether a guest that is started now, under a new epoch, is to be guarded ({@link Instance.guarded}). `time` in seconds. */
+/**
+ * Whether a guest that is started now, under a new epoch, is to be guarded ({@link Instance.guarded}). `time`
+ * in seconds.
+ */
 export function isToBeGuarded(
   cluster: Pick<Cluster, 'tags' | 'ha'>,
   instance: Pick<Instance, 'tags' | 'disk_template' | 'hypervisor'>,
@@ -181,7 +193,8 @@ export function isToBeGuarded(
 }
 
 /**
- * May it be started elsewhere without a person? `node` owns it and is in `group` (null: unknown), `time` is in seconds.
+ * May it be started elsewhere without a person? `node` owns it and is in `group` (null: unknown), `time` is
+ * in seconds.
  */
 export function isProtected(
   cluster: Pick<Cluster, 'tags' | 'ha'>,
@@ -199,7 +212,10 @@ export function isProtected(
   );
 }
 
-/** With DRBD's protocols A and B, a write is acknowledged before the secondary has stored it, so a failover could lose it. */
+/**
+ * With DRBD's protocols A and B, a write is acknowledged before the secondary has stored it, so a failover
+ * could lose it.
+ */
 export function isAsynchronous({ dev_type, params }: Pick<Disk, 'dev_type' | 'params'>): boolean {
   return usesDrbd(dev_type) && (params?.['protocol'] ?? 'C') !== 'C';
 }

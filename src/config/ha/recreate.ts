@@ -1,7 +1,7 @@
 /**
- * Whether an instance may be made anew from its OS definition, elsewhere and on empty disks: Ganeti's repair `reinstall`. Pure.
- * Its data is given up with that, so three things have to say so: the policy, an operator's word on each host that has any of
- * it, and that these are marked offline.
+ * Whether an instance may be made anew from its OS definition, elsewhere and on empty disks: Ganeti's repair
+ * `reinstall`. Pure. Its data is given up with that, so three things have to say so: the policy, an
+ * operator's word on each host that has any of it, and that these are marked offline.
  */
 
 import { byUuid } from '../by-uuid.ts';
@@ -48,7 +48,10 @@ export function remakeView(cluster: Cluster, state: Pick<TableReader, 'list'>): 
   };
 }
 
-/** Instances that should run, and whose data is given up once this node is vouched off and marked offline, and not before. */
+/**
+ * Instances that should run, and whose data is given up once this node is vouched off and marked offline, and
+ * not before.
+ */
 export function givenUpWith(
   cluster: Cluster,
   state: Pick<TableReader, 'list' | 'get' | 'find'>,

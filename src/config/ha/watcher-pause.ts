@@ -1,6 +1,7 @@
 /**
- * `gnt-cluster watcher pause`: beside a suspension of repair, which moves nothing, a tag of the cluster by which nothing is started
- * where it is either. Whoever pauses Ganeti's watcher counts on that while working on a guest's disks. Pure.
+ * `gnt-cluster watcher pause`: beside a suspension of repair, which moves nothing, a tag of the cluster by
+ * which nothing is started where it is either. Whoever pauses Ganeti's watcher counts on that while working
+ * on a guest's disks. Pure.
  */
 import type { OpInput } from '../model.ts';
 import { suspend_tag } from './protected.ts';

@@ -1,6 +1,6 @@
 /**
- * `cpu_type=common`: the best CPU model that all nodes of a group can run. Each node records what it supports in the
- * configuration, so the choice asks nobody and also counts nodes that are down. Pure.
+ * `cpu_type=common`: the best CPU model that all nodes of a group can run. Each node records what it supports
+ * in the configuration, so the choice asks nobody and also counts nodes that are down. Pure.
  */
 import type { CpuSupport, Node, Params } from '../model.ts';
 
@@ -66,8 +66,8 @@ function poolOf(members: readonly { readonly name: string; readonly support: Cpu
 }
 
 /**
- * The nodes of a group by the accelerator and the vendor that new guests get there, the largest pool first. Nodes that
- * take no guests or have recorded nothing are left out.
+ * The nodes of a group by the accelerator and the vendor that new guests get there, the largest pool first.
+ * Nodes that take no guests or have recorded nothing are left out.
  */
 export function cpuPools(nodes: readonly Host[]): readonly CpuPool[] {
   const members = nodes.flatMap(({ name, vm_capable, cpu_support: [support] = [] }) =>

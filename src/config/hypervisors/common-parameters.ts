@@ -15,5 +15,7 @@ export const user_shutdown = parameter(
   "Leave the instance stopped if the guest powers itself off; needs the cluster's enabled_user_shutdown",
 );
 
-/** The entry of `migration_caps` that lets a guest resume on the target before all of its memory has arrived. */
+/**
+ * The entry of `migration_caps` that lets a guest resume on the target before all of its memory has arrived.
+ */
 export const postcopy_capability = 'postcopy-ram';

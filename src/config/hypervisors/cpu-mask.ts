@@ -1,6 +1,6 @@
 /**
- * Sets of CPUs as text: the kernel's lists (`0-3,8`), and Ganeti's parameter `cpu_mask`, which is one such list for the
- * whole guest, or one for each of its virtual CPUs. Pure.
+ * Sets of CPUs as text: the kernel's lists (`0-3,8`), and Ganeti's parameter `cpu_mask`, which is one such
+ * list for the whole guest, or one for each of its virtual CPUs. Pure.
  */
 
 /** Ascending, each once. */
@@ -35,8 +35,8 @@ export function showCpuList(cpus: CpuSet): string {
 }
 
 /**
- * Reads a `cpu_mask` as Ganeti's ParseMultiCpuMask does: one entry for the whole guest, or one for each virtual CPU;
- * `'all'` binds to nothing. null: it is none.
+ * Reads a `cpu_mask` as Ganeti's ParseMultiCpuMask does: one entry for the whole guest, or one for each
+ * virtual CPU; `'all'` binds to nothing. null: it is none.
  */
 export function parseCpuMask(mask: string): readonly (CpuSet | 'all')[] | null {
   const entries = mask.split(':').map((entry) => (entry === 'all' ? entry : parseCpuList(entry)));

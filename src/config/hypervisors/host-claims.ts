@@ -1,4 +1,7 @@
-/** The devices and ports of its host that a guest's parameters name. Only one guest on a host can have each. Pure. */
+/**
+ * The devices and ports of its host that a guest's parameters name. Only one guest on a host can have each.
+ * Pure.
+ */
 import { type ExtraOption, extraOptions, property } from './kvm-extra.ts';
 import { usbDevices } from './kvm-values.ts';
 

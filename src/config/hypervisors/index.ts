@@ -24,7 +24,10 @@ export function hypervisorHas(name: string, feature: HypervisorFeature): boolean
   return hypervisorTraits(name)?.features.includes(feature) === true;
 }
 
-/** Leaves out the parameters that a cluster at this feature level does not have, and that a guest can do without. */
+/**
+ * Leaves out the parameters that a cluster at this feature level does not have, and that a guest can do
+ * without.
+ */
 export function withoutDispensable(hypervisor: string, hvparams: Params, feature_level: number): Params {
   const table = hypervisorTraits(hypervisor)?.params ?? {};
   const stays = ([name]: readonly [string, unknown]): boolean =>

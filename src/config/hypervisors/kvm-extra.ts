@@ -8,8 +8,8 @@ const piece_pattern = /\\(.)|'([^']*)'|"((?:[^"\\]|\\.)*)"/gs;
 export const splitAtSpaces = (text: string): readonly string[] => text.match(/\S+/g) ?? [];
 
 /**
- * Splits as a shell does, without expanding anything. Two forms that work when split at spaces keep their meaning:
- * QEMU's JSON arguments keep their quotes, and text with an unclosed quote is split at spaces.
+ * Splits as a shell does, without expanding anything. Two forms that work when split at spaces keep their
+ * meaning: QEMU's JSON arguments keep their quotes, and text with an unclosed quote is split at spaces.
  */
 export function extraWords(text: string): readonly string[] {
   if (text.replace(word_pattern, '').trim() !== '') return splitAtSpaces(text);
@@ -63,7 +63,10 @@ export function namedAccelerators(options: readonly ExtraOption[]): readonly str
   });
 }
 
-/** QEMU refuses `-enable-kvm` and `-machine accel=` beside `-accel`. Only an `-accel` for the accelerator in use stays. */
+/**
+ * QEMU refuses `-enable-kvm` and `-machine accel=` beside `-accel`. Only an `-accel` for the accelerator in
+ * use stays.
+ */
 export function withAccelerator(options: readonly ExtraOption[], accel: string): readonly ExtraOption[] {
   return options.flatMap((option) => {
     const named = namedAccelerators([option]);

@@ -19,8 +19,8 @@ export const firmware_parameters: ParameterTable = {
 };
 
 /**
- * The state disks that a guest uses. Secure Boot has variables of its own, because it would not be enforced with
- * variables that were created without keys.
+ * The state disks that a guest uses. Secure Boot has variables of its own, because it would not be enforced
+ * with variables that were created without keys.
  */
 export function rolesInUse(params: Params): readonly DiskRole[] {
   return disk_roles.filter(

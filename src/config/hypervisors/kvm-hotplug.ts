@@ -32,14 +32,19 @@ export const hotplug_parameters: ParameterTable = {
 
 export const isQ35 = (params: Params): boolean => /^(pc-)?q35/.test(String(params['machine_version']));
 
-/** The bridge changes the names that a guest gives its NICs, so only a system that is yet to be installed gets it unasked. */
+/**
+ * The bridge changes the names that a guest gives its NICs, so only a system that is yet to be installed gets
+ * it unasked.
+ */
 export function hotplugForNewInstance(params: Params, level: number): Params {
   return level >= 3 && isQ35(withImpliedMachine(params)) && params['q35_hotplug'] === undefined
     ? { q35_hotplug: true }
     : {};
 }
 
-/** The options of `kvm_extra` that would override a maximum, or that would have to change with each hotplug. */
+/**
+ * The options of `kvm_extra` that would override a maximum, or that would have to change with each hotplug.
+ */
 const overriding = { max_vcpus: ['-smp', '-numa'], max_memory: ['-m', '-numa'] };
 
 function maximumProblem(params: Params, options: readonly string[]): string | null {
@@ -61,7 +66,10 @@ function topologyProblem(params: Params): string | null {
   return `must be ${exact ? 'equal to' : 'a multiple of'} ${given.join(' * ')} (${product})`;
 }
 
-/** QEMU gives a named CPU model 40 address bits, and refuses to start if the slots and the PCI devices do not fit. */
+/**
+ * QEMU gives a named CPU model 40 address bits, and refuses to start if the slots and the PCI devices do not
+ * fit.
+ */
 function addressProblem(params: Params): string | null {
   const most_gib = 896;
   const has_more_bits = /^(host\b|$)|phys-bits/.test(String(params['cpu_type'] ?? ''));

@@ -1,6 +1,6 @@
 /**
- * The parameters of the hypervisor `kvm`. Names and defaults are Ganeti's, except that `kernel_path` is empty, so that
- * a guest boots from its disk. A value that the driver would have to ignore is refused.
+ * The parameters of the hypervisor `kvm`. Names and defaults are Ganeti's, except that `kernel_path` is
+ * empty, so that a guest boots from its disk. A value that the driver would have to ignore is refused.
  */
 import { isIP } from 'node:net';
 import { migration_mode, user_shutdown } from './common-parameters.ts';
@@ -78,7 +78,10 @@ const nic_type = oneOf(
   'vmxnet3',
 );
 
-/** These options defeat fencing: QEMU would escape its keeper, or something other than the agent would decide when it runs. */
+/**
+ * These options defeat fencing: QEMU would escape its keeper, or something other than the agent would decide
+ * when it runs.
+ */
 const forbidden_extra = ['-daemonize', '-incoming', '-runas', '-run-with', '-qmp', '-preconfig'];
 const extra_options = textRule(
   'text',

@@ -1,4 +1,7 @@
-/** Which settings keep QEMU from running in its sandbox, where it has no privileges and sees only the guest's own files. Pure. */
+/**
+ * Which settings keep QEMU from running in its sandbox, where it has no privileges and sees only the guest's
+ * own files. Pure.
+ */
 import type { Params } from '../model.ts';
 import { postcopy_capability } from './common-parameters.ts';
 import { type ExtraOption, extraOptions, wordsOf } from './kvm-extra.ts';

@@ -110,6 +110,7 @@ export const kvm: HypervisorTraits = {
     ...(level >= 6 && params['pvpanic'] === undefined && isPc(params) && { pvpanic: true }),
   }),
   confineNewInstance: sandboxByDefault,
-  // In Ganeti an empty type is QEMU's default model, which can migrate between different CPUs. Here it is the host's.
+  // In Ganeti an empty type is QEMU's default model, which can migrate between different CPUs. Here it is the
+  // host's.
   fromGaneti: (params) => (params['cpu_type'] === '' ? { ...params, cpu_type: 'qemu64' } : params),
 };

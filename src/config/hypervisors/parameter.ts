@@ -1,4 +1,6 @@
-/** Describes one hypervisor parameter. Validation, defaults, help and the reference manual all come from this. */
+/**
+ * Describes one hypervisor parameter. Validation, defaults, help and the reference manual all come from this.
+ */
 import type { Params } from '../model.ts';
 
 export type Value = Params[string];
@@ -20,7 +22,8 @@ export interface ValueRule {
 }
 
 /**
- * - `guest`: virtual hardware, which names no file, device, port or user of the host. Only this is replicated to a standby.
+ * - `guest`: virtual hardware, which names no file, device, port or user of the host. Only this is replicated
+ *   to a standby.
  * - `host`: how the host runs the guest. The guest works with another value too.
  * - `host-resource`: something of the host that the guest may not work without.
  * - `host-device`: a resource that can also connect the guest to a real device or network.
@@ -30,9 +33,15 @@ export type Concern = 'guest' | 'host' | 'host-resource' | 'host-device';
 /** How far a parameter reaches into the host, and so who may set it (host-access.ts). */
 export interface HostAccess {
   readonly concerns: Concern;
-  /** The values that the members of a project may choose, besides "" and the default. Without it, they may not set it. */
+  /**
+   * The values that the members of a project may choose, besides "" and the default. Without it, they may not
+   * set it.
+   */
   readonly members?: 'any' | readonly string[];
-  /** Whether a value from an untrusted source gives the guest nothing of the host. It replaces the rule of `isSafeValue`. */
+  /**
+   * Whether a value from an untrusted source gives the guest nothing of the host. It replaces the rule of
+   * `isSafeValue`.
+   */
   readonly isSafe?: (value: Value) => boolean;
 }
 
@@ -43,7 +52,9 @@ export interface HypervisorParameter extends ValueRule, HostAccess {
   readonly help: string;
   /** The feature level that introduced it, if that is not the first. */
   readonly level?: number;
-  /** Instances get it unasked and work without it, so it is left out below its level instead of being refused. */
+  /**
+   * Instances get it unasked and work without it, so it is left out below its level instead of being refused.
+   */
   readonly is_dispensable?: true;
 }
 
@@ -64,8 +75,8 @@ export function parameter(
 }
 
 /**
- * A parameter that older releases refuse. It is absent unless it is set, so that other guests can still start on and
- * migrate to their hosts.
+ * A parameter that older releases refuse. It is absent unless it is set, so that other guests can still start
+ * on and migrate to their hosts.
  */
 export function parameterSince(
   level: number,
@@ -131,7 +142,10 @@ export const path = textRule(
   (value) => value === '' || (text.accepts(value) && value.startsWith('/')),
 );
 
-/** Why `value` is not valid, regardless of other parameters; null if it is valid or the name is not in the table. */
+/**
+ * Why `value` is not valid, regardless of other parameters; null if it is valid or the name is not in the
+ * table.
+ */
 export function valueProblem(table: ParameterTable, name: string, value: Value): string | null {
   const rule = Object.hasOwn(table, name) ? table[name] : undefined;
   if (rule === undefined || value === null || rule.accepts(value)) return null;

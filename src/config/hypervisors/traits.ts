@@ -57,7 +57,10 @@ export interface HypervisorTraits {
   conflicts(params: Params, disk_template: string): readonly Conflict[];
   /** Parameters that are stored with a new, empty instance. @param params with defaults filled in */
   forNewInstance?(params: Params, feature_level: number): Params;
-  /** The confinement that is stored with every new instance, also a restored one. @param params with defaults filled in */
+  /**
+   * The confinement that is stored with every new instance, also a restored one.
+   * @param params with defaults filled in
+   */
   confineNewInstance?(params: Params, feature_level: number): NewInstanceParams;
   /** Why it cannot use these devices, worded to follow its name; null if it can. */
   deviceProblem?(params: Params, devices: GuestDevices): string | null;

@@ -1,6 +1,6 @@
 /**
- * The parameters of `xen-pvm` and `xen-hvm`, with Ganeti's names. `xl` splits some values again after it has read them, so
- * their rules exclude its separators.
+ * The parameters of `xen-pvm` and `xen-hvm`, with Ganeti's names. `xl` splits some values again after it has
+ * read them, so their rules exclude its separators.
  */
 import { isIP } from 'node:net';
 import { migration_mode, user_shutdown } from './common-parameters.ts';

@@ -60,7 +60,8 @@ export const xen_hvm: HypervisorTraits = {
   unfenced: "its emulated disks write through the host's page cache, which could overwrite newer data",
   conflicts: () => [],
   deviceProblem,
-  // Under Ganeti these have no effect. Here their defaults would name missing files, and pause guests that migrate.
+  // Under Ganeti these have no effect. Here their defaults would name missing files, and pause guests that
+  // migrate.
   fromGaneti: ({ kernel_path: _, device_model: __, migration_mode: ___, ...params }) => params,
   toGaneti: ({ user_shutdown: _, kernel_path: __, device_model: ___, vnc_password_file, ...params }) => ({
     ...params,

@@ -1,6 +1,6 @@
 /**
- * Commands on instances. The rule of this file: an instance has one owner at any index, and every change of owner
- * raises the epoch and is conditional on the old one (docs/internals/fencing.md).
+ * Commands on instances. The rule of this file: an instance has one owner at any index, and every change of
+ * owner raises the epoch and is conditional on the old one (docs/internals/fencing.md).
  */
 
 import * as z from 'zod';
@@ -39,9 +39,9 @@ import * as schemas from './instance-schemas.ts';
 
 export const instance_commands = {
   /**
-   * Creates the instance, usually with epoch 1, and its disks. Refused if a name, MAC address, uuid or network address is in
-   * use. The addresses `pool`, `pool4` and `pool6` stand for the next free address of the NIC's network. Result: the
-   * `Owner`.
+   * Creates the instance, usually with epoch 1, and its disks. Refused if a name, MAC address, uuid or
+   * network address is in use. The addresses `pool`, `pool4` and `pool6` stand for the next free address of
+   * the NIC's network. Result: the `Owner`.
    */
   'instance-add': command({
     level: 1,
@@ -79,7 +79,8 @@ export const instance_commands = {
       if (instance.original_uuid) checkLevel('the original UUID of an instance', cluster.feature_level);
       if (instance.burnin) checkLevel('a burn-in', cluster.feature_level);
       if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
-      // Nothing runs under a reservation's epoch, and it must come back when its making fails because the host restarts.
+      // Nothing runs under a reservation's epoch, and it must come back when its making fails because the
+      // host restarts.
       const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;
       const node = ownerNode(draft, instance.primary_node, boot, instance);
       refuseIfShuttingDown(draft, null, node);
@@ -177,8 +178,8 @@ export const instance_commands = {
   }),
   /**
    * Gives the instance to `node` for its boot `boot`, under an epoch that was never used before, and ends any
-   * migration. Refused unless the epoch is `if_epoch` and `boot` is the node's current boot. With the evidence
-   * `migrated`, the node must also be the target of the migration. Result: the new `Owner`.
+   * migration. Refused unless the epoch is `if_epoch` and `boot` is the node's current boot. With the
+   * evidence `migrated`, the node must also be the target of the migration. Result: the new `Owner`.
    */
   'instance-owner': command({
     level: 1,
@@ -188,13 +189,18 @@ export const instance_commands = {
       node: is.id,
       boot: is.count,
       evidence: schemas.evidence,
-      /** After a migration: only the new owner's replicas count as in sync, although the others are complete too. */
+      /**
+       * After a migration: only the new owner's replicas count as in sync, although the others are complete
+       * too.
+       */
       alone: z.exactOptional(z.literal(true)),
       /** An operator has decided to continue from replicas whose state is uncertain since a recovery. */
       doubted: z.exactOptional(z.literal(true)),
       /** An operator has decided to continue from the replicas that `node` has kept. */
       from_kept: z.exactOptional(z.literal(true)),
-      /** After a migration: not all memory has arrived, so the source process must stay until `migration-end`. */
+      /**
+       * After a migration: not all memory has arrived, so the source process must stay until `migration-end`.
+       */
       postcopy: z.exactOptional(z.literal(true)),
     },
     apply(draft, command): Owner {
@@ -224,8 +230,8 @@ export const instance_commands = {
     },
   }),
   /**
-   * Records that the guest is about to be migrated to `node`, in its boot `boot`. Result: the `Migration`, which is the
-   * same if the job repeats the command.
+   * Records that the guest is about to be migrated to `node`, in its boot `boot`. Result: the `Migration`,
+   * which is the same if the job repeats the command.
    */
   'migration-begin': command({
     level: 1,
@@ -264,8 +270,8 @@ export const instance_commands = {
     },
   }),
   /**
-   * Before the switch: the guest stays where it is, and the target can never take it over. After the switch: the
-   * source process is no longer needed. Does nothing unless this job has a migration.
+   * Before the switch: the guest stays where it is, and the target can never take it over. After the switch:
+   * the source process is no longer needed. Does nothing unless this job has a migration.
    */
   'migration-end': command({
     level: 1,
@@ -290,7 +296,8 @@ export const instance_commands = {
       if ((draft.holder('instances', `name ${name}`)?.uuid ?? uuid) !== uuid)
         refuse('exists', `instance ${name} already exists`);
       if (name.includes('_')) checkLevel('an underscore in an instance name', draft.cluster().feature_level);
-      // Its backups stay where they are, under the old name. A reservation has none, and `instance-add` must accept it again.
+      // Its backups stay where they are, under the old name. A reservation has none, and `instance-add` must
+      // accept it again.
       const remembers =
         !before.forthcoming &&
         levelHas(draft.cluster().feature_level, 'the former names of an instance') &&

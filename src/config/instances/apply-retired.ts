@@ -1,6 +1,7 @@
 /**
- * Disks and NICs that an instance has lost in the configuration while its guest goes on with them until its next start. They
- * stay the instance's until then, so that nobody else is given an address that is in use and no disk is deleted under the guest.
+ * Disks and NICs that an instance has lost in the configuration while its guest goes on with them until its
+ * next start. They stay the instance's until then, so that nobody else is given an address that is in use and
+ * no disk is deleted under the guest.
  */
 
 import * as z from 'zod';
@@ -19,8 +20,8 @@ import { checkEpoch } from './epoch.ts';
 
 export const retired_commands = {
   /**
-   * Keeps these disks and NICs, as they are now, for the guest that is still running with them. Comes before the
-   * `disks-set` and `instance-nics` that take them, in the same entry.
+   * Keeps these disks and NICs, as they are now, for the guest that is still running with them. Comes before
+   * the `disks-set` and `instance-nics` that take them, in the same entry.
    */
   'devices-retire': command({
     level: 3,

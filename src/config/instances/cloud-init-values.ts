@@ -1,4 +1,7 @@
-/** The OS parameters of an instance. From feature level 4, its SSH keys and user data may be longer than other values. */
+/**
+ * The OS parameters of an instance. From feature level 4, its SSH keys and user data may be longer than other
+ * values.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';

@@ -35,7 +35,8 @@ export const nic = z.strictObject({
   /** Only the mode, link and vlan that the NIC sets itself; empty for a NIC in a network. */
   nicparams: is.params,
   /**
-   * The PCI slot that it had in Ganeti, because guests name NICs by it (`ens13`). If absent, the hypervisor chooses.
+   * The PCI slot that it had in Ganeti, because guests name NICs by it (`ens13`). If absent, the hypervisor
+   * chooses.
    */
   slot: z.exactOptional(z.int().min(0).max(31)),
 });
@@ -64,9 +65,14 @@ export const newInstance = z.strictObject({
   osparams: osParams,
   /** The values are encrypted. */
   osparams_private: z.exactOptional(privateOsParams),
-  /** Set if it was re-created from a backup of a removed instance: the uuid that it had first (backup-owner.ts). */
+  /**
+   * Set if it was re-created from a backup of a removed instance: the uuid that it had first
+   * (backup-owner.ts).
+   */
   original_uuid: z.exactOptional(is.id),
-  /** It is a temporary copy for a rehearsal of that site. Its guest is told the original's name and identity. */
+  /**
+   * It is a temporary copy for a rehearsal of that site. Its guest is told the original's name and identity.
+   */
   rehearsal: z.exactOptional(z.strictObject({ site: is.name, name: is.instanceName, identity: is.id })),
   /** It is a test guest of the burn-in with this UUID. */
   burnin: z.exactOptional(is.id),

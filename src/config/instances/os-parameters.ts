@@ -21,7 +21,10 @@ export const cloud_init_params = {
   /** In place of `user_data`, for data that is not UTF-8 text. It must be private. */
   user_data_base64: 'cloud-init-user-data-base64',
   dns: 'cloud-init-dns',
-  /** When the guest applies its network settings: `every-boot` or `first-boot`. Without it, the volume is as at feature level 3. */
+  /**
+   * When the guest applies its network settings: `every-boot` or `first-boot`. Without it, the volume is as
+   * at feature level 3.
+   */
   network: 'cloud-init-network',
 } as const;
 

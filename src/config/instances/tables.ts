@@ -44,25 +44,28 @@ export interface Instance extends Infer<typeof schemas.newInstance>, Stamps {
   readonly running_size?: { readonly vcpus: number; readonly maxmem: number };
   readonly owner: Owner;
   /**
-   * The owner's keeper stops the guest when its lease expires. Only then may missing heartbeats alone cause a failover.
-   * It is decided with each epoch, because the keeper learns it when the guest is started.
+   * The owner's keeper stops the guest when its lease expires. Only then may missing heartbeats alone cause a
+   * failover. It is decided with each epoch, because the keeper learns it when the guest is started.
    */
   readonly guarded: boolean;
   readonly migration?: Migration;
   /**
-   * Set during post-copy: the guest runs, but part of its memory may still be only in the source process. That process
-   * stays paused until this job has seen all memory arrive, or has ended.
+   * Set during post-copy: the guest runs, but part of its memory may still be only in the source process.
+   * That process stays paused until this job has seen all memory arrive, or has ended.
    */
   readonly memory_from?: Owner & { readonly job: number };
-  /** The rollback or restore that has begun to write its disks and has not finished. The guest cannot start meanwhile. */
+  /**
+   * The rollback or restore that has begun to write its disks and has not finished. The guest cannot start
+   * meanwhile.
+   */
   readonly overwritten_by?: string;
   /** The uuid of the drained node that it left, and returns to with `node undrain`. */
   readonly home?: string;
   /** Its node has stopped it and will never start it again under this epoch. */
   readonly released?: { readonly epoch: number; readonly text: string };
   /**
-   * The highest epoch that must not be reused, if that is above the owner's. A migration target may still be waiting
-   * with it, or voters that were lost may have used it.
+   * The highest epoch that must not be reused, if that is above the owner's. A migration target may still be
+   * waiting with it, or voters that were lost may have used it.
    */
   readonly last_epoch?: number;
   /** The last eight changes of owner, newest last. */

@@ -36,11 +36,14 @@ const job_submit_fields = {
 
 export const job_commands = {
   /**
-   * Result: the job ids, in order; for a known request id, the same ids as before. A negative `depends[].job` counts
-   * back within this request, so -1 is the previous job.
+   * Result: the job ids, in order; for a known request id, the same ids as before. A negative `depends[].job`
+   * counts back within this request, so -1 is the previous job.
    */
   'job-submit': command({ level: 1, fields: job_submit_fields, apply: applyJobSubmit }),
-  /** Marks jobs that have not started as `waiting` for locks, or as `queued` again. The engine does not read it. */
+  /**
+   * Marks jobs that have not started as `waiting` for locks, or as `queued` again. The engine does not read
+   * it.
+   */
   'jobs-wait': command({
     level: 2,
     fields: { jobs: z.array(is.jobId).max(limits.pending_jobs), waiting: z.boolean() },
@@ -94,8 +97,8 @@ export const job_commands = {
     },
   }),
   /**
-   * A job that has not started ends at once. Otherwise the request is recorded, and the engine rolls the job back.
-   * Result: the job's status from now on.
+   * A job that has not started ends at once. Otherwise the request is recorded, and the engine rolls the job
+   * back. Result: the job's status from now on.
    */
   'job-cancel': command({
     level: 1,
@@ -139,7 +142,9 @@ export const job_commands = {
       putJob(draft, { ...job, ops });
     },
   }),
-  /** Makes a job wait at its next hold point, if it has one, for the reason `why`. With null, it continues. */
+  /**
+   * Makes a job wait at its next hold point, if it has one, for the reason `why`. With null, it continues.
+   */
   'job-hold': command({
     level: 1,
     fields: { job: is.jobId, why: z.nullable(is.text) },
@@ -150,8 +155,8 @@ export const job_commands = {
     },
   }),
   /**
-   * Ends the job and removes its steps. Opcodes that have not ended become `canceled` or `error`. Result: the status
-   * that its ops give the job.
+   * Ends the job and removes its steps. Opcodes that have not ended become `canceled` or `error`. Result: the
+   * status that its ops give the job.
    */
   'job-end': command({
     level: 1,
@@ -193,7 +198,10 @@ export const job_commands = {
   }),
 };
 
-/** Value: the new ids, in order; for a request id that was accepted before, the ids of then, and nothing changes. */
+/**
+ * Value: the new ids, in order; for a request id that was accepted before, the ids of then, and nothing
+ * changes.
+ */
 export function applyJobSubmit(
   draft: Draft,
   command: CommandWith<typeof job_submit_fields>,
@@ -326,7 +334,10 @@ function endJob(
   return ended.status;
 }
 
-/** Keeps the last finished jobs; one that a job still waiting depends on stays, so that its state can be asked. */
+/**
+ * Keeps the last finished jobs; one that a job still waiting depends on stays, so that its state can be
+ * asked.
+ */
 function dropOldestFinished(draft: Draft, ended: Job): void {
   if (draft.count('jobs') <= limits.finished_jobs) return;
   const open = draft.find('jobs', 'open');

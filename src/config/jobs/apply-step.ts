@@ -1,6 +1,6 @@
 /**
- * Steps of a running opcode: what was begun, and what came of it. A step's result and the changes of configuration
- * that belong to it are one command, so no leader ever sees the one without the other.
+ * Steps of a running opcode: what was begun, and what came of it. A step's result and the changes of
+ * configuration that belong to it are one command, so no leader ever sees the one without the other.
  */
 
 import * as z from 'zod';
@@ -47,10 +47,11 @@ export const step_commands = {
     },
   }),
   /**
-   * Records the step's result together with its changes: either all `commands` are applied and the step has its result,
-   * or nothing changes. A step that only changes the configuration or records a value begins and ends in one entry, and
-   * is then given in `begin`. An ended step may still become `undone`, and a repeated end changes nothing. Result: the
-   * results of `commands`. They are recorded in place of a null `result`, for a later leader to return.
+   * Records the step's result together with its changes: either all `commands` are applied and the step has
+   * its result, or nothing changes. A step that only changes the configuration or records a value begins and
+   * ends in one entry, and is then given in `begin`. An ended step may still become `undone`, and a repeated
+   * end changes nothing. Result: the results of `commands`. They are recorded in place of a null `result`,
+   * for a later leader to return.
    */
   'step-end': command({
     level: 1,
@@ -101,7 +102,10 @@ function stepToEnd(
   return present;
 }
 
-/** Not null: this very end was applied before; with the values that it answered then, as far as they were recorded. */
+/**
+ * Not null: this very end was applied before; with the values that it answered then, as far as they were
+ * recorded.
+ */
 function repeatedEnd(
   present: Step,
   command: CommandWith<typeof step_end_fields>,

@@ -1,8 +1,8 @@
 /**
  * Which jobs a rule of the queue is about: Ganeti's predicates, compiled once. Pure.
  *
- * A comparison holds only for what is there and of the same type; `!=` is the opposite of `==`. Regular expressions take
- * no more time than the text is long.
+ * A comparison holds only for what is there and of the same type; `!=` is the opposite of `==`. Regular
+ * expressions take no more time than the text is long.
  */
 import { RE2JS } from 're2js';
 import { refuse, shown } from '../store/refused.ts';
@@ -48,7 +48,8 @@ export interface CompiledFilter {
 }
 
 /**
- * @param most_size a larger filter is refused as soon as that is known. Entries of the log are checked without a limit.
+ * @param most_size a larger filter is refused as soon as that is known. Entries of the log are checked
+ * without a limit.
  * @throws Refused `invalid` for a predicate that means nothing
  */
 export function compileJobFilter(

@@ -29,7 +29,9 @@ export const newFilter = z
     uuid: is.id,
     /** The lowest is checked first. Ties go to the lower watermark, then to the lower uuid. */
     priority: z.int().min(0).max(1_000_000),
-    /** All must hold. Each names a subject (`jobid`, `opcode` or `reason`) and an expression (job-filter.ts). */
+    /**
+     * All must hold. Each names a subject (`jobid`, `opcode` or `reason`) and an expression (job-filter.ts).
+     */
     predicates: z.array(z.tuple([is.text, z.unknown()])).max(limits.filter_predicates),
     action: z.union([
       z.enum(['ACCEPT', 'PAUSE', 'REJECT', 'CONTINUE']),

@@ -1,6 +1,6 @@
 /**
- * A job that chooses a node shares the locks of all nodes. Its `job-start` entry names them in one text, because every
- * replica would otherwise decode, check and freeze an object for each node and job.
+ * A job that chooses a node shares the locks of all nodes. Its `job-start` entry names them in one text,
+ * because every replica would otherwise decode, check and freeze an object for each node and job.
  */
 import { type Kept, keep } from '../memoize.ts';
 import type { LockRequest } from '../model.ts';

@@ -1,4 +1,7 @@
-/** Ganeti's queue adds a line to the reasons of each opcode. All of it follows from the job, so it is not kept. */
+/**
+ * Ganeti's queue adds a line to the reasons of each opcode. All of it follows from the job, so it is not
+ * kept.
+ */
 
 export type ReasonTrail = readonly (readonly [source: string, reason: string, time_ns: number])[];
 
@@ -17,7 +20,10 @@ export function opcodeReasons(job: SubmittedJob): ReasonTrail {
   ]);
 }
 
-/** The source of the line that names the token by which a job came. No client of the remote API can choose sources. */
+/**
+ * The source of the line that names the token by which a job came. No client of the remote API can choose
+ * sources.
+ */
 export const token_source = 'skein:token';
 /** The same for a user of the cluster, and for a user of the users file. */
 export const user_source = 'skein:user';
@@ -31,8 +37,8 @@ export function hasLimitedSubmitter(reason: ReasonTrail): boolean {
 }
 
 /**
- * Who submitted a job, such as `user alice`, `token ci`, `file bob` or `local root`; empty if the cluster did. The first
- * such line counts, because the reasons that an opcode brings along come later.
+ * Who submitted a job, such as `user alice`, `token ci`, `file bob` or `local root`; empty if the cluster
+ * did. The first such line counts, because the reasons that an opcode brings along come later.
  */
 export function submitterOf(reason: ReasonTrail): string {
   const sources = [token_source, user_source, file_user_source, local_source];
@@ -56,7 +62,10 @@ export function recordedNames({
   return uuid && name ? { [uuid]: name } : {};
 }
 
-/** For display only. The check of rights has replaced the name that the user gave with a UUID, and this puts it back. */
+/**
+ * For display only. The check of rights has replaced the name that the user gave with a UUID, and this puts
+ * it back.
+ */
 export function withNames<T extends SubmittedJob & { readonly reason: ReasonTrail }>(job: T): T {
   const [[uuid, name] = []] = Object.entries(recordedNames(job));
   if (name === undefined) return job;

@@ -1,6 +1,7 @@
 /**
- * Parameters of opcodes that nobody is to read: in the log and in the state their values are sealed for the cluster's
- * nodes (src/node/base/secrets/cluster-key.ts), and whoever asks is shown `<redacted>`, as by Ganeti. Pure.
+ * Parameters of opcodes that nobody is to read: in the log and in the state their values are sealed for the
+ * cluster's nodes (src/node/base/secrets/cluster-key.ts), and whoever asks is shown `<redacted>`, as by
+ * Ganeti. Pure.
  */
 import { redacted } from '../../text/redact.ts';
 import type { Job, JobOp, OpInput, Params } from '../model.ts';
@@ -29,7 +30,10 @@ function changed(value: unknown, name: string, change: Change, own_key = ''): un
   );
 }
 
-/** An opcode with every such value replaced, those of the opcodes within it too. The same object where there is none. */
+/**
+ * An opcode with every such value replaced, those of the opcodes within it too. The same object where there
+ * is none.
+ */
 export function mapSecrets(op: OpInput, change: Change): OpInput {
   const found: Record<string, unknown> = {};
   for (const name of private_names) if (op[name] != null) found[name] = changed(op[name], name, change);

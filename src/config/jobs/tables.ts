@@ -20,7 +20,9 @@ export type OpLogLine = readonly [number, readonly [number, number], string, unk
 
 export interface JobOp {
   readonly input: OpInput;
-  /** The version of the opcode that started it, or 0 before it starts. Another version refuses to replay it. */
+  /**
+   * The version of the opcode that started it, or 0 before it starts. Another version refuses to replay it.
+   */
   readonly version: number;
   readonly status: OpStatus;
   readonly result: unknown;
@@ -58,13 +60,19 @@ export interface JobFilter extends Infer<typeof schemas.newFilter> {
   readonly watermark: number;
 }
 
-/** A recorded step of a running job, removed when the job ends. Its key is `JOB/OP/STEP`, padded so that keys sort. */
+/**
+ * A recorded step of a running job, removed when the job ends. Its key is `JOB/OP/STEP`, padded so that keys
+ * sort.
+ */
 export interface Step extends Infer<typeof schemas.newStep> {
   readonly status: 'open' | 'done' | 'failed' | 'node-lost' | 'undone';
   readonly result: unknown;
 }
 
-/** A request id that was accepted, so that a retry does not create its jobs twice. `limits.requests` of them are kept. */
+/**
+ * A request id that was accepted, so that a retry does not create its jobs twice. `limits.requests` of them
+ * are kept.
+ */
 export interface AcceptedRequest {
   readonly request_id: string;
   readonly jobs: readonly number[];

@@ -23,8 +23,9 @@ function adopt(draft: Draft, { key, expires }: TimedRecord, time: number): Lifet
 
 export const commands = {
   /**
-   * Raises these counts, and removes the records whose time is over. It also begins the missing lifetimes, and drops
-   * those whose record is gone. A count is a lower bound, so one that is late or repeated does no harm.
+   * Raises these counts, and removes the records whose time is over. It also begins the missing lifetimes,
+   * and drops those whose record is gone. A count is a lower bound, so one that is late or repeated does no
+   * harm.
    */
   'lifetimes-count': command({
     level: lifetimes_level,

@@ -1,6 +1,6 @@
 /**
- * Begins lifetimes, and judges credentials by them. The wall clock can only refuse a credential for as long as it shows
- * a time outside the lifetime. Only counted time ends one for good. Pure.
+ * Begins lifetimes, and judges credentials by them. The wall clock can only refuse a credential for as long
+ * as it shows a time outside the lifetime. Only counted time ends one for good. Pure.
  */
 import { limits } from '../limits.ts';
 import type { Draft } from '../store/draft.ts';
@@ -17,7 +17,10 @@ export const lifetimeKey = (kind: LifetimeKind, id: string): string => `${kind}/
 
 export const countsLifetimes = (draft: Draft): boolean => draft.cluster().feature_level >= lifetimes_level;
 
-/** `began` and `expires` must come from the same clock. Their difference is then right even if that clock is wrong. */
+/**
+ * `began` and `expires` must come from the same clock. Their difference is then right even if that clock is
+ * wrong.
+ */
 export function beginLifetime(draft: Draft, key: string, began: number, expires: number): void {
   if (!countsLifetimes(draft)) return;
   const lasts_s = Math.max(0, expires - began);
@@ -26,14 +29,16 @@ export function beginLifetime(draft: Draft, key: string, began: number, expires:
 
 export const isOver = ({ passed_s, lasts_s }: Lifetime): boolean => passed_s >= lasts_s;
 
-/** The count at which its record is removed. An API token stays even then, until an administrator removes it. */
+/**
+ * The count at which its record is removed. An API token stays even then, until an administrator removes it.
+ */
 export function keptFor({ key, lasts_s }: Lifetime): number {
   return key.startsWith(lifetimeKey('join-token', '')) ? lasts_s + limits.token_memory_s : lasts_s;
 }
 
 /**
- * `early` means that the clock shows a time before the credential was issued. One of the two clocks was wrong then, so
- * nobody can tell whether it has expired, and it is refused.
+ * `early` means that the clock shows a time before the credential was issued. One of the two clocks was wrong
+ * then, so nobody can tell whether it has expired, and it is refused.
  */
 export function validityOf(
   state: Lifetimes,

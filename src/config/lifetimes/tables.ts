@@ -15,11 +15,16 @@ export type LifetimeKind = 'api-token' | 'join-token' | 'session' | 'tag' | 'dis
 export interface Lifetime {
   /** `KIND/ID`. */
   readonly key: string;
-  /** The Raft index at which it began. It orders lifetimes, and tells one from an earlier one with the same key. */
+  /**
+   * The Raft index at which it began. It orders lifetimes, and tells one from an earlier one with the same
+   * key.
+   */
   readonly index: number;
   /** The wall clock at which it began. */
   readonly began: number;
   readonly lasts_s: number;
-  /** At least so much time has passed since it began. Only boot-time clocks add to it, never the wall clock. */
+  /**
+   * At least so much time has passed since it began. Only boot-time clocks add to it, never the wall clock.
+   */
   readonly passed_s: number;
 }

@@ -1,6 +1,7 @@
 /**
- * IP addresses as numbers, and sets of them as ranges. Pure. IPv4 addresses are where IPv6 has them (`::ffff:0:0/96`, RFC
- * 4291, section 2.5.5.2), so that one line of numbers holds both families, and a pool of any size costs the same.
+ * IP addresses as numbers, and sets of them as ranges. Pure. IPv4 addresses are where IPv6 has them
+ * (`::ffff:0:0/96`, RFC 4291, section 2.5.5.2), so that one line of numbers holds both families, and a pool
+ * of any size costs the same.
  */
 import { isIP, isIPv4 } from 'node:net';
 
@@ -132,5 +133,8 @@ export function countOf(ranges: readonly Range[]): bigint {
   return ranges.reduce((sum, { first, last }) => sum + last - first + 1n, 0n);
 }
 
-/** These ask for the next free address: `pool4` for IPv4, `pool6` for IPv6, `pool` for IPv4 if the network has it. */
+/**
+ * These ask for the next free address: `pool4` for IPv4, `pool6` for IPv6, `pool` for IPv4 if the network has
+ * it.
+ */
 export const address_wishes = ['pool', 'pool4', 'pool6'] as const;

@@ -1,7 +1,7 @@
 /**
- * Commands on networks, and what binds instances to them. The rules of this file: no address of a network is ever two
- * NICs', and whoever owns an instance reaches its networks. Addresses are given here, when the entry is applied: whichever
- * leader asked, and whatever it knew.
+ * Commands on networks, and what binds instances to them. The rules of this file: no address of a network is
+ * ever two NICs', and whoever owns an instance reaches its networks. Addresses are given here, when the entry
+ * is applied: whichever leader asked, and whatever it knew.
  */
 
 import * as z from 'zod';
@@ -60,7 +60,10 @@ export const network_commands = {
       return network.uuid;
     },
   }),
-  /** Replaces the fields named. The addresses in `release` are freed first, then those in `reserve` are reserved. */
+  /**
+   * Replaces the fields named. The addresses in `release` are freed first, then those in `reserve` are
+   * reserved.
+   */
   'network-set': command({
     level: 2,
     fields: {
@@ -76,7 +79,9 @@ export const network_commands = {
       }),
       reserve: schemas.ranges,
       release: schemas.ranges,
-      /** This is not the whole list, which could bring back a forward that was just removed with its address. */
+      /**
+       * This is not the whole list, which could bring back a forward that was just removed with its address.
+       */
       forwards: z.exactOptional(
         z.strictObject({ remove: z.array(is.name).max(256), add: schemas.service_fields.forwards }),
       ),
@@ -242,7 +247,9 @@ export function refuseUnreached(
   }
 }
 
-/** The instance's NICs as they go into the state: each with addresses that nobody else has, in one spelling. */
+/**
+ * The instance's NICs as they go into the state: each with addresses that nobody else has, in one spelling.
+ */
 export function withGivenAddresses(
   draft: Draft,
   instance: Pick<Instance, 'uuid' | 'name' | 'nics' | 'retired'>,

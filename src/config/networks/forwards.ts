@@ -1,4 +1,7 @@
-/** Port forwards from the master IP. A forward never leads to an address that the pool could give to another guest. */
+/**
+ * Port forwards from the master IP. A forward never leads to an address that the pool could give to another
+ * guest.
+ */
 
 import { drbd_ports } from '../disks/drbd.ts';
 import type { Instance, Network } from '../model.ts';

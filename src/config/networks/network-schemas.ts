@@ -56,7 +56,9 @@ export const overlay_mode = 'overlay';
 
 export const gateway_keys = ['gateway', 'gateway6'] as const;
 export type GatewayKey = (typeof gateway_keys)[number];
-/** The gateways of a private network that guests do not get as their default route. It needs feature level 5. */
+/**
+ * The gateways of a private network that guests do not get as their default route. It needs feature level 5.
+ */
 export const no_route = z.exactOptional(z.array(z.enum(gateway_keys)).max(gateway_keys.length));
 
 export const ranges = z.array(is.name).max(limits.reserved_ranges);
@@ -66,6 +68,9 @@ export const newNetwork = z.strictObject({
   ...network_fields,
   ...is.optional(service_fields),
   no_route,
-  /** Addresses of either family that instances may not get: `FIRST` or `FIRST-LAST`, sorted, and never adjacent. */
+  /**
+   * Addresses of either family that instances may not get: `FIRST` or `FIRST-LAST`, sorted, and never
+   * adjacent.
+   */
   reserved: ranges,
 });

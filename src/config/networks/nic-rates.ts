@@ -1,4 +1,6 @@
-/** The NIC parameters that limit a guest's traffic. They have no stored defaults, and need feature level 3. */
+/**
+ * The NIC parameters that limit a guest's traffic. They have no stored defaults, and need feature level 3.
+ */
 
 export const rate_names = ['rate_in', 'rate_out'] as const;
 

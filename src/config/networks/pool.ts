@@ -1,6 +1,6 @@
 /**
- * Which addresses of a network may be given to an instance. Pure: from the network and the NICs that are in it, and from
- * nothing that is kept beside them.
+ * Which addresses of a network may be given to an instance. Pure: from the network and the NICs that are in
+ * it, and from nothing that is kept beside them.
  */
 
 import type { Instance, Network, Nic } from '../model.ts';
@@ -37,7 +37,10 @@ export function isInNetwork(network: Prefixes, range: Range): boolean {
   return prefixesOf(network).some((prefix) => contains(prefix, range));
 }
 
-/** Of IPv4: the network's own address and its broadcast; of IPv6: the routers' (RFC 4291, section 2.6.1). Links of two hosts have none. */
+/**
+ * Of IPv4: the network's own address and its broadcast; of IPv6: the routers' (RFC 4291, section 2.6.1).
+ * Links of two hosts have none.
+ */
 function ownAddresses(prefix: Range): readonly Range[] {
   const { first, last } = prefix;
   if (last - first < 2n) return [];
@@ -69,7 +72,9 @@ export function addressesOf(nic: Pick<Nic, 'ip' | 'more_ips'>): readonly string[
   return [...(nic.ip === null ? [] : [nic.ip]), ...(nic.more_ips ?? [])];
 }
 
-/** The NICs whose addresses an instance holds: its own, and those that its guest uses until its next start. */
+/**
+ * The NICs whose addresses an instance holds: its own, and those that its guest uses until its next start.
+ */
 export function heldNics({ nics, retired }: Pick<Instance, 'nics' | 'retired'>): readonly Nic[] {
   return retired === undefined ? nics : [...nics, ...retired.nics];
 }

@@ -13,7 +13,9 @@ import { prefixesOf } from './pool.ts';
 const max_vni = 0xff_ffff;
 /** An IPv6 header is this much longer than an IPv4 header. */
 const ipv6_extra_bytes = 20;
-/** Loopback, link-local and multicast addresses cannot be routed, and the hosts' services use some of them. */
+/**
+ * Loopback, link-local and multicast addresses cannot be routed, and the hosts' services use some of them.
+ */
 const special_prefixes = [
   '0.0.0.0/8',
   '127.0.0.0/8',
@@ -57,7 +59,10 @@ function firstAddress(prefix: string | null): string | null {
   return range && addressText(range.first + 1n);
 }
 
-/** Returns the network with its service fields as they are stored. A private network always has gateways and an MTU. */
+/**
+ * Returns the network with its service fields as they are stored. A private network always has gateways and
+ * an MTU.
+ */
 export function withStoredServices(draft: Draft, given: Network): Network {
   const spelled = {
     ...given,

@@ -1,4 +1,7 @@
-/** Decides which of a guest's networks give it a default route and a name server. DHCP, cloud-init and skein-debian follow it. Pure. */
+/**
+ * Decides which of a guest's networks give it a default route and a name server. DHCP, cloud-init and
+ * skein-debian follow it. Pure.
+ */
 import type { StateView } from '../api.ts';
 import type { Network, Nic } from '../model.ts';
 import { contains, parseRange } from './addresses.ts';

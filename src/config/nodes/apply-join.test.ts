@@ -80,7 +80,8 @@ describe('a host that asks again in the life in which it was let in', () => {
   });
 
   it('is not put out again by what it asked for before, with a token that it gave up', () => {
-    // Its agent asked with t5, was not answered, and was let in with t6; it is a member when the first entry comes.
+    // Its agent asked with t5, was not answered, and was let in with t6; it is a member when the first entry
+    // comes.
     const state = stateWith(...three_nodes, tokenAdd('t5'), tokenAdd('t6'), again('t6', 'life-1'));
     refuses(state, again('t5', 'life-1', { uuid: 'late' }), 'in-use', /not known to be down/);
   });

@@ -1,16 +1,17 @@
 /**
- * How a host becomes a node: with a token, which is consumed by the same entry; and how a host that is a node already,
- * by its PeerId, is let in anew.
+ * How a host becomes a node: with a token, which is consumed by the same entry; and how a host that is a node
+ * already, by its PeerId, is let in anew.
  *
- * Whoever asks again has begun nothing yet (its answer was lost, its disk was full), or it lost what it kept, and may
- * have voted. Only the `life` tells: an agent names the same one until it begins as a member. For the same token and
- * life the answer is that of before; everybody else becomes a new node in place of the former one, with another uuid and
- * another member number, so that no vote, lease, boot or step of the former says anything of it. It is what `node-remove`
- * and a join would make, in one entry; the Raft group lets the former number go as that of any node that is gone.
+ * Whoever asks again has begun nothing yet (its answer was lost, its disk was full), or it lost what it kept,
+ * and may have voted. Only the `life` tells: an agent names the same one until it begins as a member. For the
+ * same token and life the answer is that of before; everybody else becomes a new node in place of the former
+ * one, with another uuid and another member number, so that no vote, lease, boot or step of the former says
+ * anything of it. It is what `node-remove` and a join would make, in one entry; the Raft group lets the
+ * former number go as that of any node that is gone.
  *
- * It must never give a number to a host that may have spoken under it, nor the place of a node that owns an instance, is
- * being worked on, or is not proven lost: a second host with its key may be about, or its host may be in already and this
- * entry be a late one, of an asking that it gave up.
+ * It must never give a number to a host that may have spoken under it, nor the place of a node that owns an
+ * instance, is being worked on, or is not proven lost: a second host with its key may be about, or its host
+ * may be in already and this entry be a late one, of an asking that it gave up.
  *
  * Only a token that names a node gives away a place with instances (apply-reinstall.ts).
  */
@@ -50,21 +51,27 @@ const node_join_fields = {
   addresses: schemas.addresses,
   primary_ip: is.ip,
   boot: is.count,
-  /** Identifies the run of the joining agent, which started as a non-member. Absent in entries of early versions. */
+  /**
+   * Identifies the run of the joining agent, which started as a non-member. Absent in entries of early
+   * versions.
+   */
   life: z.exactOptional(is.id),
   machine: z.exactOptional(schemas.machine),
 };
 
 export const join_commands = {
   /**
-   * Consumes the token if it is unused, has not expired by `time`, and matches `secret_hash`. If the same peer has
-   * used it before, in the same `life`, the result is the same member again. A host whose peer id already belongs to a
-   * node replaces that node. Result: `NodeJoined`.
+   * Consumes the token if it is unused, has not expired by `time`, and matches `secret_hash`. If the same
+   * peer has used it before, in the same `life`, the result is the same member again. A host whose peer id
+   * already belongs to a node replaces that node. Result: `NodeJoined`.
    */
   'node-join': command({ level: 1, fields: node_join_fields, apply: applyNodeJoin }),
 };
 
-/** Uses up a join token. The token stays, bound to the peer that used it: this peer may ask again, and no other. */
+/**
+ * Uses up a join token. The token stays, bound to the peer that used it: this peer may ask again, and no
+ * other.
+ */
 function applyNodeJoin(draft: Draft, asked: NodeJoin): NodeJoined {
   const { feature_level } = draft.cluster();
   if (asked.machine) checkLevel('the machine of a node', feature_level);
@@ -236,7 +243,10 @@ function refuseIfItHasInstances(draft: Draft, node: Node): void {
     );
 }
 
-/** The host that asks has this node's key. Whether it is this node's host, and alone with that key, is for the log to say. */
+/**
+ * The host that asks has this node's key. Whether it is this node's host, and alone with that key, is for the
+ * log to say.
+ */
 function refuseUnlessGone(draft: Draft, node: Node, command: NodeJoin): void {
   const no = (why: string): never => refuse('in-use', `node ${node.name} ${why}`);
   // A job waits for a node that was not seen since a recovery until it is, or is said to be off.

@@ -1,6 +1,6 @@
 /**
- * Commands on nodes: what they are allowed, how they go (how they come: apply-join.ts). Nothing here judges whether a node is alive;
- * that is decided by the leader and arrives as a command.
+ * Commands on nodes: what they are allowed, how they go (how they come: apply-join.ts). Nothing here judges
+ * whether a node is alive; that is decided by the leader and arrives as a command.
  */
 
 import * as z from 'zod';
@@ -29,8 +29,8 @@ const roles = ['offline', 'drained', 'master_candidate'] as const;
 
 export const node_commands = {
   /**
-   * offline, drained and master candidate exclude one another: setting one clears the others. A node that is brought
-   * back becomes a candidate again if the pool is short.
+   * offline, drained and master candidate exclude one another: setting one clears the others. A node that is
+   * brought back becomes a candidate again if the pool is short.
    */
   'node-set': command({
     level: 1,
@@ -138,9 +138,10 @@ export const node_commands = {
     },
   }),
   /**
-   * Records a higher boot number, seen in a lease renewal. The node then counts as powered, and a fence confirmation of
-   * the earlier boot ends, as does a planned shutdown. A lower or equal number changes nothing, except that the
-   * machine of the present boot is recorded if it is not known yet. Result: the boot number in force.
+   * Records a higher boot number, seen in a lease renewal. The node then counts as powered, and a fence
+   * confirmation of the earlier boot ends, as does a planned shutdown. A lower or equal number changes
+   * nothing, except that the machine of the present boot is recorded if it is not known yet. Result: the boot
+   * number in force.
    */
   'node-boot': command({
     level: 1,
@@ -173,8 +174,9 @@ export const node_commands = {
     },
   }),
   /**
-   * Gives the node a new member number if its present one is `if_member`, because its replica has lost its vote and
-   * must rejoin. The old number is never reused, so its messages no longer count. Result: the new number.
+   * Gives the node a new member number if its present one is `if_member`, because its replica has lost its
+   * vote and must rejoin. The old number is never reused, so its messages no longer count. Result: the new
+   * number.
    */
   'node-renew': command({
     level: 1,
@@ -223,8 +225,8 @@ export const node_commands = {
     },
   }),
   /**
-   * `begun`: the leader is about to power off an unreachable node, and `text` says why; refused if that was already
-   * tried in this boot, unless it failed. `done` and `failed` record the outcome of that attempt.
+   * `begun`: the leader is about to power off an unreachable node, and `text` says why; refused if that was
+   * already tried in this boot, unless it failed. `done` and `failed` record the outcome of that attempt.
    */
   'node-power-off': command({
     level: 1,
@@ -247,7 +249,10 @@ export const node_commands = {
       draft.put('nodes', node.uuid, touched({ ...node, power_off }, time));
     },
   }),
-  /** Marks the node as degraded for the reason `text`, or as healthy if that is ''. A new reason keeps `since`. */
+  /**
+   * Marks the node as degraded for the reason `text`, or as healthy if that is ''. A new reason keeps
+   * `since`.
+   */
   'node-ailing': command({
     level: 1,
     fields: { uuid: is.id, text: is.text, clock_off: z.exactOptional(z.number()) },
@@ -260,7 +265,10 @@ export const node_commands = {
       draft.put('nodes', uuid, touched(after, time));
     },
   }),
-  /** A note that was overtaken, or comes twice, is dropped. Nobody has modified the node: its serial number stays. */
+  /**
+   * A note that was overtaken, or comes twice, is dropped. Nobody has modified the node: its serial number
+   * stays.
+   */
   'nodes-noted': command({
     level: 2,
     fields: { notes: z.array(schemas.nodeNote) },
@@ -279,9 +287,9 @@ export const node_commands = {
     },
   }),
   /**
-   * An operator confirms that a node is powered off. With `vouch`, the confirmation is for that boot of the node.
-   * Without it, it comes from `cluster recover --off` and is for a node that has not been seen in this generation. A
-   * later confirmation replaces an earlier one.
+   * An operator confirms that a node is powered off. With `vouch`, the confirmation is for that boot of the
+   * node. Without it, it comes from `cluster recover --off` and is for a node that has not been seen in this
+   * generation. A later confirmation replaces an earlier one.
    */
   'node-word': command({
     level: 1,
@@ -300,7 +308,10 @@ export const node_commands = {
       draft.put('nodes', uuid, touched({ ...node, word: { ...vouch, time } }, time));
     },
   }),
-  /** Drops a fence confirmation, because the node sent a heartbeat in that boot. Does nothing if there is none. */
+  /**
+   * Drops a fence confirmation, because the node sent a heartbeat in that boot. Does nothing if there is
+   * none.
+   */
   'node-word-drop': command({
     level: 1,
     fields: { uuid: is.id, boot: is.count },
@@ -319,7 +330,9 @@ export const node_commands = {
       draft.put('nodes', uuid, touched(hooks.length === 0 ? node : { ...node, hooks }, time));
     },
   }),
-  /** Records the CPU models that the node can run. Nobody has modified the node, so its serial number stays. */
+  /**
+   * Records the CPU models that the node can run. Nobody has modified the node, so its serial number stays.
+   */
   'node-cpus': command({
     level: 3,
     fields: { uuid: is.id, cpu_support: z.array(schemas.cpuSupport).max(2) },

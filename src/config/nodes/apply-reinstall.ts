@@ -1,7 +1,7 @@
 /**
- * A reinstalled host takes the place of a node that is confirmed to be off (docs/internals/consensus.md). It is a new
- * node, with its own UUID, member number and key, so no vote, lease or epoch of the former node is valid for it. It
- * inherits the former node's instances, replicas, snapshots and backup targets.
+ * A reinstalled host takes the place of a node that is confirmed to be off (docs/internals/consensus.md). It
+ * is a new node, with its own UUID, member number and key, so no vote, lease or epoch of the former node is
+ * valid for it. It inherits the former node's instances, replicas, snapshots and backup targets.
  */
 
 import { endDoubts, promoteMirrors } from '../disks/apply-mirror.ts';
@@ -11,7 +11,10 @@ import type { Disk, DiskMirror, Instance, Node, TableName } from '../model.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 
-/** No keeper has this boot number. Whatever was owned in it needs a new epoch before it starts, as after a reboot. */
+/**
+ * No keeper has this boot number. Whatever was owned in it needs a new epoch before it starts, as after a
+ * reboot.
+ */
 const earlier_boot = 0;
 
 const isUsable = ({ offline, health }: Node): boolean =>
@@ -25,7 +28,10 @@ export function needConfirmedOff(node: Node): void {
     );
 }
 
-/** The usable nodes that have a replica in sync of a disk that `node` has in sync too. Their replicas are preferred to its own. */
+/**
+ * The usable nodes that have a replica in sync of a disk that `node` has in sync too. Their replicas are
+ * preferred to its own.
+ */
 export function replicaPartners(state: Pick<Draft, 'get' | 'find'>, node: Node): readonly Node[] {
   const sets = state.find('disks', `copy ${node.uuid}`).map(({ mirror }) => mirror?.in_sync ?? []);
   const uuids = new Set(sets.filter((set) => set.includes(node.uuid)).flat());
@@ -43,8 +49,8 @@ export function inheritPlace(draft: Draft, former: Node, heir: string, time: num
 }
 
 /**
- * Nobody knows whether the host's disks have survived. A start there would mark the secondary replica out of sync before
- * it finds that out, so a secondary that has everything becomes the primary.
+ * Nobody knows whether the host's disks have survived. A start there would mark the secondary replica out of
+ * sync before it finds that out, so a secondary that has everything becomes the primary.
  */
 function handToSecondary(draft: Draft, instance: Instance, former: Node, time: number): void {
   const in_sync = nodesInSync(instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []));
@@ -62,8 +68,8 @@ function handToSecondary(draft: Draft, instance: Instance, former: Node, time: n
 }
 
 /**
- * A secondary replica on the host is resynced, unless it may be the last good one. Either way the disk gets a new epoch,
- * because the host has forgotten what it promised under the old one.
+ * A secondary replica on the host is resynced, unless it may be the last good one. Either way the disk gets a
+ * new epoch, because the host has forgotten what it promised under the old one.
  */
 function distrustReplica(draft: Draft, disk: Disk, former: Node, time: number): void {
   const { even: _unknown, ...known } = disk.mirror!;

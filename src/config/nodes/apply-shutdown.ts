@@ -1,6 +1,6 @@
 /**
- * Commands that record the planned shutdown of a host, and its end (docs/internals/shutdown.md). A shutdown belongs to
- * one boot of the host, so a command that arrives after a reboot is refused.
+ * Commands that record the planned shutdown of a host, and its end (docs/internals/shutdown.md). A shutdown
+ * belongs to one boot of the host, so a command that arrives after a reboot is refused.
  */
 
 import * as z from 'zod';
@@ -23,7 +23,10 @@ function shuttingDown(draft: Draft, uuid: string, boot: number): Node {
   return { ...node, returns: node.returns ?? (node.drained ? 'drained' : 'undrained') };
 }
 
-/** Gives the node back the role that it had before its shutdown. Its guests are protected again from this entry on. */
+/**
+ * Gives the node back the role that it had before its shutdown. Its guests are protected again from this
+ * entry on.
+ */
 export function endShutdown(draft: Draft, before: Node, time: number): Node {
   const { returns, shutdown: _over, ...rest } = before;
   const stopped = draft
@@ -39,7 +42,8 @@ export function endShutdown(draft: Draft, before: Node, time: number): Node {
     node = { ...node, drained: false, master_candidate: node.master_candidate || is_promoted };
     if (draft.find('instances', `home ${node.uuid}`).length > 0) node = { ...node, awaits_instances: true };
   }
-  // A planned absence is no reason to doubt the host, and as `returning` it would be no target for a failover.
+  // A planned absence is no reason to doubt the host, and as `returning` it would be no target for a
+  // failover.
   if (returns === undefined || node.health === 'member') return node;
   const text = 'it is back after a planned shutdown';
   recordHealth(draft, node, { time, kind: 'member', text }, null);
@@ -55,8 +59,8 @@ export function hasShutdownState(draft: Draft): boolean {
 
 export const shutdown_commands = {
   /**
-   * The host begins to shut down, and takes no more instances. It is drained unless it is the last master candidate,
-   * which only the order of the entries can decide when several hosts shut down together.
+   * The host begins to shut down, and takes no more instances. It is drained unless it is the last master
+   * candidate, which only the order of the entries can decide when several hosts shut down together.
    */
   'node-going-down': command({
     level: 5,
@@ -80,8 +84,8 @@ export const shutdown_commands = {
     },
   }),
   /**
-   * The host is about to switch off. If that ends the quorum, the nodes in `disarm` are disarmed, so that their guests
-   * keep running without a lease. `id` must never have been used before.
+   * The host is about to switch off. If that ends the quorum, the nodes in `disarm` are disarmed, so that
+   * their guests keep running without a lease. `id` must never have been used before.
    */
   'node-leaving': command({
     level: 5,
@@ -97,7 +101,10 @@ export const shutdown_commands = {
           draft.put('nodes', node.uuid, touched({ ...node, disarmed: shutdown_disarm }, time));
     },
   }),
-  /** Enough voters are staying, so the hosts may arm again. Does nothing if another voter has left in the meantime. */
+  /**
+   * Enough voters are staying, so the hosts may arm again. Does nothing if another voter has left in the
+   * meantime.
+   */
   'shutdown-rearm': command({
     level: 5,
     fields: { quorum },

@@ -1,4 +1,7 @@
-/** The node parameters of automatic ballooning. They are absent unless set, so that older feature levels never see them. */
+/**
+ * The node parameters of automatic ballooning. They are absent unless set, so that older feature levels never
+ * see them.
+ */
 import type { Params } from '../model.ts';
 
 export const default_balloon_params = {

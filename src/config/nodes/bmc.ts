@@ -15,8 +15,8 @@ export function bmcUrl(bmc: Address): string {
 }
 
 /**
- * Whether both switch the same machine. A BMC answers IPMI and Redfish on their usual ports. Other ports are how one
- * address serves several machines, and so are the systems of one Redfish service.
+ * Whether both switch the same machine. A BMC answers IPMI and Redfish on their usual ports. Other ports are
+ * how one address serves several machines, and so are the systems of one Redfish service.
  */
 export function isSameBmc(a: Omit<Bmc, 'password'>, b: Omit<Bmc, 'password'>): boolean {
   if ((a.ip !== b.ip && a.host !== b.host) || ownPort(a) !== ownPort(b)) return false;

@@ -1,13 +1,16 @@
 /**
- * Tells a reboot of a node's host from a copy of its disks that runs on another machine (docs/internals/fencing.md,
- * "Reboots and copies"). Pure.
+ * Tells a reboot of a node's host from a copy of its disks that runs on another machine
+ * (docs/internals/fencing.md, "Reboots and copies"). Pure.
  */
 import type { Machine, Node } from './tables.ts';
 
 /** `unproven`: it is another boot, and at least one of the two machines has no identity. */
 export type MachineMatch = 'same-boot' | 'same-machine' | 'unproven' | 'other-machine';
 
-/** @param nodes All nodes. An identity that another node has too is a placeholder of the manufacturer, and proves nothing. */
+/**
+ * @param nodes All nodes. An identity that another node has too is a placeholder of the manufacturer, and
+ * proves nothing.
+ */
 export function matchMachines(
   nodes: () => Iterable<Pick<Node, 'uuid' | 'machine'>>,
   node_uuid: string,

@@ -51,7 +51,10 @@ export function whyUnfitAddress(
   return holder === undefined ? null : no(`node ${holder.name} has it`);
 }
 
-/** The multiaddr of the node's agent on the secondary network, with the port of its mesh. Undefined if it has one network. */
+/**
+ * The multiaddr of the node's agent on the secondary network, with the port of its mesh. Undefined if it has
+ * one network.
+ */
 export function secondaryAddress({ primary_ip, secondary_ip, addresses }: NodeAddresses): string | undefined {
   const port = /^\/ip[46]\/[^/]+\/tcp\/(\d+)$/.exec(addresses[0] ?? '')?.[1];
   if (port === undefined || secondary_ip === '' || isSameIp(primary_ip, secondary_ip)) return undefined;
@@ -70,7 +73,9 @@ export function listensAt(listen: readonly string[], address: string): boolean {
   });
 }
 
-/** The IP addresses that a host must have. Behind NAT, the mesh's address takes the place of the primary IP. */
+/**
+ * The IP addresses that a host must have. Behind NAT, the mesh's address takes the place of the primary IP.
+ */
 export function neededIps({ primary_ip, secondary_ip, addresses }: NodeAddresses): readonly string[] {
   const secondary = isSameIp(primary_ip, secondary_ip) ? [] : [secondary_ip];
   return [...new Set([...addresses.map(ipOfMultiaddr), ...secondary])];

@@ -58,7 +58,10 @@ const plainWord = (pattern: RegExp, expected: string) =>
 export const bmc = z.strictObject({
   protocol: z.enum(['ipmi', 'redfish']),
   host: plainWord(/^[0-9a-z:][0-9a-z.:-]*$/, 'a host name or an IP address'),
-  /** What `host` stood for when it was set. A failover must not depend on DNS, or follow it to another machine. */
+  /**
+   * What `host` stood for when it was set. A failover must not depend on DNS, or follow it to another
+   * machine.
+   */
   ip: is.ip,
   port: z.int().min(1).max(65_535),
   user: plainWord(/^[!#-~]([ -~]*[!#-~])?$/, 'printable ASCII characters'),
@@ -79,7 +82,10 @@ export const machine = z.strictObject({
   boot_id: z.string().min(1).max(128),
 });
 
-/** A successful test: the watchdog was no longer fed, and the host ran for `lived_ms` and came back in a later boot. */
+/**
+ * A successful test: the watchdog was no longer fed, and the host ran for `lived_ms` and came back in a later
+ * boot.
+ */
 export const watchdogTest = z.strictObject({
   identity: is.text,
   timeout_ms: is.count,
@@ -104,8 +110,8 @@ export const watchdog = z.strictObject({
 export const returns = z.enum(['drained', 'undrained']);
 
 /**
- * A manual fence confirmation: the host is off and will not come back with its guests. It is valid for this boot
- * only.
+ * A manual fence confirmation: the host is off and will not come back with its guests. It is valid for this
+ * boot only.
  */
 export const word = z.strictObject({
   boot: is.count,
@@ -119,7 +125,8 @@ export const word = z.strictObject({
 export const nodeCondition = z.enum(['suspect', 'repaired', 'heard']);
 
 /**
- * A leader's remark on a node, besides its health; `heard` ends the other two conditions. No decision depends on it.
+ * A leader's remark on a node, besides its health; `heard` ends the other two conditions. No decision depends
+ * on it.
  */
 export const nodeNote = z.strictObject({ uuid: is.id, condition: nodeCondition, reason: is.text });
 
@@ -150,7 +157,10 @@ export const node = z.strictObject({
   vm_capable: z.boolean(),
   ndparams: is.params,
   ...is.static_state,
-  /** The power state after the last out-of-band command, as Ganeti records it; it proves nothing. Absent means true. */
+  /**
+   * The power state after the last out-of-band command, as Ganeti records it; it proves nothing. Absent means
+   * true.
+   */
   powered: z.exactOptional(z.boolean()),
   /** The last time that a leader powered it off automatically. */
   power_off: z.exactOptional(
@@ -160,8 +170,8 @@ export const node = z.strictObject({
       /** Attempts in this boot. */
       tries: is.ordinal,
       /**
-       * `begun`: no outcome has been recorded. `done`: the script succeeded; only the power status proves that the
-       * host is off.
+       * `begun`: no outcome has been recorded. `done`: the script succeeded; only the power status proves
+       * that the host is off.
        */
       state: powerOffState,
       reason: is.text,
@@ -172,19 +182,28 @@ export const node = z.strictObject({
   /** The fence confirmation for this boot, if there is one. */
   word: z.exactOptional(word),
   /**
-   * Set during an orderly shutdown of the host: the state in which the node comes back. Until then it takes no
-   * instances.
+   * Set during an orderly shutdown of the host: the state in which the node comes back. Until then it takes
+   * no instances.
    */
   returns: z.exactOptional(returns),
-  /** Only together with `returns`. `stopping`: it shuts down its guests. `leaving`: it may be switched off now. */
+  /**
+   * Only together with `returns`. `stopping`: it shuts down its guests. `leaving`: it may be switched off
+   * now.
+   */
   shutdown: z.exactOptional(z.enum(['stopping', 'leaving'])),
   /** It is back after a planned shutdown, and its instances are to be moved back once it has been stable. */
   awaits_instances: z.exactOptional(z.literal(true)),
-  /** Its last return from a planned shutdown. The next start of each of these instances is no cause for an alert. */
+  /**
+   * Its last return from a planned shutdown. The next start of each of these instances is no cause for an
+   * alert.
+   */
   planned_restart: z.exactOptional(
     z.strictObject({ time: is.time, first_job: is.count, instances: z.array(is.id) }),
   ),
-  /** Set while the node is degraded: the host reports a fault, or the leader has found its clock rate to be wrong. */
+  /**
+   * Set while the node is degraded: the host reports a fault, or the leader has found its clock rate to be
+   * wrong.
+   */
   ailing: z.exactOptional(
     z.strictObject({
       since: is.time,
@@ -211,13 +230,13 @@ export const node = z.strictObject({
   cpu_support: z.exactOptional(z.array(cpuSupport).max(2)),
   watchdog: z.exactOptional(watchdog),
   /**
-   * The disarming after which its keeper has not yet reported to be armed again. Until it does, missing heartbeats
-   * prove nothing.
+   * The disarming after which its keeper has not yet reported to be armed again. Until it does, missing
+   * heartbeats prove nothing.
    */
   disarmed: z.exactOptional(is.id),
   /**
-   * The private half of the cluster's `secrets_key`, encrypted with this node's key. Absent until the node is given
-   * it.
+   * The private half of the cluster's `secrets_key`, encrypted with this node's key. Absent until the node is
+   * given it.
    */
   secrets_key: z.exactOptional(is.text),
   /** The highest boot number that it was seen with. Ownership of an instance is valid for one boot. */

@@ -32,7 +32,10 @@ export function switchParamsProblem({ ovs_name = 'default', ovs_link = '' }: Par
   return null;
 }
 
-/** null if the node is to have none. Release 0.1.0 stored names without a check, and invalid ones count as none. */
+/**
+ * null if the node is to have none. Release 0.1.0 stored names without a check, and invalid ones count as
+ * none.
+ */
 export function switchOf(
   cluster: Pick<Cluster, 'ndparams' | 'feature_level'>,
   group: Pick<NodeGroup, 'ndparams'>,

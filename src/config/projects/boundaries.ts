@@ -1,6 +1,6 @@
 /**
- * Keeps projects apart, whoever makes a change. Only what a change introduces is judged, so an instance that has something
- * which its project may no longer use can still be modified, failed over and removed.
+ * Keeps projects apart, whoever makes a change. Only what a change introduces is judged, so an instance that
+ * has something which its project may no longer use can still be modified, failed over and removed.
  */
 
 import { ownGroups } from '../firewall/nic-filter.ts';

@@ -90,7 +90,10 @@ export const commands = {
   }),
   'running-size-release': running_size_release,
   'instance-project': instance_project,
-  /** Reserves what `commands` will need of a quota, until the op commits them or ends. It is refused if they would be. */
+  /**
+   * Reserves what `commands` will need of a quota, until the op commits them or ends. It is refused if they
+   * would be.
+   */
   'quota-hold': command({
     level: 4,
     fields: { ...opAt, commands: is.innerCommands },

@@ -6,7 +6,10 @@ import type { Transition } from './changes.ts';
 import { checkQuotas } from './quota.ts';
 import { dropRemovedReferences } from './references.ts';
 
-/** It restores what a lost cluster had, or records disks that are converted, repaired or measured, which storage may have rounded up. */
+/**
+ * It restores what a lost cluster had, or records disks that are converted, repaired or measured, which
+ * storage may have rounded up.
+ */
 function isExempt(command: Command): boolean {
   if (command.type === 'batch' || command.type === 'step-end') return command.commands.some(isExempt);
   if (command.type === 'instance-add') return command.beyond_quota === true;
@@ -23,7 +26,10 @@ export function enforceProjects(change: Transition, command: Command): void {
   if (has_projects && !isExempt(command)) checkQuotas(change, step);
 }
 
-/** Steps of different jobs may share a batch. Each is judged alone, so that none gets another's hold or exemption. */
+/**
+ * Steps of different jobs may share a batch. Each is judged alone, so that none gets another's hold or
+ * exemption.
+ */
 export function hasSeparateParts(command: Command): boolean {
   return (
     command.type === 'batch' && command.commands.some(({ type }) => type === 'step-end' || type === 'batch')

@@ -1,6 +1,6 @@
 /**
- * A rule with `group:NAME` trusts everyone who can join that group. A shared security group is therefore either open to
- * the instances of projects or named in rules, but never both.
+ * A rule with `group:NAME` trusts everyone who can join that group. A shared security group is therefore
+ * either open to the instances of projects or named in rules, but never both.
  */
 
 import { groupsNaming } from '../firewall/group-rules.ts';

@@ -1,4 +1,6 @@
-/** Moves an instance between projects. Its disks and snapshots follow it, and enforce.ts checks that it fits. */
+/**
+ * Moves an instance between projects. Its disks and snapshots follow it, and enforce.ts checks that it fits.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';

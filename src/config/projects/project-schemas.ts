@@ -39,7 +39,10 @@ export const grant = z.strictObject({
 });
 
 export const project = z.strictObject({
-  /** Jobs, backups and audit records outlive a project. They use this, so a later project of that name cannot read them. */
+  /**
+   * Jobs, backups and audit records outlive a project. They use this, so a later project of that name cannot
+   * read them.
+   */
   uuid: is.id,
   name: projectName,
   description: is.text,

@@ -1,4 +1,7 @@
-/** Refuses a change that raises a project's usage above a limit. A project's total is only computed if its usage rises. */
+/**
+ * Refuses a change that raises a project's usage above a limit. A project's total is only computed if its
+ * usage rises.
+ */
 
 import { isActive } from '../jobs/job-status.ts';
 import { jobKey } from '../keys.ts';
@@ -34,7 +37,10 @@ function touchedInstances(change: Transition): ReadonlySet<string> {
   return uuids;
 }
 
-/** A standby follows its original, which the quota of the other site limits. It still counts against other changes. */
+/**
+ * A standby follows its original, which the quota of the other site limits. It still counts against other
+ * changes.
+ */
 function followsOriginal({ after }: Transition, uuid: string): boolean {
   return (
     isStandby(after, uuid) && levelHas(after.cluster().feature_level, 'a standby or a restore beyond a quota')
@@ -129,7 +135,10 @@ export function checkQuotas(change: Transition, by: OpAt | null): void {
   }
 }
 
-/** Reserves in `draft` what a change will need, or refuses. `trial` is a copy of the draft that has the change. */
+/**
+ * Reserves in `draft` what a change will need, or refuses. `trial` is a copy of the draft that has the
+ * change.
+ */
 export function holdQuota(draft: Draft, trial: Draft, by: OpAt): void {
   for (const [project, amount] of rises({ before: draft, after: trial })) {
     refuseExcess(draft, project, amount, undefined);

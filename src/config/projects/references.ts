@@ -1,4 +1,7 @@
-/** Takes removed networks, node groups and backup targets out of projects, so that no later one of that name is allowed. */
+/**
+ * Takes removed networks, node groups and backup targets out of projects, so that no later one of that name
+ * is allowed.
+ */
 
 import { touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';

@@ -1,4 +1,7 @@
-/** A running guest may keep its vCPUs and memory when they are lowered, so they count toward its quota until it stops. */
+/**
+ * A running guest may keep its vCPUs and memory when they are lowered, so they count toward its quota until
+ * it stops.
+ */
 
 import * as is from '../field-schemas.ts';
 import type { Cluster, Instance } from '../model.ts';

@@ -25,7 +25,9 @@ export function projectOfDisk(state: Pick<UsageView, 'get'>, disk: Disk): string
 export const imageMib = ({ file_bytes }: Pick<Image, 'file_bytes'>): number =>
   Math.ceil(file_bytes / 2 ** 20);
 
-/** A snapshot that is being removed counts as gone, because it may wait a long time for a node that is down. */
+/**
+ * A snapshot that is being removed counts as gone, because it may wait a long time for a node that is down.
+ */
 const snapshotMib = ({ status, temporary, volumes }: Snapshot): number =>
   status === 'removing' || temporary ? 0 : sum(volumes.map(({ size }) => size));
 

@@ -55,7 +55,10 @@ export const comparison_commands = {
       put(draft, next, { pass, failure: null, ...(is_last && end) });
     },
   }),
-  /** The disks then have no point, so neither a promotion nor a handover uses them before all of them are written again. */
+  /**
+   * The disks then have no point, so neither a promotion nor a handover uses them before all of them are
+   * written again.
+   */
   'replica-damaged': command({
     level: 5,
     fields: { instance: is.id, id: pointId, job: is.jobId, text },

@@ -17,7 +17,10 @@ function needStandby(draft: Draft, uuid: string): SiteReplica {
   return refuse('stale', `instance ${replica?.folder ?? uuid} is not a standby`);
 }
 
-/** The terms are fixed now, so that the other site cannot push a point out with a new schedule or with many new points. */
+/**
+ * The terms are fixed now, so that the other site cannot push a point out with a new schedule or with many
+ * new points.
+ */
 function retention(
   draft: Draft,
   replica: SiteReplica,

@@ -22,7 +22,9 @@ function put(draft: Draft, replica: SiteReplica): void {
   draft.put('site_replicas', replica.instance, replica);
 }
 
-/** The instance is written even if it is down already, because that makes its node look for a guest to end. */
+/**
+ * The instance is written even if it is down already, because that makes its node look for a guest to end.
+ */
 function markStopped(draft: Draft, instance_uuid: string, time: number): void {
   const instance = draft.get('instances', instance_uuid);
   if (instance === undefined) return;
@@ -100,7 +102,10 @@ export const role_commands = {
       }
     },
   }),
-  /** Demotes a primary whose guest was proven stopped in the owner's epoch `if_epoch`, before `point` was captured. */
+  /**
+   * Demotes a primary whose guest was proven stopped in the owner's epoch `if_epoch`, before `point` was
+   * captured.
+   */
   'replica-hand-over': command({
     level: 4,
     fields: { instance: is.id, if_epoch: is.ordinal, ...handover.shape, switch_job: z.nullable(is.jobId) },

@@ -127,8 +127,8 @@ export const site_commands = {
     },
   }),
   /**
-   * Records where the site's nodes are now. The site's addresses follow only if some of them came from its last report,
-   * so a list that the administrator has given instead, for NAT or a tunnel, stays.
+   * Records where the site's nodes are now. The site's addresses follow only if some of them came from its
+   * last report, so a list that the administrator has given instead, for NAT or a tunnel, stays.
    */
   'site-announce': command({
     level: 5,

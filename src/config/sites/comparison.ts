@@ -1,4 +1,6 @@
-/** What is known from comparing a standby's disks with the stored checksums (docs/internals/sites.md). Pure. */
+/**
+ * What is known from comparing a standby's disks with the stored checksums (docs/internals/sites.md). Pure.
+ */
 
 import { cluster_key } from '../keys.ts';
 import { levelHas } from '../levels.ts';
@@ -17,7 +19,9 @@ export const isDamaged = (replica: SiteReplica | undefined): boolean =>
 export const mayCompare = (state: Reader): boolean =>
   levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the comparison of standbys');
 
-/** The disks of a former primary are the only copy of their data until they are saved, so they are left alone. */
+/**
+ * The disks of a former primary are the only copy of their data until they are saved, so they are left alone.
+ */
 export function isComparable(state: Reader, uuid: string): boolean {
   const replica = state.get('site_replicas', uuid);
   if (replica?.role !== 'standby' || replica.handover !== null || replica.seed !== undefined) return false;
@@ -32,7 +36,10 @@ export function lacksComparison(state: Reader, uuid: string, since: number): boo
   );
 }
 
-/** Whether a release would let data that nobody has checked replace the original. Earlier releases report nothing. */
+/**
+ * Whether a release would let data that nobody has checked replace the original. Earlier releases report
+ * nothing.
+ */
 export const isPromotedUncompared = ({ role, peer }: SiteReplica): boolean =>
   role === 'diverged' && peer?.compared !== true;
 

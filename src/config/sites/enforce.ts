@@ -1,4 +1,7 @@
-/** The rules for standby and diverged instances that hold whatever the command. They are checked after it was applied to its draft. */
+/**
+ * The rules for standby and diverged instances that hold whatever the command. They are checked after it was
+ * applied to its draft.
+ */
 
 import type { Instance } from '../model.ts';
 import { changed, type Transition } from '../projects/changes.ts';

@@ -1,4 +1,7 @@
-/** The record of an instance that another site sends for the first time. The texts of the refusals are shown there. */
+/**
+ * The record of an instance that another site sends for the first time. The texts of the refusals are shown
+ * there.
+ */
 
 import { identityOf } from '../backups/backup-owner.ts';
 import type { Draft } from '../store/draft.ts';
@@ -14,7 +17,10 @@ interface Arrival extends Pick<SiteReplica, 'site' | 'instance' | 'epoch' | 'ide
   readonly name: string;
 }
 
-/** Below feature level 5, a restore gives an instance a new UUID, and leaves the standby of the old one behind. */
+/**
+ * Below feature level 5, a restore gives an instance a new UUID, and leaves the standby of the old one
+ * behind.
+ */
 function retireFormer(draft: Draft, { site, instance, identity = instance, name }: Arrival): void {
   for (const other of [...draft.values('instances')]) {
     const replica = draft.get('site_replicas', other.uuid);

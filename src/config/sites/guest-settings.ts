@@ -1,4 +1,7 @@
-/** What a recovery point needs beyond a backup: the settings that its instance only inherits from its own cluster. Pure. */
+/**
+ * What a recovery point needs beyond a backup: the settings that its instance only inherits from its own
+ * cluster. Pure.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';

@@ -1,4 +1,6 @@
-/** How both sites learn that a replicated instance was removed or restored (docs/internals/sites.md). Pure. */
+/**
+ * How both sites learn that a replicated instance was removed or restored (docs/internals/sites.md). Pure.
+ */
 
 import type { Life, ReplicaReport, SiteReplica } from './replica.ts';
 

@@ -1,4 +1,7 @@
-/** The copies and the networks of a rehearsal. A copy has its original's MAC addresses, so it must never leave those networks. */
+/**
+ * The copies and the networks of a rehearsal. A copy has its original's MAC addresses, so it must never leave
+ * those networks.
+ */
 
 import type { Instance, Network } from '../model.ts';
 import { changed, type Transition } from '../projects/changes.ts';

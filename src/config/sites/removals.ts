@@ -1,4 +1,6 @@
-/** The record of a replicated instance outlives the instance, so that a restore continues in the same role. */
+/**
+ * The record of a replicated instance outlives the instance, so that a restore continues in the same role.
+ */
 
 import * as z from 'zod';
 import { identityOf } from '../backups/backup-owner.ts';
@@ -16,13 +18,19 @@ import { inRole } from './roles.ts';
 
 type Reader = Pick<TableReader, 'get'>;
 
-/** This many records stay after both sites have removed their instances, since either site may still restore them. */
+/**
+ * This many records stay after both sites have removed their instances, since either site may still restore
+ * them.
+ */
 const max_settled = 200;
 
 export const remembersRemovals = (state: Reader): boolean =>
   levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the removal of a replicated instance');
 
-/** A guest of the removed instance may still run on a lost node, so an instance with its UUID repeats none of its epochs. */
+/**
+ * A guest of the removed instance may still run on a lost node, so an instance with its UUID repeats none of
+ * its epochs.
+ */
 export const firstEpoch = (state: Reader, uuid: string): number =>
   (state.get('site_replicas', uuid)?.absent?.last_epoch ?? 0) + 1;
 
@@ -80,7 +88,10 @@ export function followInstance(draft: Draft, was: Instance | undefined, is: Inst
 }
 
 export const removal_commands = {
-  /** A backup is about to be written to the instance. Unless this site is its primary, it may not run before a promotion. */
+  /**
+   * A backup is about to be written to the instance. Unless this site is its primary, it may not run before a
+   * promotion.
+   */
   'replica-restore': command({
     level: 5,
     fields: { instance: is.id },
@@ -92,7 +103,10 @@ export const removal_commands = {
       draft.put('site_replicas', instance, after);
     },
   }),
-  /** The settings of a standby have changed without a new point. With `yielded`, it has given up its name or addresses. */
+  /**
+   * The settings of a standby have changed without a new point. With `yielded`, it has given up its name or
+   * addresses.
+   */
   'replica-adjusted': command({
     level: 5,
     fields: { instance: is.id, warnings: is.text.array().max(32), yielded: z.boolean() },
@@ -103,7 +117,10 @@ export const removal_commands = {
       draft.put('site_replicas', instance, { ...replica, warnings, ...(yielded && { created: true }) });
     },
   }),
-  /** A site below feature level 5 reports no removals, but has dropped this record and given its MAC address to another instance. */
+  /**
+   * A site below feature level 5 reports no removals, but has dropped this record and given its MAC address
+   * to another instance.
+   */
   'replica-superseded': command({
     level: 5,
     fields: { instance: is.id },

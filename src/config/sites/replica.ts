@@ -12,7 +12,10 @@ export const recoveryPoint = z.strictObject({
   id: pointId,
   /** When its transfer began, by this site's clock. */
   time: is.time,
-  /** It is deleted only when it has lived from `time` to this time, and `keep` newer points exist. Neither value ever changes. */
+  /**
+   * It is deleted only when it has lived from `time` to this time, and `keep` newer points exist. Neither
+   * value ever changes.
+   */
   keep_until: is.time,
   keep: is.ordinal,
   size_bytes: is.count,
@@ -25,7 +28,10 @@ export type RecoveryPoint = Readonly<z.infer<typeof recoveryPoint>>;
 /** The former primary's guest has stopped for good, and this point has its last write. */
 export const handover = z.strictObject({ point: pointId, start: z.boolean() });
 
-/** The primary counts the removals and restores of its epoch. The other site repeats the last one that it knows of. */
+/**
+ * The primary counts the removals and restores of its epoch. The other site repeats the last one that it
+ * knows of.
+ */
 export const life = z.object({ serial: is.ordinal, removed: z.boolean() });
 
 export type Life = Readonly<z.infer<typeof life>>;
@@ -33,15 +39,24 @@ export type Life = Readonly<z.infer<typeof life>>;
 /** What the sites tell each other about an instance. It is untrusted, and may arrive late or twice. */
 export const replicaReport = z.object({
   instance: is.id,
-  /** Only a primary may run. A diverged one was a primary, and its disks may have writes that the other site lacks. */
+  /**
+   * Only a primary may run. A diverged one was a primary, and its disks may have writes that the other site
+   * lacks.
+   */
   role: z.enum(['primary', 'standby', 'diverged']),
-  /** It counts the changes of the primary site, so one site is primary in the odd epochs and the other in the even ones. */
+  /**
+   * It counts the changes of the primary site, so one site is primary in the odd epochs and the other in the
+   * even ones.
+   */
   epoch: is.ordinal.max(1e9),
   life: z.exactOptional(life),
   handover: z.nullable(handover),
   /** The point that its disks had when it last became primary. */
   promoted_from: z.nullable(pointId),
-  /** A standby's disks were compared since they were last written. On a primary, that was so when it was promoted. */
+  /**
+   * A standby's disks were compared since they were last written. On a primary, that was so when it was
+   * promoted.
+   */
   compared: z.exactOptional(z.literal(true)),
   /** The point that a standby's disks are equal to. It is null while they are being written. */
   applied: z.nullable(pointId),
@@ -53,9 +68,15 @@ export const replicaReport = z.object({
 
 export type ReplicaReport = Immutable<z.infer<typeof replicaReport>>;
 
-/** What comparing the disks of a standby has shown. Events are ordered by the IDs of their jobs, which no clock can disturb. */
+/**
+ * What comparing the disks of a standby has shown. Events are ordered by the IDs of their jobs, which no
+ * clock can disturb.
+ */
 export interface Comparison {
-  /** The pass that is under way, with the job and the point at its beginning. It counts through all disks in their order. */
+  /**
+   * The pass that is under way, with the job and the point at its beginning. It counts through all disks in
+   * their order.
+   */
   readonly pass: { readonly job: number; readonly point: string; readonly done_mib: number } | null;
   /** The last complete pass, with the job that began it and the time of its end. */
   readonly finished: { readonly job: number; readonly time: number } | null;
@@ -67,14 +88,20 @@ export interface Comparison {
   readonly before_switch: boolean;
 }
 
-/** Its key is the instance's UUID, which is the same at both sites. A standby's instance is created from its first point. */
+/**
+ * Its key is the instance's UUID, which is the same at both sites. A standby's instance is created from its
+ * first point.
+ */
 export interface SiteReplica extends ReplicaReport {
   readonly site: string;
   /** The instance's name when the record was created. Its points are filed under it. */
   readonly folder: string;
   /** The identity that its backups have. By default it is the UUID. */
   readonly identity?: string;
-  /** This site's instance was removed in that epoch of its owner. `unknown_there`: the other site has since answered without a record. */
+  /**
+   * This site's instance was removed in that epoch of its owner. `unknown_there`: the other site has since
+   * answered without a record.
+   */
   readonly absent?: {
     readonly name: string;
     readonly time: number;

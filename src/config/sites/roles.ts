@@ -40,7 +40,9 @@ export const released = (replica: SiteReplica): SiteReplica => inRole(replica, '
 export const hasOwnDisks = ({ role, seed }: SiteReplica): boolean =>
   role === 'diverged' || seed !== undefined;
 
-/** The latest epoch in which the reporting site is known to have been primary; 0 if the report does not tell. */
+/**
+ * The latest epoch in which the reporting site is known to have been primary; 0 if the report does not tell.
+ */
 function primaryEpoch({ role, epoch, handover }: ReplicaReport): number {
   if (role === 'primary') return epoch;
   return handover === null ? 0 : epoch - 1;
@@ -87,7 +89,10 @@ function roleAfter(replica: SiteReplica, report: ReplicaReport): SiteReplica {
   return standbyAfter(replica, report);
 }
 
-/** The record after a report of the other site. A report that is repeated, or that arrives late, changes no role. */
+/**
+ * The record after a report of the other site. A report that is repeated, or that arrives late, changes no
+ * role.
+ */
 export function observed(before: SiteReplica, report: ReplicaReport): SiteReplica {
   if (report.epoch < (before.peer?.epoch ?? 0)) return before;
   const replica = roleAfter(confirmDelivery({ ...before, peer: report }, report.applied), report);

@@ -9,13 +9,18 @@ export const siteName = z.string().refine((name) => checkTargetName(name) === nu
 
 export const max_addresses = 16;
 
-/** What this cluster's administrator decides. The other site can change only the addresses of its own nodes. */
+/**
+ * What this cluster's administrator decides. The other site can change only the addresses of its own nodes.
+ */
 export const siteSettings = z.strictObject({
   /** `HOST:PORT` of some of the other site's nodes. */
   addresses: z.array(is.name).max(max_addresses),
   /** The backup target that stores the recovery points from that site, and nothing else. */
   target: is.name,
-  /** Of standby instances. With null, they get the original's if it is enabled here, and otherwise the default. */
+  /**
+   * Of standby instances. With null, they get the original's if it is enabled here, and otherwise the
+   * default.
+   */
   disk_template: z.nullable(is.name),
   /** From the other site's network or link to the one here. */
   networks: z.record(is.name, is.name),
@@ -25,7 +30,9 @@ export const siteSettings = z.strictObject({
   start_wait_s: is.count,
   /** Every recovery point is kept at least this long, whatever the other site asks for. */
   min_keep_s: is.count,
-  /** The points of a removed instance, except the newest, expire after this time. With null, they never do. */
+  /**
+   * The points of a removed instance, except the newest, expire after this time. With null, they never do.
+   */
   keep_removed_s: z.exactOptional(z.nullable(is.count)),
   /** Nothing is sent to that site, and nothing is accepted from it. */
   paused: z.boolean(),

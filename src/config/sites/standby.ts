@@ -42,8 +42,9 @@ export const isStandby = (state: Reader, uuid: string): boolean =>
 const longest_pause_s = 2 * 86_400;
 
 /**
- * The age of each point in seconds, as the sum of the pauses since then. A jump of the clock in either direction counts as
- * one interval of the schedule, so it neither makes points expire early nor keeps them until a date in the future.
+ * The age of each point in seconds, as the sum of the pauses since then. A jump of the clock in either
+ * direction counts as one interval of the schedule, so it neither makes points expire early nor keeps them
+ * until a date in the future.
  */
 export function pointAges({ points, schedule }: SiteReplica, now_s: number): readonly number[] {
   const every_s = schedule?.every_s ?? 0;

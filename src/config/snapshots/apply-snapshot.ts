@@ -1,6 +1,6 @@
 /**
- * Commands on snapshots. A node is entered in `copies` before it writes a volume, and stays there until it has deleted its
- * volumes. So no crash leaves a volume that the state does not know.
+ * Commands on snapshots. A node is entered in `copies` before it writes a volume, and stays there until it
+ * has deleted its volumes. So no crash leaves a volume that the state does not know.
  */
 
 import * as z from 'zod';
@@ -74,8 +74,8 @@ export const snapshot_commands = {
     },
   }),
   /**
-   * Sets the status of a node's copy. With null, the node reports that it has deleted a stale one. A stale copy can
-   * only disappear, because its node may be deleting it.
+   * Sets the status of a node's copy. With null, the node reports that it has deleted a stale one. A stale
+   * copy can only disappear, because its node may be deleting it.
    */
   'snapshot-copy': command({
     level: 3,
@@ -105,7 +105,10 @@ export const snapshot_commands = {
   'snapshot-remove': command({ level: 3, fields: { uuid: is.id }, apply: applySnapshotRemove }),
 };
 
-/** It does nothing if the snapshot is gone. A complete snapshot on shared storage is deleted by the instance's primary node. */
+/**
+ * It does nothing if the snapshot is gone. A complete snapshot on shared storage is deleted by the instance's
+ * primary node.
+ */
 function applySnapshotRemove(draft: Draft, { uuid }: Pick<Snapshot, 'uuid'>): void {
   const snapshot = draft.get('snapshots', uuid);
   if (snapshot === undefined) return;
@@ -120,7 +123,10 @@ export function removeSnapshotsOf(draft: Draft, instance: Instance): void {
   for (const snapshot of snapshotsOf(draft, instance.uuid)) applySnapshotRemove(draft, snapshot);
 }
 
-/** See {@link snapshotsForbid}. A standby must follow its primary, so it may lose disks, and keeps their snapshots. */
+/**
+ * See {@link snapshotsForbid}. A standby must follow its primary, so it may lose disks, and keeps their
+ * snapshots.
+ */
 export function refuseWithSnapshots(
   draft: Draft,
   instance: Instance,
@@ -133,7 +139,9 @@ export function refuseWithSnapshots(
   if (problem !== null) refuse('in-use', problem);
 }
 
-/** @throws a refusal if the instance's local disks would be separated from a snapshot by moving to this node */
+/**
+ * @throws a refusal if the instance's local disks would be separated from a snapshot by moving to this node
+ */
 export function needSnapshotsOn(draft: Draft, instance: Instance, node: Node): void {
   if (!levelHas(draft.cluster().feature_level, 'moving local snapshots'))
     refuseWithSnapshots(draft, instance, 'move its local disks');
@@ -145,7 +153,10 @@ export function needSnapshotsOn(draft: Draft, instance: Instance, node: Node): v
       );
 }
 
-/** Disks that were lost have been re-created. A copy of a snapshot on a surviving node can be rolled back into the new ones. */
+/**
+ * Disks that were lost have been re-created. A copy of a snapshot on a surviving node can be rolled back into
+ * the new ones.
+ */
 export function followNewDisks(draft: Draft, instance: Instance, disks: readonly Pick<Disk, 'uuid'>[]): void {
   for (const snapshot of snapshotsOf(draft, instance.uuid)) {
     const volumes = snapshot.volumes.map((volume) => ({

@@ -86,8 +86,8 @@ export function snapshotsForbid(
 }
 
 /**
- * A snapshot of the instance that the storage may delete together with this disk's volume, as Ceph and LVM do. Snapshots
- * of image files and of replicated disks are always volumes of their own.
+ * A snapshot of the instance that the storage may delete together with this disk's volume, as Ceph and LVM
+ * do. Snapshots of image files and of replicated disks are always volumes of their own.
  */
 export function dependentSnapshot(
   state: Pick<TableReader, 'find'>,
@@ -100,7 +100,10 @@ export function dependentSnapshot(
   );
 }
 
-/** Below feature level 4, a node may have copied a running guest's disks with writes from after the snapshot's instant. */
+/**
+ * Below feature level 4, a node may have copied a running guest's disks with writes from after the snapshot's
+ * instant.
+ */
 export function mayBeDamaged({ method, consistency, one_instant }: Snapshot): boolean {
   return method === 'copy' && consistency !== undefined && consistency !== 'stopped' && !one_instant;
 }

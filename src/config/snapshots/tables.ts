@@ -10,7 +10,10 @@ export const snapshot_tables = {
 
 export interface Snapshot extends Infer<typeof newSnapshot> {
   readonly ctime: number;
-  /** The index of the log entry that added it, from feature level 5 on. Unlike `ctime`, it always gives the order. */
+  /**
+   * The index of the log entry that added it, from feature level 5 on. Unlike `ctime`, it always gives the
+   * order.
+   */
   readonly log_index?: number;
   readonly status: 'creating' | 'ready' | 'removing';
   /** By the uuid of each node that may have its volumes. */
@@ -18,6 +21,8 @@ export interface Snapshot extends Infer<typeof newSnapshot> {
   /** These two are known when it is ready. */
   readonly consistency?: Infer<typeof consistency>;
   readonly paused_ms?: number;
-  /** It was begun at feature level 4 or above, where every node copies a running guest's disks at one instant. */
+  /**
+   * It was begun at feature level 4 or above, where every node copies a running guest's disks at one instant.
+   */
   readonly one_instant?: true;
 }

@@ -1,11 +1,12 @@
 /**
  * Applying a command to a draft.
  *
- * Pure: the outcome depends on the draft and the command alone. Throws `Refused`; the caller drops the draft then,
- * so a command never takes effect in part, however deeply batches are nested.
+ * Pure: the outcome depends on the draft and the command alone. Throws `Refused`; the caller drops the draft
+ * then, so a command never takes effect in part, however deeply batches are nested.
  *
- * Replicas of different versions must compute the same state from the same entry. A text that is written into the state must
- * therefore stay the same, byte for byte. The message of a refusal is only returned to the proposer, and may be reworded.
+ * Replicas of different versions must compute the same state from the same entry. A text that is written into
+ * the state must therefore stay the same, byte for byte. The message of a refusal is only returned to the
+ * proposer, and may be reworded.
  */
 
 import { type Command, checkCommand, declarations } from '../commands.ts';
@@ -19,8 +20,8 @@ import type { Draft } from './draft.ts';
 import { refuse } from './refused.ts';
 
 /**
- * Applies a command that is plain data and was checked ({@link checkCommand}); those inside it are checked here, each
- * when its turn comes. Returns the command's value.
+ * Applies a command that is plain data and was checked ({@link checkCommand}); those inside it are checked
+ * here, each when its turn comes. Returns the command's value.
  */
 export function applyCommand(draft: Draft, command: Command, depth = 0): unknown {
   checkCommandLevel(draft, command);

@@ -1,6 +1,7 @@
 /**
- * One text per value: keys sorted, no spaces, so that equal data hashes equally wherever and however it was built.
- * Guarantees: different plain data never has the same text. Throws on what is not plain data (an invariant by then).
+ * One text per value: keys sorted, no spaces, so that equal data hashes equally wherever and however it was
+ * built. Guarantees: different plain data never has the same text. Throws on what is not plain data (an
+ * invariant by then).
  */
 
 export function canonical(value: unknown): string {

@@ -1,6 +1,6 @@
 /**
- * Commands as bytes, for the log: msgpack of [version, command]. Bytes that this code cannot read give a refusal that
- * every replica of the same version gives alike.
+ * Commands as bytes, for the log: msgpack of [version, command]. Bytes that this code cannot read give a
+ * refusal that every replica of the same version gives alike.
  */
 import { Packr } from 'msgpackr';
 import { type Command, checkCommand, command_version, type Refusal } from '../commands.ts';

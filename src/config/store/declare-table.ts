@@ -1,4 +1,6 @@
-/** How a subject declares a table. `Draft` depends on these declarations, so their files must not import it. */
+/**
+ * How a subject declares a table. `Draft` depends on these declarations, so their files must not import it.
+ */
 
 export interface TableDeclaration<T = unknown> {
   /** The feature level that introduced it. Its objects block a downgrade below that level. */

@@ -6,7 +6,9 @@ import type { Subject } from './declare-command.ts';
 import type { Draft } from './draft.ts';
 import { refuse } from './refused.ts';
 
-/** Refuses while the state has something that the level does not support, and drops what needs no decision. */
+/**
+ * Refuses while the state has something that the level does not support, and drops what needs no decision.
+ */
 export function downgrade(draft: Draft, level: number): void {
   const all: readonly Subject[] = subjects;
   const obstacles = all.flatMap((subject) => [...(subject.blocksDowngrade?.(draft, level) ?? [])]);

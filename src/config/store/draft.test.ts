@@ -1,4 +1,7 @@
-/** What a command is told by the indexes is what it would find by going through all, whatever it has written so far. */
+/**
+ * What a command is told by the indexes is what it would find by going through all, whatever it has written
+ * so far.
+ */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { test } from 'node:test';

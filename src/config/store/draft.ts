@@ -1,7 +1,7 @@
 /**
- * A command's view of the state while it is applied: reads see what the command has written so far, and nothing
- * reaches the state before the whole command is accepted. A refused command's draft is dropped: that is all there is
- * to undoing it.
+ * A command's view of the state while it is applied: reads see what the command has written so far, and
+ * nothing reaches the state before the whole command is accepted. A refused command's draft is dropped: that
+ * is all there is to undoing it.
  */
 
 import { cluster_key, jobKey, meta_key } from '../keys.ts';
@@ -69,7 +69,9 @@ export class Draft {
       );
   }
 
-  /** Keys of so many requests by the index of their entry, or of ended jobs by their end; of equals, by key. */
+  /**
+   * Keys of so many requests by the index of their entry, or of ended jobs by their end; of equals, by key.
+   */
   oldest<T extends 'jobs' | 'requests'>(table: T, count: number): readonly string[] {
     const before = this.#tables[table];
     const written = new Set(this.#writes.get(table)?.keys());

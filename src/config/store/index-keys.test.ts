@@ -1,4 +1,7 @@
-/** One command that enters many: what each of them may not have is seen among the others of the same command, too. */
+/**
+ * One command that enters many: what each of them may not have is seen among the others of the same command,
+ * too.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../commands.ts';

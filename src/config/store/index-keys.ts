@@ -1,4 +1,7 @@
-/** What objects of the large tables are looked up by, beside their keys: nobody has to go through thousands for one. */
+/**
+ * What objects of the large tables are looked up by, beside their keys: nobody has to go through thousands
+ * for one.
+ */
 
 import { isShared, usesDrbd } from '../disk-templates.ts';
 import { drbdClaims } from '../disks/drbd.ts';
@@ -11,16 +14,16 @@ import { addressesOf, heldNics } from '../networks/pool.ts';
 export type Indexed = 'instances' | 'disks' | 'jobs' | 'snapshots';
 
 /**
- * `short`: the first parts of a name. `address`: a network's uuid and an address in it. `place`: a shared disk's `logical_id`, as JSON.
- * `owner`: the uuid of the node that owns an instance. `stale`: that of one with a copy of a disk that it is to remove.
- * `network`: the uuid of one that an instance has a NIC in. `path`: the second part of any disk's `logical_id`.
- * `copy`: the uuid of a node that has a copy of a mirrored disk. `detached`: that of one that has a detached disk.
- * `home`: that of the one an instance is to return to. `unmanaged`: an instance with an address on a NIC that is in no network.
- * `firewall`: a security group that one of an instance's NICs names. `incoming`: the uuid of its migration's target node.
- * `project`: the name of the one that owns an instance or a detached disk.
- * `claim`: a port or minor number that a DRBD disk uses.
- * `instance`: the uuid of a snapshot's instance. Snapshots also have `copy` and `stale`.
- * `behind`: a mirrored disk with a copy that is not in sync. `open`: a job that has not ended.
+ * `short`: the first parts of a name. `address`: a network's uuid and an address in it. `place`: a shared
+ * disk's `logical_id`, as JSON. `owner`: the uuid of the node that owns an instance. `stale`: that of one
+ * with a copy of a disk that it is to remove. `network`: the uuid of one that an instance has a NIC in.
+ * `path`: the second part of any disk's `logical_id`. `copy`: the uuid of a node that has a copy of a
+ * mirrored disk. `detached`: that of one that has a detached disk. `home`: that of the one an instance is to
+ * return to. `unmanaged`: an instance with an address on a NIC that is in no network. `firewall`: a security
+ * group that one of an instance's NICs names. `incoming`: the uuid of its migration's target node. `project`:
+ * the name of the one that owns an instance or a detached disk. `claim`: a port or minor number that a DRBD
+ * disk uses. `instance`: the uuid of a snapshot's instance. Snapshots also have `copy` and `stale`. `behind`:
+ * a mirrored disk with a copy that is not in sync. `open`: a job that has not ended.
  */
 export type Term =
   | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim' | 'instance' | 'firewall' | 'incoming' | 'project'} ${string}`

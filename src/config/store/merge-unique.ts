@@ -4,7 +4,9 @@ type Intersection<Union> = (Union extends unknown ? (each: Union) => void : neve
   ? All
   : never;
 
-/** Joins records of declarations. It throws if two have the same name, where a spread would silently drop one. */
+/**
+ * Joins records of declarations. It throws if two have the same name, where a spread would silently drop one.
+ */
 export function mergeUnique<const Parts extends readonly object[]>(
   parts: Parts,
 ): Intersection<Parts[number]> {

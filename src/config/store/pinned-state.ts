@@ -1,6 +1,6 @@
 /**
- * The state as it was at one index, for a reader that pauses while entries are applied. It copies nothing at first: the
- * state hands it each object before that object is first replaced.
+ * The state as it was at one index, for a reader that pauses while entries are applied. It copies nothing at
+ * first: the state hands it each object before that object is first replaced.
  */
 
 import type { PinnedState } from '../api.ts';

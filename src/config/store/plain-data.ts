@@ -1,6 +1,7 @@
 /**
- * Plain data: null, booleans, finite numbers, well-formed strings, arrays and objects of these. Only this may enter
- * the replicated state: it survives encoding unchanged, so that memory, image and snapshot hash alike on every replica.
+ * Plain data: null, booleans, finite numbers, well-formed strings, arrays and objects of these. Only this may
+ * enter the replicated state: it survives encoding unchanged, so that memory, image and snapshot hash alike
+ * on every replica.
  */
 
 import { limits } from '../limits.ts';
@@ -73,8 +74,8 @@ const empty_array = Object.freeze([]);
 const empty_object = Object.freeze({});
 
 /**
- * The same text, in the one copy that V8 keeps of each property name. The state repeats many texts, and a decoded
- * string may be a slice that keeps a whole message in memory.
+ * The same text, in the one copy that V8 keeps of each property name. The state repeats many texts, and a
+ * decoded string may be a slice that keeps a whole message in memory.
  */
 export function interned(text: string): string {
   if (text.length > max_interned_length) return text;
@@ -84,8 +85,9 @@ export function interned(text: string): string {
 }
 
 /**
- * Freezes deeply. What is frozen already is taken to be frozen below too, so a small change in a large object is cheap.
- * To save memory, the texts and the empty objects inside it are replaced by equal ones that are shared.
+ * Freezes deeply. What is frozen already is taken to be frozen below too, so a small change in a large object
+ * is cheap. To save memory, the texts and the empty objects inside it are replaced by equal ones that are
+ * shared.
  */
 export function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;

@@ -1,4 +1,7 @@
-/** Keys in the order of a number that their objects have. It depends on what is there alone, not on how it came there. */
+/**
+ * Keys in the order of a number that their objects have. It depends on what is there alone, not on how it
+ * came there.
+ */
 
 /** A key with its number. */
 export type Ranked = readonly [rank: number, key: string];

@@ -1,6 +1,6 @@
 /**
- * How the apply functions say no. Thrown inside `config/` only; `State.apply` turns it into a result, so that it never
- * reaches a caller.
+ * How the apply functions say no. Thrown inside `config/` only; `State.apply` turns it into a result, so that
+ * it never reaches a caller.
  */
 
 /** Why a command changed nothing. The codes follow Ganeti's error classes where it has one. */

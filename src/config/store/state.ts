@@ -1,8 +1,9 @@
 /**
  * The replicated state: all tables, the index that they stand for, and their hash.
  *
- * Guarantees: the same commands at the same indices give the same state and hash on every replica; a refused command
- * changes nothing; `apply` never throws for a bad command. It does throw when its caller breaks the order of indices.
+ * Guarantees: the same commands at the same indices give the same state and hash on every replica; a refused
+ * command changes nothing; `apply` never throws for a bad command. It does throw when its caller breaks the
+ * order of indices.
  */
 
 import { hash } from 'node:crypto';
@@ -37,8 +38,9 @@ const createTables = (): TableSet =>
 const isAlwaysHashed = (name: TableName): boolean => tables[name].level === 1 && !tables[name].added_later;
 
 /**
- * Applies to the draft alone. An error that is no refusal is a mistake of ours, and the same on every replica: it is
- * answered like a refusal, because an entry that ended every agent that reads it would end the cluster.
+ * Applies to the draft alone. An error that is no refusal is a mistake of ours, and the same on every
+ * replica: it is answered like a refusal, because an entry that ended every agent that reads it would end the
+ * cluster.
  */
 function outcomeOf(draft: Draft, command: Command): ApplyResult {
   try {

@@ -1,10 +1,10 @@
 /**
- * One table of the state: objects by key, in key order, with a hash that costs only what has changed since it was last
- * asked for. Objects are frozen when they are put, so that what is hashed later is what was put.
+ * One table of the state: objects by key, in key order, with a hash that costs only what has changed since it
+ * was last asked for. Objects are frozen when they are put, so that what is hashed later is what was put.
  *
- * The hash is the sum, modulo 2^256, of the SHA-256 of each object with its table and key: it does not depend on the
- * order of changes, and a change costs only the objects it touches (Bellare and Micciancio, "A New Paradigm for
- * Collision-Free Hashing: Incrementality at Reduced Cost", 1997, section 4: AdHASH).
+ * The hash is the sum, modulo 2^256, of the SHA-256 of each object with its table and key: it does not depend
+ * on the order of changes, and a change costs only the objects it touches (Bellare and Micciancio, "A New
+ * Paradigm for Collision-Free Hashing: Incrementality at Reduced Cost", 1997, section 4: AdHASH).
  */
 
 import { hash } from 'node:crypto';
@@ -39,7 +39,10 @@ function summandOf(table: string, key: string, value: unknown): Summand {
   return { digest: BigInt(`0x${hash('sha256', text, 'hex')}`), chars: text.length };
 }
 
-/** Of objects that were hashed before: they are frozen, so a hash is theirs for good, whichever table of whichever state they are put in. */
+/**
+ * Of objects that were hashed before: they are frozen, so a hash is theirs for good, whichever table of
+ * whichever state they are put in.
+ */
 const remembered = new WeakMap<
   object,
   { readonly table: string; readonly key: string; readonly digest: bigint }
@@ -71,7 +74,9 @@ export class Table<T> {
   /** {@link Table.#sum} as text; null: not asked since it changed. */
   #hash: string | null = null;
   readonly #termsOf: (object: T) => readonly string[];
-  /** The keys of each term, sorted: an answer must not depend on the order in which a replica got its objects. */
+  /**
+   * The keys of each term, sorted: an answer must not depend on the order in which a replica got its objects.
+   */
   readonly #by_term = new Map<string, Keys>();
   /** What {@link Table.find} gave out, of terms whose objects have not changed since. */
   readonly #found = new Map<string, readonly T[]>();
@@ -171,7 +176,10 @@ export class Table<T> {
     this.#values = null;
   }
 
-  /** Takes at most this many changed objects into the hash, and returns their number. Large ones count as several. */
+  /**
+   * Takes at most this many changed objects into the hash, and returns their number. Large ones count as
+   * several.
+   */
   prepareHash(most: number): number {
     let count = 0;
     for (const key of this.#unsummed) {
@@ -206,7 +214,10 @@ export class Table<T> {
     }
   }
 
-  /** Takes the object at `key`, or its absence, into the sum. Returns the number of characters that it has hashed. */
+  /**
+   * Takes the object at `key`, or its absence, into the sum. Returns the number of characters that it has
+   * hashed.
+   */
   #sumUp(key: string): number {
     if (!this.#unsummed.has(key)) return 0;
     const before = this.#digests.get(key) ?? 0n;

@@ -1,14 +1,20 @@
 /**
- * Decides which voter campaigns first when the connection to the leader closes or its host is unreachable. All voters
- * notice that at about the same time, and would split the vote if they campaigned at once. They therefore start in the
- * order of their member numbers.
+ * Decides which voter campaigns first when the connection to the leader closes or its host is unreachable.
+ * All voters notice that at about the same time, and would split the vote if they campaigned at once. They
+ * therefore start in the order of their member numbers.
  */
 import type { Configuration, MemberId } from '../types.ts';
 
-/** The delay between two voters' campaigns. It is long enough for a pre-vote and a vote within one site's network. */
+/**
+ * The delay between two voters' campaigns. It is long enough for a pre-vote and a vote within one site's
+ * network.
+ */
 const ticks_apart = 2;
 
-/** How many ticks `id` waits before it campaigns, now that `leader` is lost. The first of the others does not wait. */
+/**
+ * How many ticks `id` waits before it campaigns, now that `leader` is lost. The first of the others does not
+ * wait.
+ */
 export function campaignDelay(configuration: Configuration, id: MemberId, leader: MemberId): number {
   const { voters, voters_outgoing } = configuration;
   const others = [...new Set([...voters, ...voters_outgoing])].filter((voter) => voter !== leader);

@@ -1,4 +1,7 @@
-/** How members hear of the commit index when it has nothing to travel with, in a core that is told when (`defer_commit`). */
+/**
+ * How members hear of the commit index when it has nothing to travel with, in a core that is told when
+ * (`defer_commit`).
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TestCluster } from '../testing/cluster.ts';

@@ -1,6 +1,7 @@
 /**
- * The configurations in the log, newest last. A configuration takes effect when it is appended (thesis, section 4.1), so
- * the earlier ones are kept until the newer one is committed: a truncation of the log rolls back to them.
+ * The configurations in the log, newest last. A configuration takes effect when it is appended (thesis,
+ * section 4.1), so the earlier ones are kept until the newer one is committed: a truncation of the log rolls
+ * back to them.
  */
 
 import { InvariantError, invariant } from '../invariant.ts';
@@ -16,7 +17,8 @@ export class ConfigHistory {
   #known: Known[];
 
   /**
-   * @param entries The log's entries. Those at or below `base.index` are skipped, because `base` already reflects them.
+   * @param entries The log's entries. Those at or below `base.index` are skipped, because `base` already
+   * reflects them.
    */
   constructor(base: Known, entries: readonly Entry[]) {
     this.#known = [base];
@@ -39,8 +41,8 @@ export class ConfigHistory {
   }
 
   /**
-   * Records the configurations in `entries`, and drops those that they overwrite. Returns whether the current one
-   * changed.
+   * Records the configurations in `entries`, and drops those that they overwrite. Returns whether the current
+   * one changed.
    */
   appended(entries: readonly Entry[]): boolean {
     const first = entries[0];

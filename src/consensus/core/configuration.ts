@@ -1,7 +1,7 @@
 /**
- * Reads and encodes a {@link Configuration}, which lists a Raft group's voters and learners. During a change of voters
- * it may be "joint", with an incoming and an outgoing set. Configurations are immutable. The encoding has a fixed key
- * order, so equal configurations have equal bytes.
+ * Reads and encodes a {@link Configuration}, which lists a Raft group's voters and learners. During a change
+ * of voters it may be "joint", with an incoming and an outgoing set. Configurations are immutable. The
+ * encoding has a fixed key order, so equal configurations have equal bytes.
  */
 import type { Configuration, MemberId } from '../types.ts';
 

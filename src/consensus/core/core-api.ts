@@ -1,6 +1,7 @@
 /**
- * The interface of the pure Raft core, which has no clock, I/O or randomness of its own. The caller feeds it ticks and
- * messages. It returns {@link Ready} objects, which list what the caller must persist, send and apply.
+ * The interface of the pure Raft core, which has no clock, I/O or randomness of its own. The caller feeds it
+ * ticks and messages. It returns {@link Ready} objects, which list what the caller must persist, send and
+ * apply.
  */
 
 import type {
@@ -27,14 +28,18 @@ export interface CoreOptions {
   readonly max_inflight: number;
   readonly max_inflight_bytes: number;
   /**
-   * Uncommitted payload bytes that the leader accepts before it answers `busy`. A larger proposal passes if none wait.
+   * Uncommitted payload bytes that the leader accepts before it answers `busy`. A larger proposal passes if
+   * none wait.
    */
   readonly max_uncommitted_bytes: number;
-  /** When and how widely learners relay entries to other learners. The default is `relay_limits` in relay-plan.ts. */
+  /**
+   * When and how widely learners relay entries to other learners. The default is `relay_limits` in
+   * relay-plan.ts.
+   */
   readonly relays?: RelayLimits;
   /**
-   * If true, a new commit index that no other message carries waits for {@link Core.tellCommit}. By default it is sent
-   * at once.
+   * If true, a new commit index that no other message carries waits for {@link Core.tellCommit}. By default
+   * it is sent at once.
    */
   readonly defer_commit?: boolean;
   /** Whether to use adaptive timing, which all members must support. See `ReplicaOptions.adaptive`. */
@@ -51,7 +56,10 @@ export interface CoreInitial {
   readonly entries: readonly Entry[];
   /** The state machine's durable index (>= snapshot.index): entries up to here are not handed out again. */
   readonly applied: number;
-  /** Describes the damage if this member's storage is unreliable. The member then receives entries, but never votes. */
+  /**
+   * Describes the damage if this member's storage is unreliable. The member then receives entries, but never
+   * votes.
+   */
   readonly fault?: string;
 }
 
@@ -65,84 +73,104 @@ export type ProposeResult =
 
 export interface Core {
   tick(): void;
-  /** The caller may sleep for this many ticks, if it delivers those that are due before anything else. At least 1. */
+  /**
+   * The caller may sleep for this many ticks, if it delivers those that are due before anything else. At
+   * least 1.
+   */
   idleTicks(): number;
   /** Returns the leader if timing is adaptive, this member votes and a heartbeat is late, and otherwise 0. */
   lateLeader(): MemberId;
   /** The leader's host does not answer: forget the leader, and start a pre-vote in `delay_ticks`. */
   leaderUnreachable(delay_ticks: number): void;
-  /** Only for a leader: for how long its voters had had no contact with an earlier leader when they elected it. */
+  /**
+   * Only for a leader: for how long its voters had had no contact with an earlier leader when they elected
+   * it.
+   */
   electedAfter(): Silence;
   step(message: Message): void;
   /**
-   * Returns how the message proves that this member has lost entries that it acknowledged, or null. Such a message
-   * breaks an invariant in {@link step}, unless {@link markFaulty} is called first.
+   * Returns how the message proves that this member has lost entries that it acknowledged, or null. Such a
+   * message breaks an invariant in {@link step}, unless {@link markFaulty} is called first.
    */
   provenLoss(message: Message): string | null;
   /** From now on this member neither leads, votes nor counts. The caller must make that durable. */
   markFaulty(reason: string): void;
   propose(payloads: readonly Uint8Array[]): ProposeResult;
   /**
-   * Proposes a membership change, by joint consensus if necessary. It is refused while another change is not yet
-   * applied, and before an entry of the leader's term is committed.
+   * Proposes a membership change, by joint consensus if necessary. It is refused while another change is not
+   * yet applied, and before an entry of the leader's term is committed.
    */
   proposeChange(changes: readonly MemberChange[]): ProposeResult;
   /**
-   * Requests a linearizable read, which a majority must confirm in a heartbeat round that begins after this call.
-   * Returns false if this member is not the leader, has committed no entry of its term, or has too many waiting reads.
+   * Requests a linearizable read, which a majority must confirm in a heartbeat round that begins after this
+   * call. Returns false if this member is not the leader, has committed no entry of its term, or has too many
+   * waiting reads.
    */
   requestRead(context: number): boolean;
-  /** The connection to the leader closed: forget it and start a pre-vote in `delay_ticks` (0: now). No effect when `id` does not lead. */
+  /**
+   * The connection to the leader closed: forget it and start a pre-vote in `delay_ticks` (0: now). No effect
+   * when `id` does not lead.
+   */
   leaderLost(id: MemberId, delay_ticks: number): void;
   /** Flow control: the connection to a peer came up (probe it at once) or went down. */
   peer(id: MemberId, up: boolean): void;
   /**
-   * Notes that a local caller waits for this entry, which this member may not have yet. A learner that gets its entries
-   * in delayed batches (batching.ts) then asks the leader for the committed entries that it lacks.
+   * Notes that a local caller waits for this entry, which this member may not have yet. A learner that gets
+   * its entries in delayed batches (batching.ts) then asks the leader for the committed entries that it
+   * lacks.
    */
   awaitIndex(index: number): void;
   /** Without a leader, asks that member once for the committed entries that this one lacks. */
   seekFrom(id: MemberId): void;
   /**
-   * On a leader, returns the commit index if a member has entries that it was not told are committed. Otherwise it
-   * returns 0.
+   * On a leader, returns the commit index if a member has entries that it was not told are committed.
+   * Otherwise it returns 0.
    */
   untoldCommit(): number;
-  /** On a leader, sends the current commit index to the members that have not been sent one of at least `upto`. */
+  /**
+   * On a leader, sends the current commit index to the members that have not been sent one of at least
+   * `upto`.
+   */
   tellCommit(upto: number): void;
   transfer(to: MemberId): ProposeResult;
   stepDown(): void;
   /** Tells a leader whether the member `to` has accepted all chunks of a snapshot. */
   snapshotSent(to: MemberId, ok: boolean): void;
   /**
-   * On a follower, commits up to a received snapshot if the log already has the snapshot's last entry. If it returns
-   * true, the caller must keep the log store, because later entries may have been acknowledged. Otherwise the caller
-   * replaces the store with the snapshot and calls {@link installed}.
+   * On a follower, commits up to a received snapshot if the log already has the snapshot's last entry. If it
+   * returns true, the caller must keep the log store, because later entries may have been acknowledged.
+   * Otherwise the caller replaces the store with the snapshot and calls {@link installed}.
    */
   fastForward(meta: SnapshotMeta): boolean;
   /**
-   * Tells a follower that its log store and state machine now hold a snapshot. It is ignored if that index is already
-   * committed.
+   * Tells a follower that its log store and state machine now hold a snapshot. It is ignored if that index is
+   * already committed.
    */
   installed(meta: SnapshotMeta): void;
   /** Returns the pending work, or null if there is none. No work is returned twice. */
   ready(): Ready | null;
-  /** Reports that the writes of all Readys up to `seq` are durable. The core may be used while writes are pending. */
+  /**
+   * Reports that the writes of all Readys up to `seq` are durable. The core may be used while writes are
+   * pending.
+   */
   synced(seq: number): void;
   /** The state machine has applied everything up to `index`. */
   applied(index: number): void;
-  /** Reports that the state up to `meta` is saved durably, so entries up to `meta.index - keep` may leave memory. */
+  /**
+   * Reports that the state up to `meta` is saved durably, so entries up to `meta.index - keep` may leave
+   * memory.
+   */
   compacted(meta: SnapshotMeta, keep: number): void;
   /**
-   * Returns the ticks since the start of the last heartbeat round that a majority answered, or 0 if this member does
-   * not lead. The result exceeds any timeout if there is no such round, or if the target of a transfer may have been
-   * elected.
+   * Returns the ticks since the start of the last heartbeat round that a majority answered, or 0 if this
+   * member does not lead. The result exceeds any timeout if there is no such round, or if the target of a
+   * transfer may have been elected.
    */
   quorumAgeTicks(): number;
   status(): CoreStatus;
   /**
-   * Returns how far each member's log matches, sorted by member number, or nothing on a non-leader. Its cost grows with
-   * the group.
+   * Returns how far each member's log matches, sorted by member number, or nothing on a non-leader. Its cost
+   * grows with the group.
    */
   progress(): readonly MemberProgress[];
 }

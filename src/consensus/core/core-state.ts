@@ -1,9 +1,10 @@
 /**
- * The state of one Raft member (Ongaro's thesis, figure 3.1), and the methods that change it. They assert that terms
- * only grow, that there is one vote per term, and that committed entries are never replaced. election.ts, follower.ts
- * and leader.ts decide when to call them.
+ * The state of one Raft member (Ongaro's thesis, figure 3.1), and the methods that change it. They assert
+ * that terms only grow, that there is one vote per term, and that committed entries are never replaced.
+ * election.ts, follower.ts and leader.ts decide when to call them.
  *
- * A relay is a learner that forwards entries to other learners. A round is one numbered heartbeat of the leader.
+ * A relay is a learner that forwards entries to other learners. A round is one numbered heartbeat of the
+ * leader.
  */
 
 import { InvariantError, invariant } from '../invariant.ts';
@@ -22,7 +23,9 @@ import { LeaderContact } from './succession.ts';
 
 /** What exists only while this member leads. */
 export interface Leadership {
-  /** The progress of the members to which the leader sends entries directly. That includes all other voters. */
+  /**
+   * The progress of the members to which the leader sends entries directly. That includes all other voters.
+   */
   readonly progress: Map<MemberId, Progress>;
   readonly relays: Relays;
   readonly rounds: QuorumRounds;
@@ -34,9 +37,9 @@ export interface Leadership {
   uncommitted_bytes: number;
   transfer: { readonly to: MemberId; elapsed: number; told: boolean } | null;
   /**
-   * The targets of abandoned leadership transfers that were already told to campaign. They may still do so, and win at
-   * once. An entry stays after `heirMayStillWin` in leader.ts has ruled that out. Each value holds the last round and
-   * the last log index when the transfer was abandoned.
+   * The targets of abandoned leadership transfers that were already told to campaign. They may still do so,
+   * and win at once. An entry stays after `heirMayStillWin` in leader.ts has ruled that out. Each value holds
+   * the last round and the last log index when the transfer was abandoned.
    */
   readonly told: Map<MemberId, { readonly round: number; readonly last_index: number }>;
 }
@@ -56,15 +59,15 @@ export class CoreState {
   /** Ticks since this core was made. */
   now = 0;
   /**
-   * The ticks since this member started, last led, granted a vote or heard from a leader. A forwarded heartbeat counts,
-   * but forwarded entries and pre-votes do not.
+   * The ticks since this member started, last led, granted a vote or heard from a leader. A forwarded
+   * heartbeat counts, but forwarded entries and pre-votes do not.
    */
   silent_ticks = 0;
   /** Answers of the campaign under way. */
   votes = new Map<MemberId, boolean>();
   /**
-   * For how long this member, and each that voted for it in its last campaign, had been without a leader. Pre-votes do
-   * not report that.
+   * For how long this member, and each that voted for it in its last campaign, had been without a leader.
+   * Pre-votes do not report that.
    */
   silences = new Map<MemberId, Silence>();
   leadership: Leadership | null = null;
@@ -77,10 +80,14 @@ export class CoreState {
   /** The last index of the last batch for the learners of the relay tree (batching.ts). */
   batch_end = 0;
   /**
-   * The highest index that a local caller waits for, and the commit index at which the leader was last asked for it.
+   * The highest index that a local caller waits for, and the commit index at which the leader was last asked
+   * for it.
    */
   readonly awaited = { index: 0, asked_at_commit: -1 };
-  /** The members known to have damaged storage, possibly including this one, with the reasons. None is ever removed. */
+  /**
+   * The members known to have damaged storage, possibly including this one, with the reasons. None is ever
+   * removed.
+   */
   readonly faulty = new Map<MemberId, string>();
   /** This member has acknowledged no entries in any later term, unless its storage has gone back in time. */
   acknowledged_term: number;
@@ -101,8 +108,8 @@ export class CoreState {
     if (initial.fault !== undefined) this.faulty.set(this.id, initial.fault);
     this.timer = new ElectionTimer(options.election_ticks, options.random);
     this.contact = new LeaderContact(options.election_ticks);
-    // A snapshot may have been installed before this member stored the snapshot's term. It cannot have voted in that
-    // term.
+    // A snapshot may have been installed before this member stored the snapshot's term. It cannot have voted
+    // in that term.
     const behind = snapshot.term > hard_state.term;
     this.#term = behind ? snapshot.term : hard_state.term;
     this.acknowledged_term = this.#term;
@@ -154,26 +161,31 @@ export class CoreState {
     return this.leadership;
   }
 
-  /** Whether an entry of the current term is committed (thesis, section 3.6.2; needed for reads and for changes). */
+  /**
+   * Whether an entry of the current term is committed (thesis, section 3.6.2; needed for reads and for
+   * changes).
+   */
   get ownTermCommitted(): boolean {
     return this.log.matches(this.#commit, this.#term);
   }
 
   /**
-   * Whether this member must not vote or campaign, because its damaged storage may have lost entries and its last vote.
+   * Whether this member must not vote or campaign, because its damaged storage may have lost entries and its
+   * last vote.
    */
   get listensOnly(): boolean {
     return this.faulty.has(this.id);
   }
 
   /**
-   * Whether this member may campaign: it votes in the configuration in effect, or its removal is not committed yet and it
-   * may be the only one able to finish that (thesis, section 4.2.2, figure 4.6).
+   * Whether this member may campaign: it votes in the configuration in effect, or its removal is not
+   * committed yet and it may be the only one able to finish that (thesis, section 4.2.2, figure 4.6).
    */
   get promotable(): boolean {
     if (this.listensOnly) return false;
-    // A forced recovery from a lost majority raises the term by `term_step`. This member has seen such a term, but its
-    // log ends before the recovery, so the voters that it lists are obsolete and may have discarded their old logs.
+    // A forced recovery from a lost majority raises the term by `term_step`. This member has seen such a
+    // term, but its log ends before the recovery, so the voters that it lists are obsolete and may have
+    // discarded their old logs.
     if (this.term - this.log.lastTerm >= term_step) return false;
     return isVoter(this.configuration, this.id) || isVoter(this.configs.committed(this.#commit), this.id);
   }
@@ -209,8 +221,8 @@ export class CoreState {
   }
 
   /**
-   * Drops any entries from `entries[0].index` on, which must be uncommitted, and appends these. Returns whether the
-   * configuration in effect changed.
+   * Drops any entries from `entries[0].index` on, which must be uncommitted, and appends these. Returns
+   * whether the configuration in effect changed.
    */
   append(entries: readonly Entry[]): boolean {
     const first = entries[0];

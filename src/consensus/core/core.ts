@@ -1,11 +1,11 @@
 /**
- * The pure Raft core. It takes ticks, messages and requests, and returns what to persist, send and apply. It keeps
- * Raft's guarantees even if messages are lost, repeated or reordered. It always asserts its invariants, and after an
- * InvariantError the member must terminate. It must never use a clock, a disk, a network or any randomness except
- * `options.random`, and never returns work before the work that it depends on.
+ * The pure Raft core. It takes ticks, messages and requests, and returns what to persist, send and apply. It
+ * keeps Raft's guarantees even if messages are lost, repeated or reordered. It always asserts its invariants,
+ * and after an InvariantError the member must terminate. It must never use a clock, a disk, a network or any
+ * randomness except `options.random`, and never returns work before the work that it depends on.
  *
- * This file only dispatches to election.ts, follower.ts, leader.ts and replication.ts. A relay is a learner that
- * forwards the leader's heartbeats and committed entries to other learners.
+ * This file only dispatches to election.ts, follower.ts, leader.ts and replication.ts. A relay is a learner
+ * that forwards the leader's heartbeats and committed entries to other learners.
  */
 
 import { invariant } from '../invariant.ts';
@@ -49,11 +49,15 @@ import { continueTransfer, stepDown, transfer } from './transfer.ts';
 import { becomeFollower } from './transitions.ts';
 
 /**
- * The result of {@link Core.quorumAgeTicks} if the leader cannot rely on any heartbeat round. It exceeds every timeout.
+ * The result of {@link Core.quorumAgeTicks} if the leader cannot rely on any heartbeat round. It exceeds
+ * every timeout.
  */
 export const no_quorum_round = Number.MAX_SAFE_INTEGER;
 
-/** @throws InvariantError when what was found on disk contradicts itself; RangeError for options that make no sense. */
+/**
+ * @throws InvariantError when what was found on disk contradicts itself; RangeError for options that make no
+ * sense.
+ */
 export function createCore(options: CoreOptions, initial: CoreInitial): Core {
   checkOptions(options);
   return new RaftCore(new CoreState(options, initial));
@@ -272,8 +276,8 @@ class RaftCore implements Core {
     const s = this.#s;
     if (s.leadership === null) return 0;
     const { rounds, transfer: under_way } = s.leadership;
-    // The target of a transfer that was told to campaign can win without an election timeout, so a recent round no
-    // longer shows that this member still leads.
+    // The target of a transfer that was told to campaign can win without an election timeout, so a recent
+    // round no longer shows that this member still leads.
     if (rounds.over_began_at === null || under_way?.told === true) return no_quorum_round;
     if (heirMayStillWin(s)) return no_quorum_round;
     return s.now - rounds.over_began_at;
@@ -316,23 +320,27 @@ class RaftCore implements Core {
       .sort((a, b) => a.id - b.id);
   }
 
-  /** Handles appends, heartbeats and snapshots. They show that a leader is alive, unless their term is out of date. */
+  /**
+   * Handles appends, heartbeats and snapshots. They show that a leader is alive, unless their term is out of
+   * date.
+   */
   #fromLeader(m: Extract<Message, { type: 'append' | 'heartbeat' | 'snapshot' }>): void {
     const s = this.#s;
     if (m.term < s.term) {
-      // The rejection tells the stale leader the newer term. With pre-vote, no other message would, and this member
-      // could never follow that leader.
+      // The rejection tells the stale leader the newer term. With pre-vote, no other message would, and this
+      // member could never follow that leader.
       s.outbox.send(rejection(s, m.from));
       return;
     }
-    // Entries that another member forwards do not show that the leader is alive, but a forwarded heartbeat does.
+    // Entries that another member forwards do not show that the leader is alive, but a forwarded heartbeat
+    // does.
     if (!isRelayedAppend(m)) becomeFollower(s, m.term, leaderNamedBy(m));
     else if (s.role !== 'follower') becomeFollower(s, m.term, 0);
     if (m.type === 'append') {
       const before = s.commit;
       onAppend(s, m);
-      // This asks for more entries only after progress. Otherwise each duplicated answer would start another chain of
-      // requests.
+      // This asks for more entries only after progress. Otherwise each duplicated answer would start another
+      // chain of requests.
       if (s.commit > before) seekOn(s, m);
     } else if (m.type === 'heartbeat') onHeartbeat(s, m);
   }
@@ -359,7 +367,8 @@ class RaftCore implements Core {
 }
 
 /**
- * A granted pre-vote carries a term that the candidate has not entered yet, so it must not raise the receiver's term.
+ * A granted pre-vote carries a term that the candidate has not entered yet, so it must not raise the
+ * receiver's term.
  */
 function isGrantedPreVote(m: Message): boolean {
   return m.type === 'vote-reply' && m.pre && m.granted;
@@ -369,7 +378,10 @@ function isRelayedAppend(m: Message): boolean {
   return m.type === 'append' && m.relayed === true;
 }
 
-/** Returns the leader according to this message: its sender, or the member that a relay names. It is 0 if unknown. */
+/**
+ * Returns the leader according to this message: its sender, or the member that a relay names. It is 0 if
+ * unknown.
+ */
 function leaderNamedBy(m: Message): MemberId {
   if (m.type === 'heartbeat') return m.relay?.leader ?? m.from;
   if (isRelayedAppend(m)) return 0;

@@ -1,11 +1,14 @@
 /**
- * Counts the ticks until this member's next campaign. A member waits one to two election timeouts for a message from
- * the leader (Ongaro's thesis, section 3.4). Once the leader is considered lost, a failed campaign is repeated soon,
- * with a doubling back-off. The usual obstacles pass quickly: a rival campaign, or a voter that has not noticed the
- * loss yet.
+ * Counts the ticks until this member's next campaign. A member waits one to two election timeouts for a
+ * message from the leader (Ongaro's thesis, section 3.4). Once the leader is considered lost, a failed
+ * campaign is repeated soon, with a doubling back-off. The usual obstacles pass quickly: a rival campaign, or
+ * a voter that has not noticed the loss yet.
  */
 
-/** The first repetition comes after this many ticks at least, and fewer than `first_retry_ticks + retry_spread_ticks`. */
+/**
+ * The first repetition comes after this many ticks at least, and fewer than
+ * `first_retry_ticks + retry_spread_ticks`.
+ */
 const first_retry_ticks = 3;
 const retry_spread_ticks = 8;
 
@@ -49,7 +52,8 @@ export class ElectionTimer {
       this.#wait = ticks;
       this.#campaigns++;
     } else {
-      // The wait stays random at its upper limit, because equal waits would make rival candidates collide every time.
+      // The wait stays random at its upper limit, because equal waits would make rival candidates collide
+      // every time.
       const half = Math.ceil(this.#election_ticks / 2);
       this.#wait = half + this.#draw(this.#election_ticks - half + 1);
     }

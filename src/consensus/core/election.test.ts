@@ -1,4 +1,6 @@
-/** Elections: thesis, sections 3.4, 3.6.1, 4.2.3, 6.2 and 9.6, and what went wrong elsewhere with pre-vote. */
+/**
+ * Elections: thesis, sections 3.4, 3.6.1, 4.2.3, 6.2 and 9.6, and what went wrong elsewhere with pre-vote.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InvariantError } from '../invariant.ts';

@@ -1,7 +1,7 @@
 /**
- * Elections: pre-vote, vote, and the voter's side of both (thesis, sections 3.4, 4.2.3 and 9.6). A pre-vote changes
- * neither the voter's term, nor its vote, nor its idea of when a leader was last heard. A member counts its own vote
- * only once that vote is on disk.
+ * Elections: pre-vote, vote, and the voter's side of both (thesis, sections 3.4, 4.2.3 and 9.6). A pre-vote
+ * changes neither the voter's term, nor its vote, nor its idea of when a leader was last heard. A member
+ * counts its own vote only once that vote is on disk.
  */
 
 import type { Message } from '../types.ts';
@@ -16,7 +16,8 @@ type VoteRequest = Extract<Message, { type: 'vote' }>;
 type VoteReply = Extract<Message, { type: 'vote-reply' }>;
 
 /**
- * Begins a campaign with a pre-vote. That is skipped for the only voter, and for the target of a leadership transfer.
+ * Begins a campaign with a pre-vote. That is skipped for the only voter, and for the target of a leadership
+ * transfer.
  */
 export function campaign(s: CoreState, transfer: boolean): void {
   s.leader = 0;
@@ -33,23 +34,27 @@ export function campaign(s: CoreState, transfer: boolean): void {
   countVotes(s);
 }
 
-/** A campaign may begin: this member is no leader, may campaign, and its last vote for itself is not still being written. */
+/**
+ * A campaign may begin: this member is no leader, may campaign, and its last vote for itself is not still
+ * being written.
+ */
 export function mayCampaign(s: CoreState): boolean {
   return s.role !== 'leader' && s.promotable && !(s.role === 'candidate' && !ownVoteIsDurable(s));
 }
 
 export function onVoteRequest(s: CoreState, m: VoteRequest): void {
   if (s.listensOnly) {
-    // This member's storage is damaged, so it may have lost entries and its last vote. The refusal tells the candidate
-    // so.
+    // This member's storage is damaged, so it may have lost entries and its last vote. The refusal tells the
+    // candidate so.
     reply(s, m, s.term, false);
     return;
   }
-  // A member with a live leader refuses to vote, unless that leader itself is asking, which shows that it has stepped
-  // down, or is transferring its leadership to the candidate.
+  // A member with a live leader refuses to vote, unless that leader itself is asking, which shows that it has
+  // stepped down, or is transferring its leadership to the candidate.
   const has_live_leader = !s.leaderIsLost && s.leader !== m.from;
   if (!m.transfer && has_live_leader && m.term >= s.term) {
-    // A real vote request of a higher term is ignored, so that its term does not spread. Others can safely be refused.
+    // A real vote request of a higher term is ignored, so that its term does not spread. Others can safely be
+    // refused.
     if (m.pre || m.term === s.term) reply(s, m, s.term, false);
     return;
   }
@@ -61,8 +66,8 @@ export function onVoteRequest(s: CoreState, m: VoteRequest): void {
   if (!m.pre && m.term > s.term) becomeFollower(s, m.term, 0);
   const free = m.term > s.term || s.vote === m.from || (s.vote === 0 && s.leader === 0);
   const granted = free && s.log.isUpToDate(m.last_index, m.last_term);
-  // If two members ask for pre-votes at once, the one with the higher number withdraws, to avoid a split vote. Its
-  // timer keeps running, so it tries again soon if the other cannot win.
+  // If two members ask for pre-votes at once, the one with the higher number withdraws, to avoid a split
+  // vote. Its timer keeps running, so it tries again soon if the other cannot win.
   if (granted && m.pre && s.role === 'pre-candidate' && m.from < s.id) becomeFollower(s, s.term, 0);
   if (granted && !m.pre) {
     s.voteFor(m.from);

@@ -1,15 +1,18 @@
 /**
- * The tail of the Raft log that is held in memory, and how much of it is durable. `durable` covers only entries that
- * are still in the log: if entries are replaced while they are being written, that write does not make their
- * replacements durable (an ABA race). Compaction never drops an entry that is not durable. This class does not know the
- * commit index, so the caller must protect committed entries.
+ * The tail of the Raft log that is held in memory, and how much of it is durable. `durable` covers only
+ * entries that are still in the log: if entries are replaced while they are being written, that write does
+ * not make their replacements durable (an ABA race). Compaction never drops an entry that is not durable.
+ * This class does not know the commit index, so the caller must protect committed entries.
  */
 import { invariant } from '../invariant.ts';
 import type { Entry, SnapshotMeta } from '../types.ts';
 
 interface Write {
   readonly seq: number;
-  /** The highest index of this write that has not been replaced since. It is below `first` if all were replaced. */
+  /**
+   * The highest index of this write that has not been replaced since. It is below `first` if all were
+   * replaced.
+   */
   last: number;
   readonly first: number;
 }
@@ -22,13 +25,14 @@ export class EntryLog {
   #writes: Write[] = [];
 
   /**
-   * @param entries The entries on disk. They may overlap the snapshot, but there must be no gap between it and them.
+   * @param entries The entries on disk. They may overlap the snapshot, but there must be no gap between it
+   * and them.
    */
   constructor(snapshot: Pick<SnapshotMeta, 'index' | 'term'>, entries: readonly Entry[]) {
     const first = entries[0];
     if (first !== undefined && first.index <= snapshot.index) {
-      // The entries overlap the snapshot. The first one serves as the boundary, because its predecessor's term is
-      // unknown.
+      // The entries overlap the snapshot. The first one serves as the boundary, because its predecessor's
+      // term is unknown.
       this.#boundary = { index: first.index, term: first.term };
       this.#entries = entries.slice(1);
     } else {
@@ -87,14 +91,17 @@ export class EntryLog {
     return this.#entries.slice(start, Math.max(start, end));
   }
 
-  /** Whether a log with this last index and term is at least as up to date as this one (thesis, section 3.6.1). */
+  /**
+   * Whether a log with this last index and term is at least as up to date as this one (thesis, section
+   * 3.6.1).
+   */
   isUpToDate(last_index: number, last_term: number): boolean {
     return last_term > this.lastTerm || (last_term === this.lastTerm && last_index >= this.lastIndex);
   }
 
   /**
-   * The highest index at or below `index` whose term is not above `term`, or the first one whose term is unknown here:
-   * where two logs may agree (thesis, section 3.5: fast back-off).
+   * The highest index at or below `index` whose term is not above `term`, or the first one whose term is
+   * unknown here: where two logs may agree (thesis, section 3.5: fast back-off).
    */
   agreement(index: number, term: number): number {
     let at = Math.min(index, this.lastIndex);
@@ -124,7 +131,10 @@ export class EntryLog {
     for (const entry of entries) this.#entries.push(entry);
   }
 
-  /** Returns the entries that have not yet been given out for writing, and records them as the write number `seq`. */
+  /**
+   * Returns the entries that have not yet been given out for writing, and records them as the write number
+   * `seq`.
+   */
   takeUnwritten(seq: number): Entry[] {
     if (this.#handed === this.lastIndex) return [];
     const entries = this.slice(this.#handed + 1, this.lastIndex);

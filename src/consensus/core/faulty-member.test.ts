@@ -1,6 +1,7 @@
 /**
- * A member with damaged storage: it listens and applies, and neither votes nor counts, at either side of the wire
- * (Alagappan et al., FAST 2018, section 3: a corrupted node must not take part in what its lost entries could decide).
+ * A member with damaged storage: it listens and applies, and neither votes nor counts, at either side of the
+ * wire (Alagappan et al., FAST 2018, section 3: a corrupted node must not take part in what its lost entries
+ * could decide).
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -238,7 +239,10 @@ test(`safety: ${seeds} seeds of ${steps} steps, with damage to a minority and, i
   for (const [what, times] of Object.entries(reached)) assert.ok(times >= seeds / 4, `${what}: ${times}`);
 });
 
-/** The four properties are checked by the cluster itself; here: nobody faulty leads, and the rest goes on in the end. */
+/**
+ * The four properties are checked by the cluster itself; here: nobody faulty leads, and the rest goes on in
+ * the end.
+ */
 function run(seed: number, reached: Reached): void {
   const chance = seededRandom(seed * 104_729);
   const pick = <T>(of: readonly T[]): T => of[Math.floor(chance() * of.length)]!;

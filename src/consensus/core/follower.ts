@@ -14,8 +14,8 @@ type Heartbeat = Extract<Message, { type: 'heartbeat' }>;
 
 export function onAppend(s: CoreState, m: Append): void {
   checkConsecutive(m);
-  // Committed entries match those of every later leader, so an append that begins below the commit index needs no
-  // check.
+  // Committed entries match those of every later leader, so an append that begins below the commit index
+  // needs no check.
   if (m.prev_index >= s.commit && !s.log.matches(m.prev_index, m.prev_term)) {
     const hint_index = s.log.agreement(m.prev_index, m.prev_term);
     s.outbox.send({
@@ -39,9 +39,9 @@ export function onAppend(s: CoreState, m: Append): void {
 }
 
 export function onHeartbeat(s: CoreState, m: Heartbeat): void {
-  // A heartbeat's commit index never exceeds what this member has acknowledged, and commitTo asserts that the log has
-  // it. A member whose log was emptied after damage (`listensOnly`) may lack those entries. It takes the commit index
-  // only from appends, which compare the logs.
+  // A heartbeat's commit index never exceeds what this member has acknowledged, and commitTo asserts that the
+  // log has it. A member whose log was emptied after damage (`listensOnly`) may lack those entries. It takes
+  // the commit index only from appends, which compare the logs.
   if (!s.listensOnly) s.commitTo(m.commit);
   // A heartbeat with round 0 only announces the commit index, and needs no reply.
   if (m.round === 0) return;
@@ -58,8 +58,9 @@ export function onHeartbeat(s: CoreState, m: Heartbeat): void {
 }
 
 /**
- * Returns how a heartbeat proves that this member has lost what it once made durable, or null. The heartbeat's commit
- * index never exceeds what this member has acknowledged to the sender, and an acknowledgement waits for the disk.
+ * Returns how a heartbeat proves that this member has lost what it once made durable, or null. The
+ * heartbeat's commit index never exceeds what this member has acknowledged to the sender, and an
+ * acknowledgement waits for the disk.
  */
 export function provenLoss(s: CoreState, m: Heartbeat): string | null {
   if (s.listensOnly || m.to !== s.id) return null;

@@ -1,9 +1,10 @@
 /**
- * The leader's work: the first entry of its term, commits, heartbeats, check-quorum and stepping down (Ongaro's thesis,
- * sections 3.5, 3.6, 4.2.2 and 6.2). replication.ts decides which entries each member is sent.
+ * The leader's work: the first entry of its term, commits, heartbeats, check-quorum and stepping down
+ * (Ongaro's thesis, sections 3.5, 3.6, 4.2.2 and 6.2). replication.ts decides which entries each member is
+ * sent.
  *
- * A round is one numbered heartbeat, whose answers confirm the leadership. An heir is the target of a leadership
- * transfer. A relay is a learner that forwards entries to other learners.
+ * A round is one numbered heartbeat, whose answers confirm the leadership. An heir is the target of a
+ * leadership transfer. A relay is a learner that forwards entries to other learners.
  */
 
 import { invariant } from '../invariant.ts';
@@ -52,7 +53,10 @@ export function becomeLeader(s: CoreState, elected_after: Silence): void {
   beginRound(s, true);
 }
 
-/** Appends to the leader's own log; the next Ready carries it to the others and to the disk. Returns the first index. */
+/**
+ * Appends to the leader's own log; the next Ready carries it to the others and to the disk. Returns the first
+ * index.
+ */
 export function appendOwn(s: CoreState, kind: EntryKind, payloads: readonly Uint8Array[]): number {
   const first = s.log.lastIndex + 1;
   const entries = payloads.map((data, i): Entry => ({ index: first + i, term: s.term, kind, data }));
@@ -62,8 +66,8 @@ export function appendOwn(s: CoreState, kind: EntryKind, payloads: readonly Uint
 }
 
 /**
- * Commits up to the last entry that a quorum has on disk, if that is of this term (thesis, section 3.6.2). The leader's
- * own copy counts only once it is durable, and the quorum need not include it.
+ * Commits up to the last entry that a quorum has on disk, if that is of this term (thesis, section 3.6.2).
+ * The leader's own copy counts only once it is durable, and the quorum need not include it.
  */
 export function advanceCommit(s: CoreState): void {
   const reached = quorumReached(s.configuration, (id) => matchOf(s, id));
@@ -82,14 +86,17 @@ export function advanceCommit(s: CoreState): void {
 }
 
 /**
- * Begins a round to confirm waiting reads. In the second half of the heartbeat interval, it also serves as the regular
- * heartbeat. Before that it goes only to the voters, because only their answers are needed.
+ * Begins a round to confirm waiting reads. In the second half of the heartbeat interval, it also serves as
+ * the regular heartbeat. Before that it goes only to the voters, because only their answers are needed.
  */
 export function beginReadRound(s: CoreState): void {
   beginRound(s, 2 * s.lead.heartbeat_elapsed >= heartbeatTicks(s));
 }
 
-/** Numbers a round and sends it to the voters. The regular heartbeat also goes to the learners, if they are due. */
+/**
+ * Numbers a round and sends it to the voters. The regular heartbeat also goes to the learners, if they are
+ * due.
+ */
 export function beginRound(s: CoreState, is_heartbeat: boolean): void {
   const lead = s.lead;
   if (is_heartbeat) {
@@ -140,7 +147,8 @@ export function tickLeader(s: CoreState): void {
 }
 
 /**
- * Steps down, and tells the most up-to-date voter to campaign, so that the group need not wait for an election timeout.
+ * Steps down, and tells the most up-to-date voter to campaign, so that the group need not wait for an
+ * election timeout.
  */
 export function handOver(s: CoreState): void {
   replicate(s);
@@ -150,9 +158,9 @@ export function handOver(s: CoreState): void {
 }
 
 /**
- * Abandons a leadership transfer. An heir that was told to campaign may only be slow, and could still win. The leader
- * therefore appends an empty entry: once that is committed, an heir without it cannot be elected. Otherwise an heir
- * that never answers again would leave the leadership in doubt indefinitely.
+ * Abandons a leadership transfer. An heir that was told to campaign may only be slow, and could still win.
+ * The leader therefore appends an empty entry: once that is committed, an heir without it cannot be elected.
+ * Otherwise an heir that never answers again would leave the leadership in doubt indefinitely.
  */
 export function giveUpTransfer(s: CoreState): void {
   const { transfer, told, rounds } = s.lead;
@@ -163,12 +171,13 @@ export function giveUpTransfer(s: CoreState): void {
 }
 
 /**
- * Whether the heir of an abandoned transfer may still be elected without an election timeout. Two events rule that out:
+ * Whether the heir of an abandoned transfer may still be elected without an election timeout. Two events rule
+ * that out:
  *
- * - The heir answers a later round. The order to campaign was sent before that round, yet the heir is still in this
- *   term.
- * - A later entry is committed. If the heir has it, the heir was still in this term after the order. If not, the
- *   majority that has the entry refuses to vote for the heir.
+ * - The heir answers a later round. The order to campaign was sent before that round, yet the heir is still
+ *   in this term.
+ * - A later entry is committed. If the heir has it, the heir was still in this term after the order. If not,
+ *   the majority that has the entry refuses to vote for the heir.
  */
 export function heirMayStillWin(s: CoreState): boolean {
   const { told, rounds } = s.lead;
@@ -193,7 +202,10 @@ export function isActive(s: CoreState, progress: Progress): boolean {
   return s.now - progress.heard_at < s.options.election_ticks + delay_ticks;
 }
 
-/** If the member is a relay, returns the heartbeat field that lists the learners to which it must forward entries. */
+/**
+ * If the member is a relay, returns the heartbeat field that lists the learners to which it must forward
+ * entries.
+ */
 function dutyOf(s: CoreState, id: MemberId): Pick<Heartbeat, 'relay'> {
   const below = s.lead.relays.below.get(id);
   return below === undefined ? {} : { relay: { leader: s.id, below } };
@@ -205,7 +217,9 @@ function leaveJointNow(s: CoreState): void {
   appendOwn(s, 'config', [encodeConfiguration(left.configuration)]);
 }
 
-/** Keeps flow control for the other members of the configuration in effect, except those that a relay serves. */
+/**
+ * Keeps flow control for the other members of the configuration in effect, except those that a relay serves.
+ */
 function followConfiguration(s: CoreState): void {
   const { progress, relays, transfer } = s.lead;
   const members = new Set(membersOf(s.configuration));

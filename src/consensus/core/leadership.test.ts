@@ -1,4 +1,6 @@
-/** What a leader does for others: reads, changes of members, handing over (thesis, sections 3.10, 4 and 6.4). */
+/**
+ * What a leader does for others: reads, changes of members, handing over (thesis, sections 3.10, 4 and 6.4).
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TestCluster } from '../testing/cluster.ts';

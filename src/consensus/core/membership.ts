@@ -1,6 +1,7 @@
 /**
- * Which configuration follows from which changes (thesis, chapter 4). Pure: a refused change leaves everything as it was.
- * Three transitions: a simple one that changes at most one voter, into a joint configuration, and out of it.
+ * Which configuration follows from which changes (thesis, chapter 4). Pure: a refused change leaves
+ * everything as it was. Three transitions: a simple one that changes at most one voter, into a joint
+ * configuration, and out of it.
  */
 
 import type { Configuration, MemberChange, MemberId } from '../types.ts';
@@ -44,7 +45,9 @@ export function enterJoint(
   return accepted(draft, auto_leave);
 }
 
-/** Ends a joint configuration by dropping the outgoing voters. Those that were demoted become learners now. */
+/**
+ * Ends a joint configuration by dropping the outgoing voters. Those that were demoted become learners now.
+ */
 export function leaveJoint(from: Configuration): ChangeResult {
   if (!isJoint(from)) return refused("can't leave a non-joint config");
   const draft = draftOf({
@@ -56,7 +59,10 @@ export function leaveJoint(from: Configuration): ChangeResult {
   return accepted(draft, false);
 }
 
-/** The smallest transition that makes all `changes`: a simple one if it will do, otherwise a joint one that ends itself. */
+/**
+ * The smallest transition that makes all `changes`: a simple one if it will do, otherwise a joint one that
+ * ends itself.
+ */
 export function planChange(from: Configuration, changes: readonly MemberChange[]): ChangeResult {
   const simple = simpleChange(from, changes);
   return !simple.ok && simple.error === too_many ? enterJoint(from, changes, true) : simple;
@@ -74,7 +80,8 @@ function apply(draft: Draft, changes: readonly MemberChange[]): void {
         break;
       case 'add-learner':
         draft.voters.delete(id);
-        // An outgoing voter may not also be a learner, so it becomes one only when the joint configuration ends.
+        // An outgoing voter may not also be a learner, so it becomes one only when the joint configuration
+        // ends.
         if (draft.voters_outgoing.has(id)) draft.learners_next.add(id);
         else draft.learners.add(id);
         break;

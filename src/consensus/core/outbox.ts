@@ -1,8 +1,8 @@
 /**
- * Collects messages and read results for the next Ready, the batch of work that the core gives its caller. It also
- * tracks which hard state (term, vote and commit index) is on disk. No message leaves before what it promises is
- * durable: votes, vote requests and acknowledgements wait until their Ready is synced, as does any message of a term
- * that is not on disk.
+ * Collects messages and read results for the next Ready, the batch of work that the core gives its caller. It
+ * also tracks which hard state (term, vote and commit index) is on disk. No message leaves before what it
+ * promises is durable: votes, vote requests and acknowledgements wait until their Ready is synced, as does
+ * any message of a term that is not on disk.
  */
 import { invariant } from '../invariant.ts';
 import type { HardState, Message } from '../types.ts';
@@ -18,7 +18,10 @@ export class Outbox {
   #reads: { readonly context: number; readonly index: number }[] = [];
   #reads_failed: number[] = [];
 
-  /** @param fault Describes the damage if this member's storage is unreliable. It is attached to every message. */
+  /**
+   * @param fault Describes the damage if this member's storage is unreliable. It is attached to every
+   * message.
+   */
   constructor(hard_state: HardState, fault?: string) {
     this.#fault = fault;
     this.#durable = hard_state;
@@ -103,7 +106,8 @@ export class Outbox {
   #promises(message: Message): boolean {
     switch (message.type) {
       case 'vote':
-        // A pre-vote names the next term without entering it, so only the sender's current term must be durable.
+        // A pre-vote names the next term without entering it, so only the sender's current term must be
+        // durable.
         return message.pre ? message.term - 1 > this.#durable.term : true;
       case 'vote-reply':
       case 'append-reply':

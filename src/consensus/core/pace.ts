@@ -1,12 +1,20 @@
-/** How often heartbeats are sent and expected, and for how long a member has nothing to do. All times are in ticks. */
+/**
+ * How often heartbeats are sent and expected, and for how long a member has nothing to do. All times are in
+ * ticks.
+ */
 import { isLoneVoter, isVoter } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 
-/** With adaptive timing, the learners of a group that is quiet or has relays get one heartbeat out of this many. */
+/**
+ * With adaptive timing, the learners of a group that is quiet or has relays get one heartbeat out of this
+ * many.
+ */
 const quiet_factor = 5;
 /** A group is quiet after this many heartbeats without a commit or a change of the relays. */
 const quiet_after_heartbeats = 6;
-/** A heartbeat is late after this many ticks more than its interval. One of these ticks only covers rounding. */
+/**
+ * A heartbeat is late after this many ticks more than its interval. One of these ticks only covers rounding.
+ */
 const late_ticks = 2;
 
 export function heartbeatTicks(s: CoreState): number {
@@ -23,7 +31,8 @@ export function learnerDelayTicks(s: CoreState): number {
 export function learnersAreDue(s: CoreState): boolean {
   const { changed_at, learners_heartbeat_at } = s.lead;
   const is_quiet = s.now - changed_at > quiet_after_heartbeats * heartbeatTicks(s);
-  // With relays, entries travel in batches, and a heartbeat between two of them would only wake every learner.
+  // With relays, entries travel in batches, and a heartbeat between two of them would only wake every
+  // learner.
   const is_batched = s.lead.relays.tree.size > 0;
   return !(is_quiet || is_batched) || s.now - learners_heartbeat_at > learnerDelayTicks(s);
 }
@@ -34,8 +43,8 @@ export function leaderIsLate(s: CoreState): boolean {
 }
 
 /**
- * Returns how many ticks the member can sleep before a tick may have an effect, if nothing else happens. It is at least
- * 1.
+ * Returns how many ticks the member can sleep before a tick may have an effect, if nothing else happens. It
+ * is at least 1.
  */
 export function idleTicks(s: CoreState): number {
   if (s.leadership !== null)
@@ -43,8 +52,8 @@ export function idleTicks(s: CoreState): number {
       ? Math.max(1, heartbeatTicks(s) - s.leadership.heartbeat_elapsed)
       : 1;
   if (isLoneVoter(s.configuration, s.id)) return 1;
-  // The member wakes `late_ticks` before its election timer expires, and then on each tick. If its process was stalled,
-  // it thus reads the heartbeats that have arrived meanwhile before it campaigns.
+  // The member wakes `late_ticks` before its election timer expires, and then on each tick. If its process
+  // was stalled, it thus reads the heartbeats that have arrived meanwhile before it campaigns.
   const until_timeout = s.timer.left > late_ticks ? s.timer.left - late_ticks : 1;
   if (!s.promotable) return until_timeout;
   const until_late = watchesLeader(s) ? heartbeatTicks(s) + late_ticks - s.silent_ticks : until_timeout;

@@ -1,14 +1,16 @@
 /**
- * What the leader, or a learner that relays entries, knows of one other member's log, and when it may send to that
- * member. `match` is the last index known to agree, and `next` is the next index to send. There are three states:
+ * What the leader, or a learner that relays entries, knows of one other member's log, and when it may send to
+ * that member. `match` is the last index known to agree, and `next` is the next index to send. There are
+ * three states:
  *
- * - `probe`: It is unknown where the logs agree. One append is sent, and the next waits for a reply to it or to a
- *   heartbeat.
+ * - `probe`: It is unknown where the logs agree. One append is sent, and the next waits for a reply to it or
+ *   to a heartbeat.
  * - `replicate`: Appends are sent without waiting, up to a window of messages and bytes.
- * - `snapshot`: The member needs entries that the log no longer has. None is sent until the snapshot succeeds or fails.
+ * - `snapshot`: The member needs entries that the log no longer has. None is sent until the snapshot succeeds
+ *   or fails.
  *
- * `match` is always below `next`. It only grows during this object's life, unless the member's storage is found
- * damaged. It is then reset, and is never used for a commit again.
+ * `match` is always below `next`. It only grows during this object's life, unless the member's storage is
+ * found damaged. It is then reset, and is never used for a commit again.
  */
 import { invariant } from '../invariant.ts';
 import type { MemberId } from '../types.ts';
@@ -19,8 +21,9 @@ export interface Window {
 }
 
 /**
- * If the network reorders appends, rejections and acknowledgements alternate, and each such pair would cause a whole
- * window to be sent again. After this many rejections, appends go one at a time until the next heartbeat is answered.
+ * If the network reorders appends, rejections and acknowledgements alternate, and each such pair would cause
+ * a whole window to be sent again. After this many rejections, appends go one at a time until the next
+ * heartbeat is answered.
  */
 const most_setbacks = 3;
 
@@ -34,20 +37,27 @@ export class Progress {
   #inflight: { readonly last: number; readonly bytes: number }[] = [];
   #inflight_bytes = 0;
   /**
-   * How often a rejection has discarded the window of appends since the member last answered a heartbeat. Only the
-   * leader resets it; a relay does not.
+   * How often a rejection has discarded the window of appends since the member last answered a heartbeat.
+   * Only the leader resets it; a relay does not.
    */
   #setbacks = 0;
   #snapshot_index = 0;
-  /** The tick at which the member was reported to have accepted all chunks of the snapshot, or null until then. */
+  /**
+   * The tick at which the member was reported to have accepted all chunks of the snapshot, or null until
+   * then.
+   */
   #snapshot_taken_at: number | null = null;
-  /** The highest commit index that an append or `tellCommit` has sent. Regular heartbeats do not update it. */
+  /**
+   * The highest commit index that an append or `tellCommit` has sent. Regular heartbeats do not update it.
+   */
   commit_sent = 0;
-  /** The member's last index as reported by a learner that used to relay entries to it. It is only displayed. */
+  /**
+   * The member's last index as reported by a learner that used to relay entries to it. It is only displayed.
+   */
   reported = 0;
   /**
-   * The tick of the member's last reply to an append or heartbeat of this leader. Before the first reply, and always on
-   * a relay, it is the tick given to the constructor.
+   * The tick of the member's last reply to an append or heartbeat of this leader. Before the first reply, and
+   * always on a relay, it is the tick given to the constructor.
    */
   heard_at: number;
 
@@ -90,7 +100,10 @@ export class Progress {
     }
   }
 
-  /** Records that the member has all entries up to `index`. Returns true if that raises `match` or ends a probe. */
+  /**
+   * Records that the member has all entries up to `index`. Returns true if that raises `match` or ends a
+   * probe.
+   */
   acknowledged(index: number): boolean {
     const news = index > this.#match;
     if (news) {
@@ -108,8 +121,8 @@ export class Progress {
   }
 
   /**
-   * Records that the member rejected the append that follows the index `rejected`. The logs may agree at `agreement`.
-   * Returns false if the rejection is out of date.
+   * Records that the member rejected the append that follows the index `rejected`. The logs may agree at
+   * `agreement`. Returns false if the rejection is out of date.
    */
   rejected(rejected: number, agreement: number): boolean {
     if (this.#state === 'snapshot' || rejected <= this.#match) return false;
@@ -125,7 +138,8 @@ export class Progress {
   }
 
   /**
-   * Resets `match` and probes again, because the member's log was emptied after damage. A running snapshot continues.
+   * Resets `match` and probes again, because the member's log was emptied after damage. A running snapshot
+   * continues.
    */
   forget(): void {
     this.#match = 0;
@@ -133,8 +147,8 @@ export class Progress {
   }
 
   /**
-   * Call it when the member answers a heartbeat. Unless the network reordered them, earlier appends have then arrived
-   * or are lost, so another probe may go out.
+   * Call it when the member answers a heartbeat. Unless the network reordered them, earlier appends have then
+   * arrived or are lost, so another probe may go out.
    */
   resume(): void {
     this.#setbacks = 0;
@@ -165,12 +179,17 @@ export class Progress {
     return true;
   }
 
-  /** Call it when an acknowledgement shows that the leader's log again has all the entries that the member needs. */
+  /**
+   * Call it when an acknowledgement shows that the leader's log again has all the entries that the member
+   * needs.
+   */
   snapshotInstalled(): void {
     this.#enter('replicate', this.#match + 1);
   }
 
-  /** Returns to probing if the member accepted a snapshot but has not acknowledged it within `patience_ticks`. */
+  /**
+   * Returns to probing if the member accepted a snapshot but has not acknowledged it within `patience_ticks`.
+   */
   tick(now: number, patience_ticks: number): void {
     if (this.#snapshot_taken_at !== null && now - this.#snapshot_taken_at > patience_ticks) {
       this.#enter('probe', Math.max(this.#match, this.#snapshot_index) + 1);

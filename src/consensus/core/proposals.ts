@@ -23,7 +23,10 @@ export function propose(s: CoreState, payloads: readonly Uint8Array[]): ProposeR
   return { ok: true, first_index: appendOwn(s, 'command', payloads), term: s.term };
 }
 
-/** One change of the configuration at a time, and none before an entry of the own term is committed (thesis, section 4.1). */
+/**
+ * One change of the configuration at a time, and none before an entry of the own term is committed (thesis,
+ * section 4.1).
+ */
 export function proposeChange(s: CoreState, changes: readonly MemberChange[]): ProposeResult {
   const barred = notNow(s);
   if (barred !== null) return barred;

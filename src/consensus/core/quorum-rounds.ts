@@ -1,7 +1,7 @@
 /**
- * The leader's numbered heartbeat rounds, and the reads that wait for one (thesis, section 6.4). A read is confirmed
- * only by a round that *began after* the read was requested; reads that come while a round is under way share the next.
- * Rounds and reads live as long as one leadership: their answers carry its term.
+ * The leader's numbered heartbeat rounds, and the reads that wait for one (thesis, section 6.4). A read is
+ * confirmed only by a round that *began after* the read was requested; reads that come while a round is under
+ * way share the next. Rounds and reads live as long as one leadership: their answers carry its term.
  *
  * A round is "over" when a majority of the voters has answered it.
  */
@@ -14,7 +14,10 @@ export interface Read {
   readonly index: number;
 }
 
-/** How many reads may wait for confirmation. The caller normally combines all reads of an event-loop turn into one. */
+/**
+ * How many reads may wait for confirmation. The caller normally combines all reads of an event-loop turn into
+ * one.
+ */
 export const max_waiting_reads = 65_536;
 
 export class QuorumRounds {
@@ -69,15 +72,17 @@ export class QuorumRounds {
   }
 
   /**
-   * Records that member `id` answered `round`, which counts for earlier rounds too. A round that has not begun is
-   * ignored.
+   * Records that member `id` answered `round`, which counts for earlier rounds too. A round that has not
+   * begun is ignored.
    */
   answered(id: MemberId, round: number): void {
     if (round > this.#begun) return;
     this.#answered.set(id, Math.max(round, this.#answered.get(id) ?? 0));
   }
 
-  /** Ends the rounds that a quorum of `configuration` has answered and returns the reads that they confirm. */
+  /**
+   * Ends the rounds that a quorum of `configuration` has answered and returns the reads that they confirm.
+   */
   settle(configuration: Configuration): readonly Read[] {
     const reached = quorumReached(configuration, (id) =>
       id === this.#self ? this.#begun : this.#answered.get(id),

@@ -1,7 +1,8 @@
 /**
- * Pure functions that compute what a majority agrees on (Ongaro's thesis, sections 3.6 and 4.3). A joint configuration
- * has two "halves", the incoming and the outgoing voters, and needs a majority of each. An empty half agrees with
- * everything, so an ordinary configuration can be treated as a joint one without outgoing voters.
+ * Pure functions that compute what a majority agrees on (Ongaro's thesis, sections 3.6 and 4.3). A joint
+ * configuration has two "halves", the incoming and the outgoing voters, and needs a majority of each. An
+ * empty half agrees with everything, so an ordinary configuration can be treated as a joint one without
+ * outgoing voters.
  */
 import type { Configuration, MemberId } from '../types.ts';
 
@@ -10,7 +11,8 @@ export type VoteResult = 'won' | 'pending' | 'lost';
 type Halves = Pick<Configuration, 'voters' | 'voters_outgoing'>;
 
 /**
- * Returns the highest number that more than half of `voters` have reached, or Infinity if there are no voters.
+ * Returns the highest number that more than half of `voters` have reached, or Infinity if there are no
+ * voters.
  * @param reached Returns a voter's number. Undefined is treated as 0.
  */
 export function majorityReached(

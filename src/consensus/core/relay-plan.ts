@@ -1,10 +1,12 @@
 /**
- * The leader's side of relays (docs/internals/consensus.md). To "feed" a member is to send it entries and heartbeats.
- * With many learners, the leader feeds a few, and these relays feed the others in a tree. The leader keeps flow control
- * (`lead.progress`) for the members that it feeds, and only the relays' reports for the others.
+ * The leader's side of relays (docs/internals/consensus.md). To "feed" a member is to send it entries and
+ * heartbeats. With many learners, the leader feeds a few, and these relays feed the others in a tree. The
+ * leader keeps flow control (`lead.progress`) for the members that it feeds, and only the relays' reports for
+ * the others.
  *
- * Votes, commits and quorum rounds never depend on relays, because only learners are in the tree. The leader feeds a
- * member directly as soon as it becomes a voter, stops answering, or needs entries that its relay no longer has.
+ * Votes, commits and quorum rounds never depend on relays, because only learners are in the tree. The leader
+ * feeds a member directly as soon as it becomes a voter, stops answering, or needs entries that its relay no
+ * longer has.
  */
 
 import type { MemberId, MemberProgress, RelayReport } from '../types.ts';
@@ -20,17 +22,20 @@ export const relay_limits: RelayLimits = { over: 20, fan_out: 16 };
 type RelayedProgress = Omit<MemberProgress, 'learner' | 'faulty'>;
 
 /**
- * A learner that the leader feeds directly loses its place in the tree after this many heartbeat intervals without an
- * answer. `patience` lengthens that under adaptive timing.
+ * A learner that the leader feeds directly loses its place in the tree after this many heartbeat intervals
+ * without an answer. `patience` lengthens that under adaptive timing.
  */
 const direct_heartbeats = 3;
-/** The same limit for a learner below a relay. It allows as many losses, plus one heartbeat of delay for each level. */
+/**
+ * The same limit for a learner below a relay. It allows as many losses, plus one heartbeat of delay for each
+ * level.
+ */
 const relayed_heartbeats = 6;
 /** For this many election timeouts, a learner is not placed below a relay that has failed to reach it. */
 const shun_timeouts = 15;
 /**
- * With adaptive timing, a learner that its relay failed to reach stays out of the tree for this many election timeouts.
- * A slow learner would otherwise cost one new connection after another.
+ * With adaptive timing, a learner that its relay failed to reach stays out of the tree for this many election
+ * timeouts. A slow learner would otherwise cost one new connection after another.
  */
 const rest_timeouts = 10;
 
@@ -50,7 +55,10 @@ export function usesRelays(s: CoreState): boolean {
   return s.configuration.learners.length > limitsOf(s).over;
 }
 
-/** How much longer than a voter a learner waits for a heartbeat. Below a relay, that lets the leader replace the relay first. */
+/**
+ * How much longer than a voter a learner waits for a heartbeat. Below a relay, that lets the leader replace
+ * the relay first.
+ */
 export function learnerPatienceTicks(s: CoreState): number {
   // One level is added, because the leader's own wait begins only when the learner's last report has arrived.
   return s.adaptive && usesRelays(s) ? patience(s, relayed_heartbeats, max_depth + 1) : learnerDelayTicks(s);
@@ -61,8 +69,8 @@ export function planRelays(s: CoreState): void {
   const { relays } = s.lead;
   const { fan_out } = limitsOf(s);
   relays.commits.push(s.commit);
-  // A healthy relay may seem to lag by this much: an entry waits for its batch, and the report of a relay on the second
-  // level waits for the next batch.
+  // A healthy relay may seem to lag by this much: an entry waits for its batch, and the report of a relay on
+  // the second level waits for the next batch.
   const lag_heartbeats = patience(s, relayed_heartbeats, max_depth - 1) / heartbeatTicks(s);
   while (relays.commits.length > lag_heartbeats) relays.commits.shift();
   const wanted = usesRelays(s);
@@ -82,7 +90,8 @@ export function planRelays(s: CoreState): void {
 }
 
 /**
- * Records a relay's reports on the learners below it. A report is used only if the learner has answered a newer round.
+ * Records a relay's reports on the learners below it. A report is used only if the learner has answered a
+ * newer round.
  */
 export function takeReports(s: CoreState, reports: readonly RelayReport[]): void {
   for (const { id, match, round } of reports) {
@@ -95,7 +104,8 @@ export function takeReports(s: CoreState, reports: readonly RelayReport[]): void
 }
 
 /**
- * Removes a member from the tree, so that the leader feeds it directly, for example after its connection has closed.
+ * Removes a member from the tree, so that the leader feeds it directly, for example after its connection has
+ * closed.
  */
 export function takeBack(s: CoreState, id: MemberId): void {
   const { relays, progress } = s.lead;
@@ -103,8 +113,8 @@ export function takeBack(s: CoreState, id: MemberId): void {
   const known = relays.relayed.get(id);
   if (known === undefined) return;
   relays.relayed.delete(id);
-  // Sending restarts after the reported index. `match` stays 0 until the member itself acknowledges entries, so that no
-  // commit depends on a relay's report.
+  // Sending restarts after the reported index. `match` stays 0 until the member itself acknowledges entries,
+  // so that no commit depends on a relay's report.
   const next = Math.min(known.match, s.log.lastIndex) + 1;
   const own = new Progress(id, next, known.heard_at, s.options);
   own.reported = known.match;
@@ -112,9 +122,9 @@ export function takeBack(s: CoreState, id: MemberId): void {
 }
 
 /**
- * Makes the leader feed all members below a relay that needs a snapshot, because that relay loses the entries that they
- * lack. If the leader waited for their timeouts, they could go without entries for so long that they would lose their
- * leases.
+ * Makes the leader feed all members below a relay that needs a snapshot, because that relay loses the entries
+ * that they lack. If the leader waited for their timeouts, they could go without entries for so long that
+ * they would lose their leases.
  */
 export function takeBackBelow(s: CoreState, relay: MemberId): void {
   for (const [id, parent] of [...s.lead.relays.tree]) {
@@ -135,8 +145,8 @@ export function relayedProgress(s: CoreState): RelayedProgress[] {
 }
 
 /**
- * Call it after a membership change. Learners keep their places, new voters leave the tree, and removed members are
- * forgotten.
+ * Call it after a membership change. Learners keep their places, new voters leave the tree, and removed
+ * members are forgotten.
  */
 export function followMembers(s: CoreState, members: ReadonlySet<MemberId>): void {
   const { relays, progress } = s.lead;
@@ -146,8 +156,8 @@ export function followMembers(s: CoreState, members: ReadonlySet<MemberId>): voi
 }
 
 /**
- * Returns how many ticks to wait for a learner's answer. With adaptive timing, each level of the tree delays an answer
- * by one of the learners' rare heartbeats.
+ * Returns how many ticks to wait for a learner's answer. With adaptive timing, each level of the tree delays
+ * an answer by one of the learners' rare heartbeats.
  */
 function patience(s: CoreState, heartbeats: number, levels: number): number {
   const factor = s.adaptive ? (s.options.relayTimeoutFactor?.() ?? 1) : 1;
@@ -158,8 +168,8 @@ function takeBackUnreachable(s: CoreState): void {
   const { tree, relayed, shunned, resting } = s.lead.relays;
   for (const [pair, until] of shunned) if (s.now > until) shunned.delete(pair);
   for (const [id, until] of resting) if (s.now > until) resting.delete(id);
-  // A learner that gets no entries for the failover timeout loses its lease. The leader therefore allows only for the
-  // learner's actual depth in the tree, and not for the maximum.
+  // A learner that gets no entries for the failover timeout loses its lease. The leader therefore allows only
+  // for the learner's actual depth in the tree, and not for the maximum.
   const levels = levelsOf(tree);
   for (const [id, { heard_at }] of [...relayed]) {
     if (s.now - heard_at <= patience(s, relayed_heartbeats, levels.get(id) ?? max_depth)) continue;
@@ -170,8 +180,8 @@ function takeBackUnreachable(s: CoreState): void {
 }
 
 /**
- * Whether a learner may be in the tree. One that has a place keeps it while it is reachable. A new one must also be
- * nearly up to date, and have the committed configuration, so that it knows that it is a learner.
+ * Whether a learner may be in the tree. One that has a place keeps it while it is reachable. A new one must
+ * also be nearly up to date, and have the committed configuration, so that it knows that it is a learner.
  */
 function mayBePlaced(s: CoreState, id: MemberId): boolean {
   if (s.faulty.has(id)) return false;

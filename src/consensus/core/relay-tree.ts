@@ -1,19 +1,26 @@
 /**
- * Plans the tree in which learners relay entries to other learners. The plan is a pure function of the previous tree
- * and the leader's knowledge, and moves only the learners whose parent has left the tree or may no longer serve them.
+ * Plans the tree in which learners relay entries to other learners. The plan is a pure function of the
+ * previous tree and the leader's knowledge, and moves only the learners whose parent has left the tree or may
+ * no longer serve them.
  *
- * The tree has no cycles, at most `fan_out` children per parent, at most `max_depth` levels, and only eligible
- * learners. A learner for which there is no place is left out, and gets its entries directly from the leader.
+ * The tree has no cycles, at most `fan_out` children per parent, at most `max_depth` levels, and only
+ * eligible learners. A learner for which there is no place is left out, and gets its entries directly from
+ * the leader.
  */
 import type { MemberId, RelayBranch } from '../types.ts';
 
-/** Maps each learner to its parent. The leader itself serves those whose parent is `root`, and those not in the map. */
+/**
+ * Maps each learner to its parent. The leader itself serves those whose parent is `root`, and those not in
+ * the map.
+ */
 export type RelayTree = ReadonlyMap<MemberId, MemberId>;
 
 /** Stands for the leader as a parent. It cannot clash with a member, because member numbers start at 1. */
 export const root: MemberId = 0;
 
-/** Three levels with 16 children each hold 4,368 learners, which is more than one network message may list. */
+/**
+ * Three levels with 16 children each hold 4,368 learners, which is more than one network message may list.
+ */
 export const max_depth = 3;
 
 export interface TreeView {
@@ -27,8 +34,8 @@ export interface TreeView {
 }
 
 /**
- * Returns the new tree. A learner without a place gets the shallowest parent with capacity, and of those the least
- * loaded.
+ * Returns the new tree. A learner without a place gets the shallowest parent with capacity, and of those the
+ * least loaded.
  */
 export function nextTree(before: RelayTree, view: TreeView): Map<MemberId, MemberId> {
   const after = new Map<MemberId, MemberId>();
@@ -92,8 +99,8 @@ function childrenOf(tree: RelayTree, members: Iterable<MemberId>): Map<MemberId,
 }
 
 /**
- * Returns each learner's distance from the root. A parent that has left the tree is treated as being on the first
- * level.
+ * Returns each learner's distance from the root. A parent that has left the tree is treated as being on the
+ * first level.
  */
 export function levelsOf(tree: RelayTree): Map<MemberId, number> {
   const levels = new Map<MemberId, number>([[root, 0]]);

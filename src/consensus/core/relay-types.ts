@@ -1,8 +1,8 @@
 /**
  * The state that relaying keeps in the core: on the leader (relay-plan.ts) and on a relay (relay.ts).
  *
- * A relay is a learner that "feeds" other learners: it forwards the leader's committed entries and numbered heartbeats
- * ("rounds") to them, and reports their progress back.
+ * A relay is a learner that "feeds" other learners: it forwards the leader's committed entries and numbered
+ * heartbeats ("rounds") to them, and reports their progress back.
  */
 import type { MemberId, RelayBranch, RelayReport } from '../types.ts';
 import type { Progress } from './progress.ts';
@@ -19,8 +19,8 @@ export interface Relayed {
   match: number;
   round: number;
   /**
-   * The tick of the last report with a new round. Until one arrives, it is the tick at which the learner got this
-   * parent.
+   * The tick of the last report with a new round. Until one arrives, it is the tick at which the learner got
+   * this parent.
    */
   heard_at: number;
 }
@@ -32,13 +32,13 @@ export interface Relays {
   /** The subtrees that the leader assigns to each relay of the first level. */
   readonly below: Map<MemberId, readonly RelayBranch[]>;
   /**
-   * The key `child>parent` names a relay that failed to reach a child. The value is the tick until which they are kept
-   * apart.
+   * The key `child>parent` names a relay that failed to reach a child. The value is the tick until which they
+   * are kept apart.
    */
   readonly shunned: Map<string, number>;
   /**
-   * With adaptive timing, the learners that stopped answering below a relay, and the tick until which each stays out of
-   * the tree.
+   * With adaptive timing, the learners that stopped answering below a relay, and the tick until which each
+   * stays out of the tree.
    */
   readonly resting: Map<MemberId, number>;
   /** The commit index at the last heartbeats, oldest first. */
@@ -52,8 +52,8 @@ export interface Child {
   round: number;
   reports: readonly RelayReport[];
   /**
-   * Whether only the leader can feed the child, because its storage is damaged or it needs entries that this relay
-   * lacks.
+   * Whether only the leader can feed the child, because its storage is damaged or it needs entries that this
+   * relay lacks.
    */
   lost: boolean;
 }

@@ -2,7 +2,10 @@ import { type TestContext, test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import type { SceneName } from '../testing/relay-scenes.ts';
 
-/** Runs a scene of test-relay-scenes.ts in a thread of its own; what it says is a diagnostic, what it throws fails. */
+/**
+ * Runs a scene of test-relay-scenes.ts in a thread of its own; what it says is a diagnostic, what it throws
+ * fails.
+ */
 function run(name: SceneName, variant = 0) {
   return (t: TestContext) =>
     new Promise<void>((resolve, reject) => {

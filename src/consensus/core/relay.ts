@@ -1,10 +1,11 @@
 /**
- * A relay is a learner that forwards heartbeats and committed entries to other learners, its children, and reports
- * their progress towards the leader (docs/internals/consensus.md). Each heartbeat renews this assignment, its "duty".
+ * A relay is a learner that forwards heartbeats and committed entries to other learners, its children, and
+ * reports their progress towards the leader (docs/internals/consensus.md). Each heartbeat renews this
+ * assignment, its "duty".
  *
- * A relay must never send an entry that could still be replaced, send heartbeats for a leader that it has lost, or
- * start a new term. If it cannot serve a child, it stops reporting that child, and the leader then takes the child
- * over.
+ * A relay must never send an entry that could still be replaced, send heartbeats for a leader that it has
+ * lost, or start a new term. If it cannot serve a child, it stops reporting that child, and the leader then
+ * takes the child over.
  */
 
 import type { MemberId, Message, RelayBranch, RelayReport } from '../types.ts';
@@ -19,8 +20,8 @@ type Heartbeat = Extract<Message, { type: 'heartbeat' }>;
 type Reply = Extract<Message, { type: 'append-reply' | 'heartbeat-reply' }>;
 
 /**
- * The duty lasts for this many heartbeat intervals plus `learnerDelayTicks`. Without adaptive timing, it thus survives
- * two lost heartbeats in a row.
+ * The duty lasts for this many heartbeat intervals plus `learnerDelayTicks`. Without adaptive timing, it thus
+ * survives two lost heartbeats in a row.
  */
 const duty_heartbeats = 3;
 
@@ -31,8 +32,9 @@ export function isRelayed(m: Message): boolean {
 }
 
 /**
- * Whether this member may accept a forwarded message. Voters and learners both accept committed entries. A member that
- * may campaign accepts no forwarded heartbeat, because it must notice when the leader itself is unreachable.
+ * Whether this member may accept a forwarded message. Voters and learners both accept committed entries. A
+ * member that may campaign accepts no forwarded heartbeat, because it must notice when the leader itself is
+ * unreachable.
  */
 export function mayBeFed(s: CoreState, m: Message): boolean {
   if (s.listensOnly || m.faulty !== undefined) return false;
@@ -86,8 +88,8 @@ export function feedChildren(s: CoreState): void {
 }
 
 /**
- * Handles a child's reply. Only a reply of this relay's term is used, because a child answers only messages of its own
- * term.
+ * Handles a child's reply. Only a reply of this relay's term is used, because a child answers only messages
+ * of its own term.
  */
 export function onChildReply(s: CoreState, m: Reply): void {
   const child = s.relaying?.children.get(m.from);
@@ -102,8 +104,8 @@ export function onChildReply(s: CoreState, m: Reply): void {
   } else {
     child.round = Math.max(child.round, m.round);
     child.reports = m.reports ?? [];
-    // Like the leader, the relay sends an empty append. If an earlier append was lost, the child's rejection reveals
-    // that.
+    // Like the leader, the relay sends an empty append. If an earlier append was lost, the child's rejection
+    // reveals that.
     if (!child.lost && (progress.match < batchEnd(s) || progress.state === 'probe')) feed(s, child, true);
   }
 }

@@ -1,8 +1,8 @@
 /**
- * The sender's side of replication: which entries go to which member, and what the replies mean (Ongaro's thesis,
- * sections 3.5 and 10.2.1). Entries are sent when the caller next collects the core's output, so proposals of one
- * event-loop turn travel together. They may leave before they are on the leader's disk, which is only one of the copies
- * in a majority.
+ * The sender's side of replication: which entries go to which member, and what the replies mean (Ongaro's
+ * thesis, sections 3.5 and 10.2.1). Entries are sent when the caller next collects the core's output, so
+ * proposals of one event-loop turn travel together. They may leave before they are on the leader's disk,
+ * which is only one of the copies in a majority.
  */
 
 import { invariant } from '../invariant.ts';
@@ -15,15 +15,18 @@ import { takeBackBelow } from './relay-plan.ts';
 type AppendReply = Extract<Message, { type: 'append-reply' }>;
 
 /**
- * Returns the last index that is known to match and be durable on `id`, or undefined if it is untracked or has damaged
- * storage.
+ * Returns the last index that is known to match and be durable on `id`, or undefined if it is untracked or
+ * has damaged storage.
  */
 export function matchOf(s: CoreState, id: MemberId): number | undefined {
   if (s.faulty.has(id)) return undefined;
   return id === s.id ? s.log.durable : s.lead.progress.get(id)?.match;
 }
 
-/** Sends missing entries to the members that the leader serves directly, as far as flow control and batching allow. */
+/**
+ * Sends missing entries to the members that the leader serves directly, as far as flow control and batching
+ * allow.
+ */
 export function replicate(s: CoreState): void {
   for (const progress of s.lead.progress.values()) {
     while (!progress.paused && isBehind(s, progress)) sendAppend(s, progress);
@@ -31,8 +34,8 @@ export function replicate(s: CoreState): void {
 }
 
 /**
- * Sends one append, or a snapshot if the entries are gone. The append is empty if `bare` is set or flow control is
- * paused.
+ * Sends one append, or a snapshot if the entries are gone. The append is empty if `bare` is set or flow
+ * control is paused.
  */
 export function sendAppend(s: CoreState, progress: Progress, bare = false): void {
   const prev_index = progress.next - 1;
@@ -54,7 +57,10 @@ export function sendAppend(s: CoreState, progress: Progress, bare = false): void
   sendEntries(s, progress, prev_term, entries);
 }
 
-/** Sends entries from `progress.next` on, and records that. A learner that forwards entries marks them as `relayed`. */
+/**
+ * Sends entries from `progress.next` on, and records that. A learner that forwards entries marks them as
+ * `relayed`.
+ */
 export function sendEntries(
   s: CoreState,
   progress: Progress,
@@ -98,10 +104,10 @@ export function onAppendReply(s: CoreState, progress: Progress, m: AppendReply):
 }
 
 /**
- * Handles a reply to a heartbeat, which normally shows that earlier messages have arrived or are lost. A member that
- * still lacks entries is sent an append even if its window is full, because a rejection then reveals a lost append.
- * This append is empty, because entries sent after the heartbeat may still be in transit, as the first append of a term
- * is.
+ * Handles a reply to a heartbeat, which normally shows that earlier messages have arrived or are lost. A
+ * member that still lacks entries is sent an append even if its window is full, because a rejection then
+ * reveals a lost append. This append is empty, because entries sent after the heartbeat may still be in
+ * transit, as the first append of a term is.
  */
 export function onHeartbeatReply(s: CoreState, progress: Progress): void {
   progress.resume();
@@ -119,15 +125,17 @@ function isBehind(s: CoreState, progress: Progress): boolean {
   return progress.commit_sent < Math.min(s.commit, progress.next - 1) && s.options.defer_commit !== true;
 }
 
-/** Returns the commit index if a member has committed entries without having been told so, and otherwise 0. */
+/**
+ * Returns the commit index if a member has committed entries without having been told so, and otherwise 0.
+ */
 export function untoldCommit(s: CoreState): number {
   return [...s.lead.progress.values()].some((of) => isUntold(s, of, s.commit)) ? s.commit : 0;
 }
 
 /**
- * Sends the commit index to the members that have not been sent `upto`. It uses a heartbeat with round 0, which gets no
- * reply. If that is lost, the next heartbeat repeats the index. A member with damaged storage accepts it only from
- * appends.
+ * Sends the commit index to the members that have not been sent `upto`. It uses a heartbeat with round 0,
+ * which gets no reply. If that is lost, the next heartbeat repeats the index. A member with damaged storage
+ * accepts it only from appends.
  */
 export function tellCommit(s: CoreState, upto: number): void {
   for (const progress of s.lead.progress.values()) {

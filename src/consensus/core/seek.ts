@@ -1,10 +1,11 @@
 /**
- * A member may lose its link to the leader, even in only one direction, while it still reaches other members. It then
- * "seeks": it asks them in turn for the entries after its commit index. It thus keeps applying entries, which its host
- * needs in order to keep a lease that peers forward to it (docs/internals/consensus.md).
+ * A member may lose its link to the leader, even in only one direction, while it still reaches other members.
+ * It then "seeks": it asks them in turn for the entries after its commit index. It thus keeps applying
+ * entries, which its host needs in order to keep a lease that peers forward to it
+ * (docs/internals/consensus.md).
  *
- * Only committed entries travel this way, so none is ever replaced. These messages never show that a leader is alive,
- * and a request never raises the term of its receiver.
+ * Only committed entries travel this way, so none is ever replaced. These messages never show that a leader
+ * is alive, and a request never raises the term of its receiver.
  */
 
 import type { MemberId, Message } from '../types.ts';
@@ -19,7 +20,8 @@ const patience_timeouts = 2;
 const neighbours = 2;
 
 /**
- * Call it when the election timer expires. It asks the next member for entries if there has been no leader for long.
+ * Call it when the election timer expires. It asks the next member for entries if there has been no leader
+ * for long.
  */
 export function seek(s: CoreState): void {
   if (s.leader !== 0 || s.role === 'leader' || s.listensOnly) return;
@@ -30,8 +32,8 @@ export function seek(s: CoreState): void {
 }
 
 /**
- * Returns only a few members, because asking may cost a new connection, and all members of a large group may be
- * seeking.
+ * Returns only a few members, because asking may cost a new connection, and all members of a large group may
+ * be seeking.
  */
 function whomToAsk({ configuration, id: self }: CoreState): readonly MemberId[] {
   const members = membersOf(configuration);
@@ -55,8 +57,8 @@ export function seekOn(s: CoreState, m: Extract<Message, { type: 'append' }>): v
 }
 
 /**
- * A learner that gets entries in delayed batches asks the leader for an entry that a local caller waits for. If the
- * request is lost, the next batch brings the entry.
+ * A learner that gets entries in delayed batches asks the leader for an entry that a local caller waits for.
+ * If the request is lost, the next batch brings the entry.
  */
 export function seekAwaited(s: CoreState): void {
   const { awaited } = s;
@@ -67,9 +69,9 @@ export function seekAwaited(s: CoreState): void {
 }
 
 /**
- * Answers a request with one append, after which the sender must ask again. A follower answers only if it has a live
- * leader, and the leader answers only the learners of its relay tree. A request from this member's own leader means
- * that the leader has stepped down.
+ * Answers a request with one append, after which the sender must ask again. A follower answers only if it has
+ * a live leader, and the leader answers only the learners of its relay tree. A request from this member's own
+ * leader means that the leader has stepped down.
  */
 export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): void {
   if (m.from === s.leader && m.term === s.term && s.role === 'follower') {
@@ -97,9 +99,9 @@ export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): voi
 }
 
 /**
- * Tells the sender of a heartbeat reply that this member has stepped down, by means of a `seek` (see {@link onSeek}).
- * Old heartbeats can arrive late when a link returns. Their receiver would otherwise follow this member for an election
- * timeout, and refuse to vote meanwhile.
+ * Tells the sender of a heartbeat reply that this member has stepped down, by means of a `seek` (see
+ * {@link onSeek}). Old heartbeats can arrive late when a link returns. Their receiver would otherwise follow
+ * this member for an election timeout, and refuse to vote meanwhile.
  */
 export function announceStepDown(s: CoreState, m: Extract<Message, { type: 'heartbeat-reply' }>): void {
   const is_child = s.relaying?.children.has(m.from) === true;

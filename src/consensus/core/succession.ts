@@ -1,9 +1,10 @@
 /**
- * What a new leader may conclude about its predecessors from the voters that elected it. A voter's "silence" is the
- * time since its last contact with a leader. A quorum round is a heartbeat that a majority answered.
+ * What a new leader may conclude about its predecessors from the voters that elected it. A voter's "silence"
+ * is the time since its last contact with a leader. A quorum round is a heartbeat that a majority answered.
  *
- * Each quorum round of an earlier leader was answered by one of these voters before it voted. Their shortest silence
- * therefore bounds when the last such round began, and so when anything that depends on it, such as a lease, expires.
+ * Each quorum round of an earlier leader was answered by one of these voters before it voted. Their shortest
+ * silence therefore bounds when the last such round began, and so when anything that depends on it, such as a
+ * lease, expires.
  */
 import type { Silence } from '../types.ts';
 
@@ -19,7 +20,10 @@ export function commonSilence(reports: Iterable<Silence>): Silence {
   };
 }
 
-/** This member's last contact with a leader. A member that has just started may have had one immediately before. */
+/**
+ * This member's last contact with a leader. A member that has just started may have had one immediately
+ * before.
+ */
 export class LeaderContact {
   readonly #election_ticks: number;
   #term = 0;

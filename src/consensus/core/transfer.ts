@@ -1,6 +1,7 @@
 /**
- * Transfers the leadership to another voter (Ongaro's thesis, section 3.10). The leader brings the target up to date,
- * and then tells it to campaign at once. It accepts no proposals meanwhile, and gives up after an election timeout.
+ * Transfers the leadership to another voter (Ongaro's thesis, section 3.10). The leader brings the target up
+ * to date, and then tells it to campaign at once. It accepts no proposals meanwhile, and gives up after an
+ * election timeout.
  */
 
 import type { MemberId } from '../types.ts';

@@ -1,6 +1,6 @@
 /**
- * Makes a member of any role a follower. Every leadership ends here, so that none of its state is left over: waiting
- * reads fail, and the transfer and the flow control are dropped.
+ * Makes a member of any role a follower. Every leadership ends here, so that none of its state is left over:
+ * waiting reads fail, and the transfer and the flow control are dropped.
  */
 
 import { invariant } from '../invariant.ts';
@@ -10,12 +10,14 @@ import type { CoreState } from './core-state.ts';
 import { learnerPatienceTicks } from './relay-plan.ts';
 
 /**
- * Follows `leader` in `term`, where 0 means that no leader is known. The election timer restarts only if a leader is
- * known or this member was the leader, because neither a pre-vote nor a higher term shows that a leader is alive.
+ * Follows `leader` in `term`, where 0 means that no leader is known. The election timer restarts only if a
+ * leader is known or this member was the leader, because neither a pre-vote nor a higher term shows that a
+ * leader is alive.
  */
 export function becomeFollower(s: CoreState, term: number, leader: MemberId): void {
   if (s.leadership !== null) {
-    // A leader is part of the majority for each of its own heartbeats, so its last contact with a leader is now.
+    // A leader is part of the majority for each of its own heartbeats, so its last contact with a leader is
+    // now.
     s.contact.heard(s.term, s.now);
     s.contact.left();
   }

@@ -1,5 +1,6 @@
 /**
- * Interaction behaviours of the widely used Go implementation, theme elections. Script -> test here (or where it is).
+ * Interaction behaviours of the widely used Go implementation, theme elections. Script -> test here (or where
+ * it is).
  *
  * | script | here |
  * |---|---|

@@ -1,5 +1,6 @@
 /**
- * Interaction behaviours of the widely used Go implementation, theme replication and snapshots. Script -> test here.
+ * Interaction behaviours of the widely used Go implementation, theme replication and snapshots. Script ->
+ * test here.
  *
  * | script | here |
  * |---|---|
@@ -87,7 +88,8 @@ test('a full window stays full until an answer; one lost in it is found by the n
 
 test('after an interruption a heartbeat is enough to replicate again', () => {
   const cluster = trio();
-  // The transport says that the link to 2 is down, and never that it is up again; nothing was lost, nothing is new.
+  // The transport says that the link to 2 is down, and never that it is up again; nothing was lost, nothing
+  // is new.
   cluster.core(1).peer(2, false);
   assert.equal(flow(cluster, 1, 2), 'probe 1');
   cluster.cut = (m) => m.to === 2 && isAppend(m);

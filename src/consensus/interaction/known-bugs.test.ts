@@ -1,5 +1,6 @@
 /**
- * Bugs that others' implementations of Raft had, as regression tests of the core. Bug -> test here, or where it is.
+ * Bugs that others' implementations of Raft had, as regression tests of the core. Bug -> test here, or where
+ * it is.
  *
  * | bug | here |
  * |---|---|
@@ -254,7 +255,10 @@ test('from the moment the heir is told, the age of the quorum promises nothing',
   assert.equal(cluster.core(1).quorumAgeTicks(), no_quorum_round, 'although rounds go on');
 });
 
-/** 1 hands the lead to 3, which stands still for longer than an election timeout; what is sent to 3 waits, in order. */
+/**
+ * 1 hands the lead to 3, which stands still for longer than an election timeout; what is sent to 3 waits, in
+ * order.
+ */
 function givenUp(lost: (m: Message) => boolean): { cluster: TestCluster; late: readonly Message[] } {
   const cluster = led([1, 2, 3]);
   const late: Message[] = [];

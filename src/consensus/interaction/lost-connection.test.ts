@@ -1,6 +1,7 @@
 /**
- * Event-driven failure detection: what happens when connections to the leader close, in ticks and word for word; and the
- * behaviours of the widely used Go implementation about forgetting a leader. Script -> test here.
+ * Event-driven failure detection: what happens when connections to the leader close, in ticks and word for
+ * word; and the behaviours of the widely used Go implementation about forgetting a leader. Script -> test
+ * here.
  *
  * | script | here |
  * |---|---|
@@ -247,9 +248,9 @@ test('those that cannot win do not keep the one that can from winning: the first
 });
 
 /**
- * A difference on purpose. Others serve reads by a lease: as long as a quorum is younger than an election timeout nobody
- * else leads. Here followers whose connections close elect within ticks, which is worth more than such a lease: so
- * nothing that is read, granted or committed rests on the age of the quorum.
+ * A difference on purpose. Others serve reads by a lease: as long as a quorum is younger than an election
+ * timeout nobody else leads. Here followers whose connections close elect within ticks, which is worth more
+ * than such a lease: so nothing that is read, granted or committed rests on the age of the quorum.
  */
 test('a quorum younger than an election timeout is no lease: another may lead; the old leader can commit and confirm nothing', () => {
   const cluster = led([1, 2, 3]);

@@ -1,6 +1,7 @@
 /**
- * Interaction behaviours of the widely used Go implementation, theme changes of members. Theirs take effect when applied,
- * ours when appended (thesis, section 4.1), and the caller never chooses between simple and joint. Script -> test here.
+ * Interaction behaviours of the widely used Go implementation, theme changes of members. Theirs take effect
+ * when applied, ours when appended (thesis, section 4.1), and the caller never chooses between simple and
+ * joint. Script -> test here.
  *
  * | script | here |
  * |---|---|

@@ -1,6 +1,7 @@
 /**
- * Some hear each other and some do not (Cloudflare, 2020: a switch that forwarded only in part, and election after election).
- * With pre-vote and check-quorum whoever leads stays, as long as a majority hears it and it them.
+ * Some hear each other and some do not (Cloudflare, 2020: a switch that forwarded only in part, and election
+ * after election). With pre-vote and check-quorum whoever leads stays, as long as a majority hears it and it
+ * them.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,6 +1,6 @@
 /**
- * Bugs that others' implementations had around the core (processes that stand still, disks, links that close), as
- * regression tests of the replica in virtual time. Bug -> test here, or where it is.
+ * Bugs that others' implementations had around the core (processes that stand still, disks, links that
+ * close), as regression tests of the replica in virtual time. Bug -> test here, or where it is.
  *
  * | bug | here |
  * |---|---|
@@ -49,7 +49,8 @@ test('a process that wakes up after a successor was elected answers no read, old
   const old = c.member(1);
   const before = old.replica.readIndex();
   before.catch(() => undefined);
-  // The round for it has left; its answers, and all that comes later, wait in the sockets of the process that stands still.
+  // The round for it has left; its answers, and all that comes later, wait in the sockets of the process that
+  // stands still.
   await c.clock.run(0);
   old.node.freeze();
   await c.until(() => c.leaders().some((m) => m.id !== 1), 20_000, 'no successor');

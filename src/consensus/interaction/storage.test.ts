@@ -1,6 +1,6 @@
 /**
- * Interaction behaviours of the widely used Go implementation, theme disk: the core goes on while writes are under way.
- * Script -> test here (or where it is).
+ * Interaction behaviours of the widely used Go implementation, theme disk: the core goes on while writes are
+ * under way. Script -> test here (or where it is).
  *
  * | script | here |
  * |---|---|
@@ -9,7 +9,8 @@
  * | async_storage_writes_apply_nonlocally_committed (newer) | does not apply: nothing is handed out for applying before it is durable here (third test) |
  * | commit_index_regression (newer) | a disk that lost acknowledged entries ends the member: we never go on with it |
  *
- * Unit cases: ../replication.test.ts ("the core goes on …", "the leader counts its own log …"), ../entry-log.test.ts.
+ * Unit cases: ../replication.test.ts ("the core goes on …", "the leader counts its own log …"),
+ * ../entry-log.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

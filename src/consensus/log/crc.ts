@@ -1,6 +1,6 @@
 /**
- * Checksums of what is written to disk. CRC32 finds torn and rotted bytes; the chain hash ties each record to all that
- * came before it, so that a record that is missing, old or in the wrong place is found too.
+ * Checksums of what is written to disk. CRC32 finds torn and rotted bytes; the chain hash ties each record to
+ * all that came before it, so that a record that is missing, old or in the wrong place is found too.
  */
 import { hash } from 'node:crypto';
 import { crc32 as zlibCrc32 } from 'node:zlib';
@@ -22,7 +22,10 @@ export function chainHash(record: Uint8Array): Uint8Array {
   return chain;
 }
 
-/** Whether two byte strings are equal. For hashes: of so few bytes a loop is over before a call of Node's has begun. */
+/**
+ * Whether two byte strings are equal. For hashes: of so few bytes a loop is over before a call of Node's has
+ * begun.
+ */
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
   for (let at = 0; at < a.length; at += 1) if (a[at] !== b[at]) return false;

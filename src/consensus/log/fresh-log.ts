@@ -1,6 +1,6 @@
 /**
- * Begins an empty log where none is. Nothing is promised on it before this has resolved; what a crash leaves of it may be
- * overwritten.
+ * Begins an empty log where none is. Nothing is promised on it before this has resolved; what a crash leaves
+ * of it may be overwritten.
  */
 
 import { writeBoundary } from '../snapshot/snapshot-file.ts';

@@ -2,7 +2,10 @@
  * What the log store says of what it finds. None of these changes anything on disk by itself.
  */
 
-/** A record that had been promised is damaged or missing: the member must not vote or count until it is added anew. */
+/**
+ * A record that had been promised is damaged or missing: the member must not vote or count until it is added
+ * anew.
+ */
 export class LogCorruptError extends Error {
   readonly file: string;
   readonly offset: number;

@@ -1,7 +1,7 @@
 /**
- * Reads a log directory and says what is in it. It changes nothing: damage is a {@link LogCorruptError}, found before
- * anything is written, and what a crash left behind (a torn tail, files no longer needed) is listed for the store to
- * clear away.
+ * Reads a log directory and says what is in it. It changes nothing: damage is a {@link LogCorruptError},
+ * found before anything is written, and what a crash left behind (a torn tail, files no longer needed) is
+ * listed for the store to clear away.
  */
 
 import { type Boundary, readBoundary, snapshot_files } from '../snapshot/snapshot-file.ts';
@@ -92,8 +92,8 @@ export async function recoverLog(disk: LogDisk): Promise<RecoveredLog> {
   const point = sealed?.end ?? slot.base;
   const last_index = entries.at(-1)?.index ?? boundary.meta.index;
   const newest = sealed !== undefined && sealed.end.batch > slot.batch ? sealed.hard_state : slot.hard_state;
-  // A slot may outlive its batch. Term and vote count then, but its commit index was for entries that are gone: at the
-  // same index another leader's may stand, which were never committed.
+  // A slot may outlive its batch. Term and vote count then, but its commit index was for entries that are
+  // gone: at the same index another leader's may stand, which were never committed.
   const kept = slot.batch > point.batch ? lastSealed(scanned)?.hard_state.commit : newest.commit;
   const commit = Math.min(Math.max(kept ?? 0, boundary.meta.index), last_index);
   return {
@@ -130,8 +130,8 @@ async function readWhole(disk: LogDisk, name: string): Promise<Uint8Array> {
 }
 
 /**
- * What is left of a damaged log, for the report: where its longest good prefix ends, and term and vote. Each segment
- * counts as far as it follows the one before.
+ * What is left of a damaged log, for the report: where its longest good prefix ends, and term and vote. Each
+ * segment counts as far as it follows the one before.
  */
 export async function assessDamage(
   disk: LogDisk,
@@ -157,8 +157,8 @@ export async function assessDamage(
 }
 
 /**
- * A crash while the log moved on to a new segment leaves one that nothing was written to and that the segment before
- * does not know of. Takes it off the list; returns its name.
+ * A crash while the log moved on to a new segment leaves one that nothing was written to and that the segment
+ * before does not know of. Takes it off the list; returns its name.
  */
 function dropUnused(scanned: Scanned[]): string | null {
   const last = scanned.at(-1);

@@ -325,7 +325,10 @@ async function perform(store: LogStore, state: Promised, step: Step, next: Promi
   }
 }
 
-/** Crashes at the n-th disk call of the script, reopens, and checks against what had been promised. False: no crash. */
+/**
+ * Crashes at the n-th disk call of the script, reopens, and checks against what had been promised. False: no
+ * crash.
+ */
 async function crashAt(steps: readonly Step[], n: number, keep: () => number): Promise<boolean> {
   const disk = await fresh();
   const store = await openLogStore(disk, small);

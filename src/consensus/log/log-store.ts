@@ -1,9 +1,9 @@
 /**
- * The durable log. What `append` resolved for survives a crash at any moment; what it did not is there in full or not
- * at all. Overlapping appends share one write and one fdatasync. It must never drop or alter a record that was
- * promised: a log found damaged at opening is set aside whole, and a new one that says so takes its place
- * (set-aside.ts). After a failed write or sync the store refuses everything (what the kernel holds is unknown then;
- * asking again would lie).
+ * The durable log. What `append` resolved for survives a crash at any moment; what it did not is there in
+ * full or not at all. Overlapping appends share one write and one fdatasync. It must never drop or alter a
+ * record that was promised: a log found damaged at opening is set aside whole, and a new one that says so
+ * takes its place (set-aside.ts). After a failed write or sync the store refuses everything (what the kernel
+ * holds is unknown then; asking again would lie).
  */
 import { empty_configuration } from '../core/configuration.ts';
 import { type Boundary, readBoundary, snapshot_files, writeBoundary } from '../snapshot/snapshot-file.ts';
@@ -46,7 +46,10 @@ const burst_ms = 20;
 
 /** A {@link LogStore} that says when its disk is full. */
 export interface DiskLogStore extends LogStore {
-  /** True from when the reserve had to be given up until a compaction made it anew: compact now, take on little. */
+  /**
+   * True from when the reserve had to be given up until a compaction made it anew: compact now, take on
+   * little.
+   */
   underPressure(): boolean;
 }
 
@@ -69,8 +72,9 @@ interface Exclusive {
 const max_batch_bytes = 8 * 1024 * 1024;
 
 /**
- * Begins a new log: of a new group, when `configuration` has this member as its one voter; of a member that waits to
- * be added, when it is empty. @throws {@link LogExistsError} if there is a log already.
+ * Begins a new log: of a new group, when `configuration` has this member as its one voter; of a member that
+ * waits to be added, when it is empty.
+ * @throws {@link LogExistsError} if there is a log already.
  */
 export async function bootstrapLog(
   disk: LogDisk,
@@ -82,8 +86,8 @@ export async function bootstrapLog(
 }
 
 /**
- * The name of a file that a bootstrap must not touch; null: there is none. What a bootstrap that died leaves is an empty
- * first segment and at most a torn first copy of the boundary: nothing was promised on it.
+ * The name of a file that a bootstrap must not touch; null: there is none. What a bootstrap that died leaves
+ * is an empty first segment and at most a torn first copy of the boundary: nothing was promised on it.
  */
 async function foundByBootstrap(disk: LogDisk): Promise<string | null> {
   const names = await disk.list();
@@ -107,8 +111,8 @@ async function foundByBootstrap(disk: LogDisk): Promise<string | null> {
 }
 
 /**
- * Opens a log. One that is damaged is set aside, and an empty one opened that carries the fault in `initial`: it is for a
- * member that listens and neither votes nor counts.
+ * Opens a log. One that is damaged is set aside, and an empty one opened that carries the fault in `initial`:
+ * it is for a member that listens and neither votes nor counts.
  * @throws {@link LogMissingError}; {@link LogCorruptError} when even the new log cannot be read back
  */
 export async function openLogStore(disk: LogDisk, options: LogStoreOptions = {}): Promise<DiskLogStore> {
@@ -237,7 +241,9 @@ class Store implements DiskLogStore {
     });
   }
 
-  /** Takes the queue down to nothing. Never rejects: who waits is told, and the store is of no use afterwards. */
+  /**
+   * Takes the queue down to nothing. Never rejects: who waits is told, and the store is of no use afterwards.
+   */
   async #work(): Promise<void> {
     // Calls of the same turn belong to the same write.
     await null;
@@ -312,7 +318,10 @@ class Store implements DiskLogStore {
     if (this.#writer.slot_is_behind) this.#exclusive(() => Promise.resolve()).catch(() => undefined);
   }
 
-  /** The new segment is durable before the old one is sealed, and that before anything is written to the new one. */
+  /**
+   * The new segment is durable before the old one is sealed, and that before anything is written to the new
+   * one.
+   */
   async #roll(): Promise<void> {
     const { hard_state, point, number } = this.#writer;
     const next = await SegmentWriter.create(this.#disk, number + 1, hard_state, point, this.#withReserve);
@@ -361,8 +370,8 @@ class Store implements DiskLogStore {
   }
 
   /**
-   * Does `write`; on a full disk gives the reserve up and does it once more. Only for writes that are whole again when
-   * repeated, never for a sync.
+   * Does `write`; on a full disk gives the reserve up and does it once more. Only for writes that are whole
+   * again when repeated, never for a sync.
    */
   readonly #withReserve: WriteGuard = async (write) => {
     try {

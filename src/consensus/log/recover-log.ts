@@ -1,9 +1,9 @@
 /**
- * Rewrites the configuration of a log to one voter, offline, after a majority was lost for good. It breaks what Raft
- * promises (what only the lost voters had is gone), so nothing but an operator's explicit order may lead here. It
- * guarantees that the log is either as it was or recovered, whatever moment it is cut off at, and that a second call
- * changes nothing. It must never drop or alter an entry that is in the log. The thesis has no such operation; the
- * configuration takes effect by being the last in the log (section 4.1).
+ * Rewrites the configuration of a log to one voter, offline, after a majority was lost for good. It breaks
+ * what Raft promises (what only the lost voters had is gone), so nothing but an operator's explicit order may
+ * lead here. It guarantees that the log is either as it was or recovered, whatever moment it is cut off at,
+ * and that a second call changes nothing. It must never drop or alter an entry that is in the log. The thesis
+ * has no such operation; the configuration takes effect by being the last in the log (section 4.1).
  */
 import {
   configurationOf,
@@ -50,8 +50,9 @@ export function planLogRecovery(found: LogStore['initial'], self: MemberId): Log
 }
 
 /**
- * Appends, in one synced write, the configuration with one voter (all other members stay as learners) and `command`.
- * Entries before them that were never committed become so: none of the lost voters can say otherwise any more.
+ * Appends, in one synced write, the configuration with one voter (all other members stay as learners) and
+ * `command`. Entries before them that were never committed become so: none of the lost voters can say
+ * otherwise any more.
  * @returns false when the log was recovered so already
  * @throws Error when the log is not the one that was planned for
  */

@@ -1,6 +1,6 @@
 /**
- * Space set aside on disk: given up when the disk is full, so that one segment and one compaction still fit and the
- * cluster survives a full disk. It is complete or it has another name.
+ * Space set aside on disk: given up when the disk is full, so that one segment and one compaction still fit
+ * and the cluster survives a full disk. It is complete or it has another name.
  */
 import type { LogDisk } from '../types.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Which part of a batch reached the disk: a torn write, which nobody was promised, is told from damage to what was, whatever
- * the batch holds and wherever in a sector it begins.
+ * Which part of a batch reached the disk: a torn write, which nobody was promised, is told from damage to
+ * what was, whatever the batch holds and wherever in a sector it begins.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -28,7 +28,9 @@ const last_batches: Readonly<Record<string, readonly Entry[]>> = {
   'one bit among zeros': [{ ...entry(2), data: new Uint8Array(1200).fill(1, 700, 701) }],
 };
 
-/** A segment whose last batch begins `at` bytes into a sector and was not noted as durable; and where that is. */
+/**
+ * A segment whose last batch begins `at` bytes into a sector and was not noted as durable; and where that is.
+ */
 function segmentWith(
   at: number,
   entries: readonly Entry[],

@@ -1,4 +1,7 @@
-/** The room that is made behind the last batch of a segment: where it is, that it goes, and that nothing rests on it. */
+/**
+ * The room that is made behind the last batch of a segment: where it is, that it goes, and that nothing rests
+ * on it.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { configurationOf } from '../core/configuration.ts';

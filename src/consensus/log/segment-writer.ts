@@ -1,6 +1,6 @@
 /**
- * Writes one segment. After a failed call the writer is in an unknown state and must not be used again, except to
- * close it; only a failed write of a record may be repeated, through the `guard`.
+ * Writes one segment. After a failed call the writer is in an unknown state and must not be used again,
+ * except to close it; only a failed write of a record may be repeated, through the `guard`.
  */
 
 import type { Entry, HardState, LogDisk, LogFile } from '../types.ts';
@@ -74,7 +74,10 @@ export class SegmentWriter {
     return new SegmentWriter(file, slot, 0, end, base);
   }
 
-  /** Goes on with a segment that was read: drops its torn tail and makes durable what is relied on from here on. */
+  /**
+   * Goes on with a segment that was read: drops its torn tail and makes durable what is relied on from here
+   * on.
+   */
   static async resume(
     disk: LogDisk,
     found: {
@@ -125,12 +128,13 @@ export class SegmentWriter {
   }
 
   /**
-   * One batch: durable when it resolves. The slot goes out under the same sync and says only what was durable before.
-   * @param room_bytes how much room to make behind a batch that needs more than there is; at most as much as the segment
-   * has by then. A sync after a write into such room takes one write of the disk; where the file grows, the file system
-   * has to record that as well.
-   * @param slot_is_recent whether the slot was synced a moment ago. If so, a batch that fits the room and keeps the term
-   * and the vote is stored with one system call instead of three.
+   * One batch: durable when it resolves. The slot goes out under the same sync and says only what was durable
+   * before.
+   * @param room_bytes how much room to make behind a batch that needs more than there is; at most as much as
+   * the segment has by then. A sync after a write into such room takes one write of the disk; where the file
+   * grows, the file system has to record that as well.
+   * @param slot_is_recent whether the slot was synced a moment ago. If so, a batch that fits the room and
+   * keeps the term and the vote is stored with one system call instead of three.
    */
   async append(
     entries: readonly Entry[],
@@ -157,8 +161,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Notes in the slot that everything written is durable, so that damage to the last batch can be told from a torn
-   * write. Without `sync` it reaches the disk some time later, which is soon enough.
+   * Notes in the slot that everything written is durable, so that damage to the last batch can be told from a
+   * torn write. Without `sync` it reaches the disk some time later, which is soon enough.
    */
   async markDurable(sync: boolean): Promise<void> {
     await this.#writeSlot({ batch: this.#point.batch, durable_end: this.#end });
@@ -176,7 +180,10 @@ export class SegmentWriter {
     return this.#file.close();
   }
 
-  /** Zeros from `end` on, if it is beyond what there is. For want of space there is none: the batch itself fits. */
+  /**
+   * Zeros from `end` on, if it is beyond what there is. For want of space there is none: the batch itself
+   * fits.
+   */
   async #makeRoom(end: number, room_bytes: number): Promise<void> {
     if (end <= this.#room_end) return;
     this.#room_end = end;

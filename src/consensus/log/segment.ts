@@ -5,14 +5,15 @@
  *     4,096    slot B  /
  *     8,192    records: the entries of a batch, closed by the batch's seal; then the next batch …
  *
- * A *batch* is what one write and one sync made durable. All of it counts or nothing. The next batch is written only
- * after the sync of the one before, hence: a bad record that the slot calls durable, or that a later batch follows, is
- * corruption. In the last batch it is a torn write, which nobody was promised, if a part of the write is missing: whole
- * sectors, or the end. Where all of it is there, and some of it wrong, that is corruption too.
- * A sector that is missing reads as zeros, and so may one that was written. Hence the seal says how many of its batch
- * are blank by themselves, and no sector that holds part of the seal is: it begins and ends with a byte that is not zero.
- * The hard state is in the seal and, a page or more away, in the slot; both go out under the same sync.
- * Zeros at the end of a file are room that was made for later batches: nothing that was written ends with one.
+ * A *batch* is what one write and one sync made durable. All of it counts or nothing. The next batch is
+ * written only after the sync of the one before, hence: a bad record that the slot calls durable, or that a
+ * later batch follows, is corruption. In the last batch it is a torn write, which nobody was promised, if a
+ * part of the write is missing: whole sectors, or the end. Where all of it is there, and some of it wrong,
+ * that is corruption too. A sector that is missing reads as zeros, and so may one that was written. Hence the
+ * seal says how many of its batch are blank by themselves, and no sector that holds part of the seal is: it
+ * begins and ends with a byte that is not zero. The hard state is in the seal and, a page or more away, in
+ * the slot; both go out under the same sync. Zeros at the end of a file are room that was made for later
+ * batches: nothing that was written ends with one.
  */
 
 import type { Entry, EntryKind, HardState } from '../types.ts';
@@ -24,7 +25,10 @@ const slot_offsets = [0, 4096] as const;
 const record_magic = 0x4c4e4b53;
 const slot_magic = 0x544f4c53;
 const format_version = 1;
-/** The unit in which a disk writes: of a torn write whole ones are missing, the first and last as far as it goes. */
+/**
+ * The unit in which a disk writes: of a torn write whole ones are missing, the first and last as far as it
+ * goes.
+ */
 const sector_bytes = 512;
 const header_bytes = 56;
 /** Numbers are written as 64 bits: this is what the upper 32 count. */
@@ -262,8 +266,8 @@ function endOfWritten(file: Buffer): number {
 }
 
 /**
- * Whether the last batch, `batch` from `start` on, reached the disk in full although the record at `bad` is wrong. What
- * is missing of it is a blank sector that was not blank when written, or the end.
+ * Whether the last batch, `batch` from `start` on, reached the disk in full although the record at `bad` is
+ * wrong. What is missing of it is a blank sector that was not blank when written, or the end.
  */
 function isAllThere(file: Buffer, written_end: number, start: number, bad: number, batch: number): boolean {
   // If it is the end of the seal that is wrong, it may be zeros now, and look like room.
@@ -303,8 +307,8 @@ function sectorStart(offset: number): number {
 }
 
 /**
- * The newest term and vote that can be read from a segment, whatever else of it is damaged. null when no slot is whole:
- * a seal alone may be an old one.
+ * The newest term and vote that can be read from a segment, whatever else of it is damaged. null when no slot
+ * is whole: a seal alone may be an old one.
  */
 export function readHardState(content: Uint8Array): HardState | null {
   const file = Buffer.from(content.buffer, content.byteOffset, content.byteLength);

@@ -1,14 +1,14 @@
 /**
- * Sets a damaged log aside and begins a new one beside it, marked for good: as long as the mark is there the member neither
- * votes nor counts. Not a byte of the damaged files is changed, they only get other names.
+ * Sets a damaged log aside and begins a new one beside it, marked for good: as long as the mark is there the
+ * member neither votes nor counts. Not a byte of the damaged files is changed, they only get other names.
  *
  *     faulty-N.new         the report; setting aside has begun
  *     damaged-N-NAME       what was NAME
  *     segment-…, snapshot  the new log
  *     faulty-N             the report again: done, the new log may be used
  *
- * A crash in between is made good at the next start: nothing is promised on the new log before the last step. There is no
- * way back from here; the mark goes with the directory, when the host joins as a new member.
+ * A crash in between is made good at the next start: nothing is promised on the new log before the last step.
+ * There is no way back from here; the mark goes with the directory, when the host joins as a new member.
  */
 import { empty_configuration } from '../core/configuration.ts';
 import { snapshot_files } from '../snapshot/snapshot-file.ts';
@@ -34,7 +34,10 @@ export function describeFault({ file, offset, index, reason }: Damage): string {
   return `${file}${where}${which}: ${reason}`;
 }
 
-/** Marks the member as faulty, durably, and leaves it with an empty log. Also where there is no log: then it was lost. */
+/**
+ * Marks the member as faulty, durably, and leaves it with an empty log. Also where there is no log: then it
+ * was lost.
+ */
 export async function setLogAside(disk: LogDisk, damage: Damage): Promise<StorageFault> {
   const fault = { ...damage, ...(await assessDamage(disk)) };
   const n = newest(await disk.list()) + 1;
@@ -51,7 +54,9 @@ export async function setLogAside(disk: LogDisk, damage: Damage): Promise<Storag
   return fault;
 }
 
-/** The newest report of damage, after finishing what a crash interrupted; null when this log was always sound. */
+/**
+ * The newest report of damage, after finishing what a crash interrupted; null when this log was always sound.
+ */
 export async function readFault(disk: LogDisk): Promise<StorageFault | null> {
   const names = await disk.list();
   const n = newest(names);
@@ -59,7 +64,8 @@ export async function readFault(disk: LogDisk): Promise<StorageFault | null> {
   if (!names.includes(newMark(n))) return (await readReport(disk, mark(n), names)) ?? lostReport(mark(n));
   const fault = await readReport(disk, newMark(n), names);
   if (fault === null && !names.some((name) => name.startsWith(`damaged-${n}-`))) {
-    // A crash before the report was durable: nothing was set aside yet, and the damage is still there to be found.
+    // A crash before the report was durable: nothing was set aside yet, and the damage is still there to be
+    // found.
     await disk.remove(newMark(n));
     await disk.syncDirectory();
     return readFault(disk);

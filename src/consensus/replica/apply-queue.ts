@@ -1,6 +1,6 @@
 /**
- * Applies committed entries in order, in slices, so that a long tail does not hold up heartbeats. Every index reaches
- * the state machine exactly once; what a restored snapshot covers already is passed over.
+ * Applies committed entries in order, in slices, so that a long tail does not hold up heartbeats. Every index
+ * reaches the state machine exactly once; what a restored snapshot covers already is passed over.
  */
 import { decodeConfiguration } from '../core/configuration.ts';
 import { invariant } from '../invariant.ts';
@@ -8,10 +8,15 @@ import type { Configuration, Entry, StateMachine } from '../types.ts';
 
 /** One slice: about a millisecond or a few of work, then the event loop gets its turn. */
 export const apply_slice = { entries: 256, bytes: 32 * 1024 } as const;
-/** No commit waits for a learner, so it leaves more time to the other work of its host, such as renewing the lease. */
+/**
+ * No commit waits for a learner, so it leaves more time to the other work of its host, such as renewing the
+ * lease.
+ */
 const learner_pace = { bytes: 8 * 1024, slow_slice_ms: 100, longest_rest_ms: 1_000 } as const;
 
-/** How long a learner waits after a slice that took this long. Only a host that lacks CPU time waits at all. */
+/**
+ * How long a learner waits after a slice that took this long. Only a host that lacks CPU time waits at all.
+ */
 export function learnerRestMs(slice_ms: number): number {
   return slice_ms < learner_pace.slow_slice_ms ? 0 : Math.min(slice_ms, learner_pace.longest_rest_ms);
 }
@@ -101,7 +106,10 @@ export class ApplyQueue {
     this.#events.sliceDone(last.index, fresh.length, bytes);
   }
 
-  /** Up to a slice's limits; a config entry ends it, so that the machine's image never mixes two configurations. */
+  /**
+   * Up to a slice's limits; a config entry ends it, so that the machine's image never mixes two
+   * configurations.
+   */
   #takeSlice(most_bytes: number): readonly Entry[] {
     let bytes = 0;
     let count = 0;

@@ -1,7 +1,7 @@
 /**
- * Tells a slow leader from an unreachable one. When a heartbeat is late, a voter probes the leader's host, whose kernel
- * answers however busy the leader's process is. A slow leader keeps the whole election timeout. An unreachable one is
- * given up after a few ticks.
+ * Tells a slow leader from an unreachable one. When a heartbeat is late, a voter probes the leader's host,
+ * whose kernel answers however busy the leader's process is. A slow leader keeps the whole election timeout.
+ * An unreachable one is given up after a few ticks.
  */
 import type { Timing } from '../api.ts';
 import type { MemberId, ReplicaEnv, Transport } from '../types.ts';
@@ -31,8 +31,9 @@ export class LeaderProbe {
   }
 
   /**
-   * Call once for each timer that fires while the leader is late. Returns true if its host is unreachable. Looks are
-   * counted instead of time, because a member that was itself stalled has had no chance to read an answer.
+   * Call once for each timer that fires while the leader is late. Returns true if its host is unreachable.
+   * Looks are counted instead of time, because a member that was itself stalled has had no chance to read an
+   * answer.
    */
   look(leader: MemberId): boolean {
     const { election_ticks, tick_ms } = this.#timing;

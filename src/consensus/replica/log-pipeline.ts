@@ -1,6 +1,7 @@
 /**
- * Between core and log store: writes go out one after the other without waiting, and are reported back in order.
- * A message that depends on a write is handed on only after that write *and all before it* are durable.
+ * Between core and log store: writes go out one after the other without waiting, and are reported back in
+ * order. A message that depends on a write is handed on only after that write *and all before it* are
+ * durable.
  */
 import type { HardState, LogStore, Message, Ready } from '../types.ts';
 

@@ -1,6 +1,7 @@
 /**
- * Fetches committed entries promptly for a member that reaches the leader only through a peer. The core's own seeking
- * asks once in an election timeout, which keeps a lease but is too slow for reads and for the steps of jobs.
+ * Fetches committed entries promptly for a member that reaches the leader only through a peer. The core's own
+ * seeking asks once in an election timeout, which keeps a lease but is too slow for reads and for the steps
+ * of jobs.
  */
 import type { MemberId, ReplicaEnv } from '../types.ts';
 
@@ -35,7 +36,10 @@ export class PeerSeeker {
     this.#ask();
   }
 
-  /** The question is repeated, because the peer learns of a commit after the leader, and does not answer before. */
+  /**
+   * The question is repeated, because the peer learns of a commit after the leader, and does not answer
+   * before.
+   */
   #ask(): void {
     if (this.#is_timer_set || this.#env.now_ms() >= this.#until_ms) return;
     this.#is_timer_set = true;

@@ -1,5 +1,6 @@
 /**
- * Who listens to a replica. A handler that throws harms neither the replica nor the other handlers; it is logged.
+ * Who listens to a replica. A handler that throws harms neither the replica nor the other handlers; it is
+ * logged.
  */
 import type { ReplicaEvents } from '../api.ts';
 import type { ReplicaEnv } from '../types.ts';

@@ -1,4 +1,7 @@
-/** Replicas over real logs that are damaged: the group goes on, the one concerned follows, says so, and counts for nothing. */
+/**
+ * Replicas over real logs that are damaged: the group goes on, the one concerned follows, says so, and counts
+ * for nothing.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { configurationOf } from '../core/configuration.ts';

@@ -15,11 +15,15 @@ export interface ReplicaOptions {
   readonly timing: Timing;
   readonly limits?: Partial<ReplicaLimits>;
   /**
-   * Whether to use adaptive timing: an unreachable leader is replaced early, learners of a quiet group get fewer
-   * heartbeats, and votes report the voter's silence. It may be true only while every member's version supports it.
+   * Whether to use adaptive timing: an unreachable leader is replaced early, learners of a quiet group get
+   * fewer heartbeats, and votes report the voter's silence. It may be true only while every member's version
+   * supports it.
    */
   readonly adaptive?: () => boolean;
-  /** Multiplies the time for which a silent or lagging learner keeps its place in the relay tree. The default is 1. */
+  /**
+   * Multiplies the time for which a silent or lagging learner keeps its place in the relay tree. The default
+   * is 1.
+   */
   readonly relayTimeoutFactor?: () => number;
 }
 
@@ -44,8 +48,8 @@ export interface ReplicaDeps {
   /** Where a snapshot waits while it arrives; absent: in memory. */
   readonly spool?: SnapshotSpool;
   /**
-   * Is told when a message proves that the log has lost acknowledged entries, and must call `markFaulty` at once.
-   * Without it, such a loss is a broken invariant.
+   * Is told when a message proves that the log has lost acknowledged entries, and must call `markFaulty` at
+   * once. Without it, such a loss is a broken invariant.
    */
   readonly onLoss?: (proof: string) => void;
 }
@@ -69,7 +73,8 @@ export function limitsOf(given: Partial<ReplicaLimits> = {}): Omit<
   readonly compaction: CompactorLimits;
   readonly transfer: TransferLimits;
 } {
-  // Appends wait during a compaction, so a burst must not cause many. A caller's own number of entries is kept exactly.
+  // Appends wait during a compaction, so a burst must not cause many. A caller's own number of entries is
+  // kept exactly.
   const min_interval_ms = given.compaction?.every_entries === undefined ? 1000 : 0;
   return {
     ...default_limits,

@@ -1,5 +1,6 @@
 /**
- * Whether log and state machine fit together at the start, and what to do if a crash left one ahead of the other.
+ * Whether log and state machine fit together at the start, and what to do if a crash left one ahead of the
+ * other.
  */
 import { decodeConfiguration } from '../core/configuration.ts';
 import type { CoreInitial } from '../core/core-api.ts';
@@ -18,11 +19,13 @@ export type StartState =
   | { readonly type: 'unfit'; readonly reason: string };
 
 /**
- * - The image ends before the log begins: entries are missing that were applied once. Nothing can mend that here.
+ * - The image ends before the log begins: entries are missing that were applied once. Nothing can mend that
+ *   here.
  * - The image ends within the log: the usual case, the rest is applied again.
- * - The image ends after the log, or contradicts it: only an installed snapshot does that, when a crash came after the
- *   image was replaced and before the log was (applied entries are always durable in the log first). The image stands
- *   for committed entries; what the log has behind or besides it never was: the log is reset to the image.
+ * - The image ends after the log, or contradicts it: only an installed snapshot does that, when a crash came
+ *   after the image was replaced and before the log was (applied entries are always durable in the log
+ *   first). The image stands for committed entries; what the log has behind or besides it never was: the log
+ *   is reset to the image.
  */
 export function startState(found: LogStore['initial'], durable: SnapshotMeta): StartState {
   const { hard_state, snapshot, entries } = found;

@@ -1,8 +1,9 @@
 /**
- * Runs one member: joins core, log store, state machine and transport. It does what the core's Readys say, in their
- * order: a promise leaves only after what it promises is durable, an entry is applied only when it is committed and
- * durable here. It must never let the core act on a moment that is over: after standing still a leader steps down
- * before it does anything else. A failed disk or a broken invariant ends the process through `env.fatal`.
+ * Runs one member: joins core, log store, state machine and transport. It does what the core's Readys say, in
+ * their order: a promise leaves only after what it promises is durable, an entry is applied only when it is
+ * committed and durable here. It must never let the core act on a moment that is over: after standing still a
+ * leader steps down before it does anything else. A failed disk or a broken invariant ends the process
+ * through `env.fatal`.
  */
 import {
   ConsensusError,
@@ -43,7 +44,9 @@ import { TickClock } from './tick-clock.ts';
 import { proposal_limits, WaitingProposals } from './waiting-proposals.ts';
 import { Waits } from './waits.ts';
 
-/** A commit index waits this long for something to travel with. Whoever waits for it elsewhere waits as long. */
+/**
+ * A commit index waits this long for something to travel with. Whoever waits for it elsewhere waits as long.
+ */
 const commit_wait_ms = 2;
 
 /**
@@ -319,7 +322,10 @@ class Replica implements ReplicaApi {
     this.#pump();
   }
 
-  /** Delivers the ticks that are due, and returns their number. It comes before everything else that the core is told. */
+  /**
+   * Delivers the ticks that are due, and returns their number. It comes before everything else that the core
+   * is told.
+   */
   #catchUp(): number {
     if (this.#held !== null) return 0;
     const now_ms = this.#deps.env.now_ms();
@@ -337,7 +343,10 @@ class Replica implements ReplicaApi {
     return ticks;
   }
 
-  /** A leader that stood still for an election timeout may have a successor: it goes before it does anything else. */
+  /**
+   * A leader that stood still for an election timeout may have a successor: it goes before it does anything
+   * else.
+   */
   #noticeStandstill(): void {
     if (this.#clock.stoodStill(this.#deps.env.now_ms()) && this.#core.status().role === 'leader')
       this.#act(() => undefined);
@@ -398,7 +407,10 @@ class Replica implements ReplicaApi {
     this.#setAlarm();
   }
 
-  /** Most of the time the next append is there first and carries it; whoever proposed has its answer from here anyway. */
+  /**
+   * Most of the time the next append is there first and carries it; whoever proposed has its answer from here
+   * anyway.
+   */
   #tellCommitSoon(): void {
     const upto = this.#tell_due ? 0 : this.#core.untoldCommit();
     if (upto === 0) return;

@@ -1,6 +1,6 @@
 /**
- * Damage to what is on disk (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018): which
- * place leads to which verdict, byte by byte, and what becomes of the damaged files.
+ * Damage to what is on disk (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST
+ * 2018): which place leads to which verdict, byte by byte, and what becomes of the damaged files.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -137,7 +137,8 @@ for (const [ending, make] of Object.entries(endings)) {
   test(`every place to cut a file, ${ending}`, async (t) => {
     const disk = await make();
     const last_batch = end - 2 * seal_record_bytes;
-    // Here alone the end that is missing looks as if the power had gone before the sync: see docs/internals/consensus.md.
+    // Here alone the end that is missing looks as if the power had gone before the sync: see
+    // docs/internals/consensus.md.
     const ambiguous = ending === 'power lost right after the last sync';
     let torn = 0;
     for (const name of await disk.list()) {
@@ -205,7 +206,8 @@ test('a torn batch takes its commit index along, which was for its entries; its 
     for (let turn = 0; turn < 10; turn++) await null;
     const name = segment_bytes === 1 << 20 ? segment : 'segment-0000000002';
     const start = Math.max(records_offset, disk.size(name));
-    // The batch replaces entry 3. Its slot reaches the disk, its records do in part: the power goes at its sync.
+    // The batch replaces entry 3. Its slot reaches the disk, its records do in part: the power goes at its
+    // sync.
     let slots = 0;
     disk.faults = {
       before: (operation, file) => {

@@ -1,7 +1,7 @@
 /**
- * Turns the passing of time into ticks. A process that stood still for long gets few ticks for it, never all it missed:
- * its peers' messages wait in the sockets and deserve to be read before anybody is declared silent. Remembers when each
- * tick was, so that an age in ticks becomes a moment that is never too late.
+ * Turns the passing of time into ticks. A process that stood still for long gets few ticks for it, never all
+ * it missed: its peers' messages wait in the sockets and deserve to be read before anybody is declared
+ * silent. Remembers when each tick was, so that an age in ticks becomes a moment that is never too late.
  */
 import type { Timing } from '../api.ts';
 

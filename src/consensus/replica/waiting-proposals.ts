@@ -1,6 +1,6 @@
 /**
- * Proposals whose answer somebody waits for. Each is answered once: with its result when the entry at its index *and
- * term* is applied; as lost when the lead is, because nobody here can know then.
+ * Proposals whose answer somebody waits for. Each is answered once: with its result when the entry at its
+ * index *and term* is applied; as lost when the lead is, because nobody here can know then.
  */
 import { ConsensusError } from '../api.ts';
 import { closedError, lostError, notLeader } from '../consensus-errors.ts';

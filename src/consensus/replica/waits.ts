@@ -1,6 +1,6 @@
 /**
- * What callers of the replica wait for, other than their proposals: reads, an index applied, a membership change, a
- * transfer of the lead. Each has a timeout and is answered once.
+ * What callers of the replica wait for, other than their proposals: reads, an index applied, a membership
+ * change, a transfer of the lead. Each has a timeout and is answered once.
  */
 import { ConsensusError } from '../api.ts';
 import { closedError, lostError } from '../consensus-errors.ts';

@@ -1,6 +1,6 @@
 /**
- * Makes the state machine's image durable every so often and lets go of the log before it. It knows which configuration
- * held at which index, so that no boundary is ever written with another one.
+ * Makes the state machine's image durable every so often and lets go of the log before it. It knows which
+ * configuration held at which index, so that no boundary is ever written with another one.
  */
 import { invariant } from '../invariant.ts';
 import type { Configuration, LogStore, SnapshotMeta, StateMachine } from '../types.ts';
@@ -11,7 +11,9 @@ export interface CompactorLimits {
   readonly every_bytes: number;
   /** Entries kept behind the image, so that a member that lags a little needs no snapshot. */
   readonly keep_entries: number;
-  /** The number of entries alone does not start a compaction sooner than this after the last one. Default 0. */
+  /**
+   * The number of entries alone does not start a compaction sooner than this after the last one. Default 0.
+   */
   readonly min_interval_ms?: number;
 }
 
@@ -75,7 +77,9 @@ export class Compactor {
     );
   }
 
-  /** Resolves to what is durable now. `needed_from`: entries after this index are still wanted by somebody. */
+  /**
+   * Resolves to what is durable now. `needed_from`: entries after this index are still wanted by somebody.
+   */
   run(needed_from: number, pressure: boolean, now_ms = 0): Promise<{ meta: SnapshotMeta; keep: number }> {
     this.#started_ms = now_ms;
     this.#entries = 0;

@@ -1,6 +1,7 @@
 /**
- * The log store's boundary: up to where the log lives only in the state machine's image, and which segment is the
- * first that counts. Two copies, written and synced one after the other, so that one of them is whole at any moment.
+ * The log store's boundary: up to where the log lives only in the state machine's image, and which segment is
+ * the first that counts. Two copies, written and synced one after the other, so that one of them is whole at
+ * any moment.
  */
 import { crc32 } from '../log/crc.ts';
 import { LogCorruptError, LogMissingError } from '../log/log-errors.ts';

@@ -1,6 +1,7 @@
 /**
- * The hash that a snapshot is proven by at both ends: SHA-256 over what it stands for and all its chunks, so that neither
- * the state nor the index, term or configuration that it is installed under can have changed on the way.
+ * The hash that a snapshot is proven by at both ends: SHA-256 over what it stands for and all its chunks, so
+ * that neither the state nor the index, term or configuration that it is installed under can have changed on
+ * the way.
  */
 import { createHash } from 'node:crypto';
 import type { SnapshotMeta } from '../types.ts';

@@ -1,7 +1,8 @@
 /**
- * Puts a received snapshot in the place of state machine and log. First the state machine, durably, then the log: after
- * a crash in between the log is behind the image, which the next start sees and sets right (replica-start.ts). The other
- * way round there would be a hole. The caller keeps the core still while the log is replaced.
+ * Puts a received snapshot in the place of state machine and log. First the state machine, durably, then the
+ * log: after a crash in between the log is behind the image, which the next start sees and sets right
+ * (replica-start.ts). The other way round there would be a hole. The caller keeps the core still while the
+ * log is replaced.
  */
 
 import type { Core } from '../core/core-api.ts';
@@ -59,7 +60,8 @@ async function replaceLog(deps: InstallerDeps, meta: SnapshotMeta): Promise<void
   if (deps.closed()) return;
   apply.resume(meta.index, meta.term);
   compactor.restored(meta);
-  // If the log reached it meanwhile, it stays: the entries are the same, and those up to here are passed over.
+  // If the log reached it meanwhile, it stays: the entries are the same, and those up to here are passed
+  // over.
   if (!core.fastForward(meta)) {
     const { term, vote } = pipeline.hard_state;
     await log.reset(meta, { term, vote, commit: meta.index });

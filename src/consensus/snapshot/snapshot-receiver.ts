@@ -1,9 +1,9 @@
 /**
- * The follower's side of a snapshot: takes chunks in order into a spool, acknowledges each that is there, checks the hash
- * over all of them, and only then has it installed. One at a time. A transfer that broke off goes on where it stood when
- * the same leader offers the same snapshot again; another offer takes its place and begins anew. Nothing of the state
- * machine is touched before the last byte is there and proven. A full disk ends the transfer, any other error of the disk
- * rejects, and is fatal.
+ * The follower's side of a snapshot: takes chunks in order into a spool, acknowledges each that is there,
+ * checks the hash over all of them, and only then has it installed. One at a time. A transfer that broke off
+ * goes on where it stood when the same leader offers the same snapshot again; another offer takes its place
+ * and begins anew. Nothing of the state machine is touched before the last byte is there and proven. A full
+ * disk ends the transfer, any other error of the disk rejects, and is fatal.
  */
 import { sameBytes } from '../log/crc.ts';
 import { isDiskFull } from '../log/reserve-file.ts';

@@ -1,13 +1,15 @@
 /**
- * Where a snapshot waits while it arrives. What is read is what was appended, byte for byte, or an error. It outlives a
- * broken connection and no process: nothing is synced, since nothing is promised on it; what a former life left is removed
- * by the first `clear`. It must never touch any other file of its directory.
+ * Where a snapshot waits while it arrives. What is read is what was appended, byte for byte, or an error. It
+ * outlives a broken connection and no process: nothing is synced, since nothing is promised on it; what a
+ * former life left is removed by the first `clear`. It must never touch any other file of its directory.
  */
 import { crc32 } from '../log/crc.ts';
 import type { LogDisk, SnapshotSpool } from '../types.ts';
 
 const part_pattern = /^incoming-\d+$/;
-/** So much of a snapshot is in memory at a time. A smaller one needs no room on the disk, which may be full. */
+/**
+ * So much of a snapshot is in memory at a time. A smaller one needs no room on the disk, which may be full.
+ */
 const default_part_bytes = 4 * 1024 * 1024;
 
 interface Part {
@@ -18,8 +20,8 @@ interface Part {
 }
 
 /**
- * On a disk, beside whatever else is there: files `incoming-N`, each of `part_bytes` or a little more; what is less than
- * that is held in memory. Errors are the disk's.
+ * On a disk, beside whatever else is there: files `incoming-N`, each of `part_bytes` or a little more; what
+ * is less than that is held in memory. Errors are the disk's.
  */
 export function diskSpool(disk: LogDisk, part_bytes: number = default_part_bytes): SnapshotSpool {
   let parts: Part[] = [];

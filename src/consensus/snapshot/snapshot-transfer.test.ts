@@ -1,6 +1,6 @@
 /**
- * Snapshots between replicas whose links and disks fail: what is sent twice, what is kept, and what a crash at any call
- * of the disk leaves.
+ * Snapshots between replicas whose links and disks fail: what is sent twice, what is kept, and what a crash
+ * at any call of the disk leaves.
  */
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
@@ -20,7 +20,10 @@ const values = Array.from({ length: 400 }, (_, i) => `value ${i}`);
 type Offer = Extract<TransferFrame, { type: 'snapshot-offer' }>;
 type Chunk = Extract<TransferFrame, { type: 'snapshot-chunk' }>;
 
-/** A leader with a state of some 4 KiB that its log no longer reaches back to, and what goes to member 2 of snapshots. */
+/**
+ * A leader with a state of some 4 KiB that its log no longer reaches back to, and what goes to member 2 of
+ * snapshots.
+ */
 async function grown(limits = {}): Promise<{ c: Cluster; offers: Offer[]; chunks: Chunk[] }> {
   const c = new Cluster(11, { transfer: { ...transfer, ...limits }, compaction });
   await c.found(1);

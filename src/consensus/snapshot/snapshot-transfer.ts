@@ -1,8 +1,9 @@
 /**
- * The leader's side of a snapshot: an offer, then chunks within a window from where the receiver says, each acknowledged;
- * what is not acknowledged is sent again, a transfer without progress is given up and tried again after a pause that
- * grows. At most a few run at a time. The chunks are one consistent copy of the state machine, which is kept for a while
- * so that the next attempt can go on with it; a transfer never mixes two.
+ * The leader's side of a snapshot: an offer, then chunks within a window from where the receiver says, each
+ * acknowledged; what is not acknowledged is sent again, a transfer without progress is given up and tried
+ * again after a pause that grows. At most a few run at a time. The chunks are one consistent copy of the
+ * state machine, which is kept for a while so that the next attempt can go on with it; a transfer never mixes
+ * two.
  */
 
 import type { MemberId, ReplicaEnv, SnapshotMeta } from '../types.ts';
@@ -18,7 +19,10 @@ export interface TransferLimits {
   readonly give_up_ms: number;
   /** A longer pause than this is not made between two attempts. */
   readonly max_pause_ms: number;
-  /** So long after they last heard of each other both ends keep what they have, for an attempt that goes on with it. */
+  /**
+   * So long after they last heard of each other both ends keep what they have, for an attempt that goes on
+   * with it.
+   */
   readonly keep_ms: number;
   /** A receiver takes no larger snapshot. */
   readonly max_bytes: number;
@@ -54,7 +58,10 @@ interface Snapshot {
   readonly chunks: AsyncIterable<Uint8Array>;
   /** Those who have begun to take it, and are not done. */
   readonly receivers: Set<MemberId>;
-  /** When it was made, or a receiver of it last heard: one that is gone for good must not hold the log for ever. */
+  /**
+   * When it was made, or a receiver of it last heard: one that is gone for good must not hold the log for
+   * ever.
+   */
   used_ms: number;
 }
 
@@ -88,7 +95,10 @@ export class SnapshotSender {
     this.#deps = deps;
   }
 
-  /** The lowest index that a snapshot in use stands at: entries after it are still needed. Infinity: there is none. */
+  /**
+   * The lowest index that a snapshot in use stands at: entries after it are still needed. Infinity: there is
+   * none.
+   */
   get lowest_index(): number {
     const used = [...this.#running.values()].map((t) => t.snapshot);
     if (this.#kept !== null) used.push(this.#kept);

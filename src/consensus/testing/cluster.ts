@@ -1,7 +1,8 @@
 /**
- * For tests: several cores in one process, with a network that loses, repeats and reorders, disks that sync late and
- * forget what was not synced, and the four properties of Raft checked after every step (thesis, figure 3.2).
- * A run is a function of its seed. Cores are driven as a replica drives them, and snapshots are moved in one piece.
+ * For tests: several cores in one process, with a network that loses, repeats and reorders, disks that sync
+ * late and forget what was not synced, and the four properties of Raft checked after every step (thesis,
+ * figure 3.2). A run is a function of its seed. Cores are driven as a replica drives them, and snapshots are
+ * moved in one piece.
  */
 import assert from 'node:assert/strict';
 import { configurationOf, decodeConfiguration, empty_configuration } from '../core/configuration.ts';
@@ -84,7 +85,9 @@ export class TestCluster {
   readonly options: Partial<CoreOptions>;
   faults: Faults;
   queue: Message[] = [];
-  /** Members whose disk does nothing until {@link TestCluster.sync} or {@link TestCluster.syncOne} is called. */
+  /**
+   * Members whose disk does nothing until {@link TestCluster.sync} or {@link TestCluster.syncOne} is called.
+   */
   readonly stalled = new Set<MemberId>();
   /** Messages for which this is true never arrive. */
   cut: (m: Message) => boolean = () => false;
@@ -175,7 +178,10 @@ export class TestCluster {
     member.core = this.#open(id, member);
   }
 
-  /** While it is down: its log is damaged and begun anew, term and vote are lost; its image too, unless `keeps_image`. */
+  /**
+   * While it is down: its log is damaged and begun anew, term and vote are lost; its image too, unless
+   * `keeps_image`.
+   */
   damage(id: MemberId, keeps_image: boolean): void {
     const member = this.member(id);
     assert.equal(member.up, false);

@@ -1,7 +1,8 @@
 /**
- * A {@link LogDisk} in memory that fails on purpose: for tests and for the simulator. It keeps apart what is durable
- * and what a crash may lose, in part or torn, and it never behaves better than a real disk is allowed to: names need
- * `syncDirectory`, contents need `sync`. No clock and no chance of its own; both come through the {@link DiskFaults}.
+ * A {@link LogDisk} in memory that fails on purpose: for tests and for the simulator. It keeps apart what is
+ * durable and what a crash may lose, in part or torn, and it never behaves better than a real disk is allowed
+ * to: names need `syncDirectory`, contents need `sync`. No clock and no chance of its own; both come through
+ * the {@link DiskFaults}.
  */
 import type { LogDisk, LogFile } from '../types.ts';
 
@@ -19,8 +20,8 @@ export type DiskOperation =
 
 export interface DiskFaults {
   /**
-   * Called before each operation, numbered from 1. It may wait (a slow disk), throw (see {@link diskError}), or call
-   * {@link MemoryDisk.powerOff}.
+   * Called before each operation, numbered from 1. It may wait (a slow disk), throw (see {@link diskError}),
+   * or call {@link MemoryDisk.powerOff}.
    */
   before?: (operation: DiskOperation, name: string, count: number) => Promise<void> | void;
   /** Bytes that fit; more is ENOSPC. */
@@ -102,8 +103,9 @@ export class MemoryDisk implements LogDisk {
   }
 
   /**
-   * What is found after a crash. Of what was not synced `keep` decides, write by write: how much of it reached the
-   * disk, from 0 (nothing) to 1 (all); in between it is torn. `keep` is asked for names (0 or 1) as well.
+   * What is found after a crash. Of what was not synced `keep` decides, write by write: how much of it
+   * reached the disk, from 0 (nothing) to 1 (all); in between it is torn. `keep` is asked for names (0 or 1)
+   * as well.
    */
   afterCrash(keep: () => number, faults: DiskFaults = {}): MemoryDisk {
     this.#off = true;
@@ -122,7 +124,10 @@ export class MemoryDisk implements LogDisk {
     return next;
   }
 
-  /** The same disk after the process ended but the machine did not: all that was written is there, nothing more is synced. */
+  /**
+   * The same disk after the process ended but the machine did not: all that was written is there, nothing
+   * more is synced.
+   */
   afterKill(faults: DiskFaults = {}): MemoryDisk {
     this.#off = true;
     const next = new MemoryDisk(faults);

@@ -1,6 +1,7 @@
 /**
- * A network in memory, in virtual time: what a {@link Transport} may do, it does when told to. A *cut* link swallows
- * frames silently, as a pulled cable does; a *closed* one tells both ends at once, as a dead process does.
+ * A network in memory, in virtual time: what a {@link Transport} may do, it does when told to. A *cut* link
+ * swallows frames silently, as a pulled cable does; a *closed* one tells both ends at once, as a dead process
+ * does.
  */
 import type { MemberId, Transport } from '../types.ts';
 import type { VirtualClock, VirtualNode } from './virtual-env.ts';

@@ -1,6 +1,7 @@
 /**
- * For relay.test.ts: five voters and many learners in virtual time, over a network that closes and cuts. Each scene runs in
- * a thread of its own: the test runner follows every promise, which makes a million of them twenty times as slow.
+ * For relay.test.ts: five voters and many learners in virtual time, over a network that closes and cuts. Each
+ * scene runs in a thread of its own: the test runner follows every promise, which makes a million of them
+ * twenty times as slow.
  */
 import assert from 'node:assert/strict';
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';

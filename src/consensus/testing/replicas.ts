@@ -1,6 +1,6 @@
 /**
- * For tests: replicas in one process and virtual time, over disks and a network in memory that fail when told to.
- * A run is a function of its seed.
+ * For tests: replicas in one process and virtual time, over disks and a network in memory that fail when told
+ * to. A run is a function of its seed.
  */
 import assert from 'node:assert/strict';
 import type { ReplicaApi, Timing } from '../api.ts';

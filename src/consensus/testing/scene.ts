@@ -1,13 +1,17 @@
 /**
- * For the interaction tests: what members say to each other as lines to compare, logs to begin with, and a network in
- * which every message takes a hop. All of it on top of {@link TestCluster}, which checks Raft's safety all along.
- * It must never reach into a core: whatever is set up here is something that a disk or a network may do.
+ * For the interaction tests: what members say to each other as lines to compare, logs to begin with, and a
+ * network in which every message takes a hop. All of it on top of {@link TestCluster}, which checks Raft's
+ * safety all along. It must never reach into a core: whatever is set up here is something that a disk or a
+ * network may do.
  */
 import assert from 'node:assert/strict';
 import type { Entry, MemberId, Message } from '../types.ts';
 import type { TestCluster } from './cluster.ts';
 
-/** A message as a line: who to whom in which term, and what it says. Entries are `index/term`, `c` marks a config entry. */
+/**
+ * A message as a line: who to whom in which term, and what it says. Entries are `index/term`, `c` marks a
+ * config entry.
+ */
 export function line(m: Message): string {
   const head = `${m.from}>${m.to} t${m.term}`;
   switch (m.type) {
@@ -66,7 +70,9 @@ export function logOf(terms: readonly number[]): Entry[] {
   }));
 }
 
-/** `id` restarts with a log of these terms on its disk, in term `term`, with nothing known to be committed. */
+/**
+ * `id` restarts with a log of these terms on its disk, in term `term`, with nothing known to be committed.
+ */
 export function seat(cluster: TestCluster, id: MemberId, terms: readonly number[], term: number): void {
   cluster.crash(id);
   const member = cluster.member(id);

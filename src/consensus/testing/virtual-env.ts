@@ -1,6 +1,7 @@
 /**
- * Virtual time: a clock that moves only when told to, timers in a fixed order, chance from a seed. A run with the same
- * seed and the same calls is the same run. Nodes can be frozen (their timers wait) and stopped (their timers are gone).
+ * Virtual time: a clock that moves only when told to, timers in a fixed order, chance from a seed. A run with
+ * the same seed and the same calls is the same run. Nodes can be frozen (their timers wait) and stopped
+ * (their timers are gone).
  */
 import type { ReplicaEnv } from '../types.ts';
 

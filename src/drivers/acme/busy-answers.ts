@@ -18,7 +18,10 @@ function pauseMs({ headers }: Answer, retries: number): number {
   return Number.isNaN(asked_ms) ? least_pause_ms * 2 ** retries : Math.max(least_pause_ms, asked_ms);
 }
 
-/** Returns the last answer. If the CA has used up the request's nonce, it says so, and acme-client signs the request again. */
+/**
+ * Returns the last answer. If the CA has used up the request's nonce, it says so, and acme-client signs the
+ * request again.
+ */
 export async function retryWhileBusy<T extends Answer>(
   send: () => Promise<T>,
   pause: (ms: number) => Promise<unknown> = sleep,

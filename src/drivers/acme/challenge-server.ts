@@ -1,4 +1,7 @@
-/** Answers HTTP-01 challenges. It needs no list of tokens, because an answer is useful only with the account's key. */
+/**
+ * Answers HTTP-01 challenges. It needs no list of tokens, because an answer is useful only with the account's
+ * key.
+ */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 

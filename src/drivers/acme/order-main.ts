@@ -1,6 +1,6 @@
 /**
- * The process that orders one certificate. It reads an `Order` from standard input, and prints the chain and its key.
- * Only this bundle contains acme-client.
+ * The process that orders one certificate. It reads an `Order` from standard input, and prints the chain and
+ * its key. Only this bundle contains acme-client.
  */
 import { json } from 'node:stream/consumers';
 import acme, { type Authorization, type Client } from 'acme-client';
@@ -85,7 +85,9 @@ async function authorize(client: Client, order: Order, authorization: Authorizat
   }
 }
 
-/** Looks the account up first. The library would otherwise send an empty update for it, which a CA may refuse. */
+/**
+ * Looks the account up first. The library would otherwise send an empty update for it, which a CA may refuse.
+ */
 async function openAccount(client: Client, email: string | null): Promise<void> {
   const contact = email === null ? {} : { contact: [`mailto:${email}`] };
   const existing = await client.createAccount({ onlyReturnExisting: true }).catch(() => null);

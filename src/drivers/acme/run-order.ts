@@ -1,4 +1,7 @@
-/** Orders a certificate in a process of its own, which ends with the agent and takes the operator's script with it. */
+/**
+ * Orders a certificate in a process of its own, which ends with the agent and takes the operator's script
+ * with it.
+ */
 import { X509Certificate } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import type { AcmeCertificate } from '../../config/acme/acme-schemas.ts';

@@ -1,4 +1,7 @@
-/** Passes extracted data to the command line, which writes the file. The agent must not, because that may be on a share. */
+/**
+ * Passes extracted data to the command line, which writes the file. The agent must not, because that may be
+ * on a share.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 /**
- * A guest's file names are arbitrary bytes. They are shown as text in which `\xNN` stands for a byte, and the same text
- * names the file again.
+ * A guest's file names are arbitrary bytes. They are shown as text in which `\xNN` stands for a byte, and the
+ * same text names the file again.
  */
 
 import { isUtf8 } from 'node:buffer';

@@ -1,4 +1,7 @@
-/** A running guestfish, which takes one command at a time. A random marker on both of its outputs ends each answer. */
+/**
+ * A running guestfish, which takes one command at a time. A random marker on both of its outputs ends each
+ * answer.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { PassThrough } from 'node:stream';

@@ -1,8 +1,13 @@
-/** The driver interface for reading single files in a backup. Names and paths are escaped as guest-names.ts describes. */
+/**
+ * The driver interface for reading single files in a backup. Names and paths are escaped as guest-names.ts
+ * describes.
+ */
 
 export interface FileEntry {
   readonly name: string;
-  /** `file`, `directory`, `link`, `special` or `unreadable`. At the top level, the type of the file system. */
+  /**
+   * `file`, `directory`, `link`, `special` or `unreadable`. At the top level, the type of the file system.
+   */
   readonly type: string;
   readonly size_bytes: number | null;
   /** In seconds since 1970. */

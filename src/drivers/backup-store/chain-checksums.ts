@@ -20,7 +20,9 @@ export function withChecksumSources<T>(
   );
 }
 
-/** Returns an error for which a file may be to blame, and throws one that would also stop any other transfer. */
+/**
+ * Returns an error for which a file may be to blame, and throws one that would also stop any other transfer.
+ */
 function faultOfFile(error: Error, task: TransferTask): Error {
   if (task.signal.aborted || (error instanceof DriverError && error.code === 'timeout')) throw error;
   return error;

@@ -32,7 +32,9 @@ export function createDirectoryStore(root: string, timeout_s: number): Directory
   });
   const pathOf = (folder: string, name = ''): string => join(root, ...pathParts(folder, name));
 
-  /** Links are not followed, because whoever can write to a share must not direct this host to its own files. */
+  /**
+   * Links are not followed, because whoever can write to a share must not direct this host to its own files.
+   */
   async function hasFolder(folder: string): Promise<boolean> {
     if ((await fs.stat(root).catch(except('ENOENT'))) === null)
       throw new DriverError(

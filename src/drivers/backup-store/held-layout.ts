@@ -1,4 +1,7 @@
-/** Where the blocks of an unfinished transfer are held: in sparse files, each block at its offset on the disk. Pure. */
+/**
+ * Where the blocks of an unfinished transfer are held: in sparse files, each block at its offset on the disk.
+ * Pure.
+ */
 
 import { cluster_bytes } from './transfer/cluster-map.ts';
 
@@ -28,5 +31,8 @@ export function heldRuns(clusters: readonly number[]): readonly HeldRun[] {
   return runs;
 }
 
-/** What a transfer leaves free. The target may share its file system with a node's state and with guests' disks. */
+/**
+ * What a transfer leaves free. The target may share its file system with a node's state and with guests'
+ * disks.
+ */
 export const reserveOf = (total_bytes: number): number => Math.min(2 * 2 ** 30, total_bytes / 10);

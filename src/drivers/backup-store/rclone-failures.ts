@@ -16,8 +16,9 @@ const refusal =
 export const silenceLimitS = (timeout_s: number): number => Math.max(20, Math.floor(timeout_s / 3));
 
 /**
- * Returns a function that waits before the next attempt. It throws its argument if that is a refusal, or if the attempts
- * have used three quarters of `timeout_s`. The caller thus reports the reason before its own timeout expires.
+ * Returns a function that waits before the next attempt. It throws its argument if that is a refusal, or if
+ * the attempts have used three quarters of `timeout_s`. The caller thus reports the reason before its own
+ * timeout expires.
  */
 export function retryPauses(timeout_s: number): (error: Error) => Promise<void> {
   const deadline_ms = performance.now() + timeout_s * 750;

@@ -1,4 +1,7 @@
-/** A backup target in a directory of another node. The agent passes the data between the transfer process and the mesh. */
+/**
+ * A backup target in a directory of another node. The agent passes the data between the transfer process and
+ * the mesh.
+ */
 
 import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
@@ -13,7 +16,10 @@ const piece_bytes = 1 << 20;
 const pieces_in_flight = 3;
 const sync_bytes = 128 << 20;
 
-/** Runs `serve` for the one connection that the transfer process makes. An error of the target is the one reported. */
+/**
+ * Runs `serve` for the one connection that the transfer process makes. An error of the target is the one
+ * reported.
+ */
 export async function withSocket<T>(
   serve: (socket: Socket) => Promise<void>,
   use: (endpoint: Endpoint) => Promise<T>,

@@ -1,4 +1,7 @@
-/** A backup target in an S3 bucket. rclone speaks the protocol, and gets all of its settings from its environment. */
+/**
+ * A backup target in an S3 bucket. rclone speaks the protocol, and gets all of its settings from its
+ * environment.
+ */
 
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,7 +17,10 @@ import type { BackupStore, Endpoint, S3Settings } from './types.ts';
 
 const listing_bytes = 32 << 20;
 
-/** If the path has no bucket, the first label of the host is taken for it. rclone puts that back, so it asks the same host. */
+/**
+ * If the path has no bucket, the first label of the host is taken for it. rclone puts that back, so it asks
+ * the same host.
+ */
 function addressOf(url: string): { endpoint: string; bucket_and_prefix: string; is_path_style: boolean } {
   const { origin, protocol, host, pathname } = new URL(url);
   const path = pathname.slice(1);
@@ -39,14 +45,16 @@ function environmentOf(
     ...caVariables(),
     ...(proxy && { HTTP_PROXY: proxyUrl(proxy), HTTPS_PROXY: proxyUrl(proxy) }),
     RCLONE_CONFIG: '/dev/null',
-    // With the provider Other, rclone always puts the bucket into the path. The list options are those of Other.
+    // With the provider Other, rclone always puts the bucket into the path. The list options are those of
+    // Other.
     RCLONE_S3_PROVIDER: is_path_style ? 'Other' : 'AWS',
     ...(!is_path_style && {
       RCLONE_S3_FORCE_PATH_STYLE: 'false',
       RCLONE_S3_LIST_VERSION: '1',
       RCLONE_S3_LIST_URL_ENCODE: 'false',
     }),
-    // In a bucket with SSE-KMS, an ETag is not an MD5 sum. The service still checks the sum that comes with each upload.
+    // In a bucket with SSE-KMS, an ETag is not an MD5 sum. The service still checks the sum that comes with
+    // each upload.
     RCLONE_IGNORE_CHECKSUM: 'true',
     RCLONE_S3_USE_MULTIPART_ETAG: 'false',
     // Without sums, rclone would judge an upload by its modification time, which not every service keeps.

@@ -1,4 +1,6 @@
-/** Serves a disk that no guest is using over NBD, so that files, block devices and URIs are all handled alike. */
+/**
+ * Serves a disk that no guest is using over NBD, so that files, block devices and URIs are all handled alike.
+ */
 
 import { existsSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -30,8 +32,8 @@ export async function withServedDisk<T>(
   { writable, signal, admit }: ServeOptions,
   use: (served: NbdExport) => Promise<T>,
 ): Promise<T> {
-  // No write may wait in this host's page cache and land after a successor's. Nor may a read come from it if another
-  // host, or a process that bypasses the cache, has written a block device since.
+  // No write may wait in this host's page cache and land after a successor's. Nor may a read come from it if
+  // another host, or a process that bypasses the cache, has written a block device since.
   const cache = admit !== undefined || access.kind !== 'file' ? 'none' : 'writeback';
   const mode = writable ? '--discard=unmap' : '--read-only';
   const file = fileNameOf(access);

@@ -18,7 +18,10 @@ export interface BackupEntry {
   readonly time: number;
   /** How far the Raft log of a cluster was when it made the backup. Earlier releases did not record that. */
   readonly log?: { readonly cluster_uuid: string; readonly index: number };
-  /** Present if its place among the other backups is only inferred: the latest date of it and those that it builds on. */
+  /**
+   * Present if its place among the other backups is only inferred: the latest date of it and those that it
+   * builds on.
+   */
   readonly inferred_time?: number;
   readonly kind: 'full' | 'incremental';
   /** Of its own files, without those that it builds on. */
@@ -88,7 +91,9 @@ export interface BackupStore {
 
 /** A store that another node can use, because its large files can be read and written in pieces. */
 export interface DirectoryStore extends BackupStore {
-  /** Creates the target's directory. No other call does that, so that a share which is not mounted is noticed. */
+  /**
+   * Creates the target's directory. No other call does that, so that a share which is not mounted is noticed.
+   */
   create(): Promise<void>;
   readPiece(folder: string, name: string, offset: number, length: number): Promise<Uint8Array>;
   /** The first piece creates the file, and must be complete before others are written. */
@@ -128,7 +133,10 @@ export interface Layer extends HashedFile {
   readonly checksums?: HashedFile;
   /** The other fields describe the file before it was compressed or encrypted. */
   readonly stored?: StoredAs;
-  /** The size of the disk when the file was written, if it has grown since. Only recovery points have such files. */
+  /**
+   * The size of the disk when the file was written, if it has grown since. Only recovery points have such
+   * files.
+   */
   readonly disk_bytes?: number;
 }
 
@@ -146,9 +154,14 @@ export interface Changes {
   readonly bitmap?: string;
   /** The changes themselves, in bytes. */
   readonly ranges?: readonly (readonly [offset: number, length: number])[];
-  /** Without a bitmap or ranges, the disk is compared with these: one for each file of the chain, in its order. */
+  /**
+   * Without a bitmap or ranges, the disk is compared with these: one for each file of the chain, in its
+   * order.
+   */
   readonly checksums?: readonly HashedFile[];
-  /** Nothing is compared. Every cluster that `checksums` name is written, so the file can replace their files. */
+  /**
+   * Nothing is compared. Every cluster that `checksums` name is written, so the file can replace their files.
+   */
   readonly merge?: boolean;
 }
 
@@ -195,13 +208,19 @@ export interface Assembly {
   readonly backing: string | null;
   /** Of the disk. */
   readonly size_bytes: number;
-  /** On this host. `held` begins the paths of the files with the blocks (held-layout.ts). The last two are created. */
+  /**
+   * On this host. `held` begins the paths of the files with the blocks (held-layout.ts). The last two are
+   * created.
+   */
   readonly paths: Readonly<Record<'metadata' | 'held' | 'file' | 'checksums', string>>;
 }
 
 export interface BackupStoreDriver {
   directory(path: string, timeout_s: number): DirectoryStore;
-  /** @param until with it, every call outlasts an outage, and not only the transfers. The signal ends all calls. */
+  /**
+   * @param until with it, every call outlasts an outage, and not only the transfers. The signal ends all
+   * calls.
+   */
   s3(settings: S3Settings, timeout_s: number, until?: AbortSignal): BackupStore;
   /** Makes a store of another node's directory. */
   relay(remote: RemoteDirectory): BackupStore;
@@ -209,8 +228,8 @@ export interface BackupStoreDriver {
   encoded(store: BackupStore, encoding: Encoding): BackupStore;
   save(disk: DiskSource, to: Series, name: string, task: TransferTask): Promise<Layer>;
   /**
-   * Describes the same files as `save`, but writes only the qcow2 metadata. The data goes to `consume`, except for that
-   * from `end_cluster` on.
+   * Describes the same files as `save`, but writes only the qcow2 metadata. The data goes to `consume`,
+   * except for that from `end_cluster` on.
    */
   saveBlocks(
     disk: DiskSource,
@@ -247,7 +266,10 @@ export interface BackupStoreDriver {
     size_bytes: number,
     task: TransferTask,
   ): Promise<string>;
-  /** How many bytes of a part of a disk differ from the chain's checksums, at least. Beyond the chain's end it expects zeros. */
+  /**
+   * How many bytes of a part of a disk differ from the chain's checksums, at least. Beyond the chain's end it
+   * expects zeros.
+   */
   differences(
     from: Series,
     chain: readonly Layer[],
@@ -255,7 +277,10 @@ export interface BackupStoreDriver {
     part: { readonly offset: number; readonly length: number },
     task: TransferTask,
   ): Promise<number>;
-  /** Rejects unless each file from the index `first` on has its size and checksum, and is a qcow2 file of a disk with this size. */
+  /**
+   * Rejects unless each file from the index `first` on has its size and checksum, and is a qcow2 file of a
+   * disk with this size.
+   */
   check(
     from: Series,
     chain: readonly Layer[],
@@ -263,7 +288,10 @@ export interface BackupStoreDriver {
     task: TransferTask,
     first?: number,
   ): Promise<void>;
-  /** Checks the files as it reads them, so a failure leaves the disk partly written. The data is durable afterwards. */
+  /**
+   * Checks the files as it reads them, so a failure leaves the disk partly written. The data is durable
+   * afterwards.
+   */
   load(
     from: Series,
     chain: readonly Layer[],

@@ -1,4 +1,7 @@
-/** Commands and files from other hosts: what is run, what is refused, and a file that is there whole or not at all. */
+/**
+ * Commands and files from other hosts: what is run, what is refused, and a file that is there whole or not at
+ * all.
+ */
 import assert from 'node:assert/strict';
 import {
   chmodSync,

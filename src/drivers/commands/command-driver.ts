@@ -1,5 +1,6 @@
 /**
- * What an operator has done on this host from another one: a command line, a restricted command, a file that is put here.
+ * What an operator has done on this host from another one: a command line, a restricted command, a file that
+ * is put here.
  *
  * Every run has a time limit, and of its output the end is kept. A file appears whole or not at all.
  */

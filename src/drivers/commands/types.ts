@@ -9,7 +9,10 @@ export interface FilePart {
 }
 
 export interface CommandDriver {
-  /** Runs a command line in a shell. A status other than 0 is a result; rejects when it had none (killed, too long). */
+  /**
+   * Runs a command line in a shell. A status other than 0 is a result; rejects when it had none (killed, too
+   * long).
+   */
   shell(
     command: string,
     timeout_ms: number,

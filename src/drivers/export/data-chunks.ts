@@ -14,7 +14,10 @@ const zeros = Buffer.alloc(chunk_bytes);
 /** @param bytes at most one chunk */
 export const isZero = (bytes: Uint8Array): boolean => zeros.subarray(0, bytes.length).equals(bytes);
 
-/** Storage that knows no holes reports everything as data. A part that QEMU does not report counts as data, too. */
+/**
+ * Storage that knows no holes reports everything as data. A part that QEMU does not report counts as data,
+ * too.
+ */
 async function mapWindow(source: DiskAccess, start: number, end: number): Promise<readonly number[]> {
   const found = new Set<number>();
   let judged = start;

@@ -1,6 +1,6 @@
 /**
- * The files of an export while another host sends them. They stay open, so a late write for an abandoned attempt cannot
- * reach the files of the next one.
+ * The files of an export while another host sends them. They stay open, so a late write for an abandoned
+ * attempt cannot reach the files of the next one.
  */
 
 import { dirname, join } from 'node:path';
@@ -9,7 +9,9 @@ import { DriverError } from '../types.ts';
 import { isZero } from './data-chunks.ts';
 import type { Draft } from './types.ts';
 
-/** Gigabytes of unwritten data would delay the writes of the Raft log, which may be on the same file system. */
+/**
+ * Gigabytes of unwritten data would delay the writes of the Raft log, which may be on the same file system.
+ */
 const sync_every_bytes = 64 << 20;
 const most_reserve_bytes = 512 << 20;
 const reserve_share = 0.02;

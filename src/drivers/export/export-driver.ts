@@ -1,6 +1,7 @@
 /**
- * Backups of instances on this host: for each a directory, DIR/NAME, with an image of every disk and a description. One that is
- * being written is in DIR/.NAME.new; complete, it takes the place of the former one, which is there until then.
+ * Backups of instances on this host: for each a directory, DIR/NAME, with an image of every disk and a
+ * description. One that is being written is in DIR/.NAME.new; complete, it takes the place of the former one,
+ * which is there until then.
  */
 import { join } from 'node:path';
 import { decodeFile } from '../../text/decode.ts';
@@ -126,8 +127,8 @@ export function createExportDriver(dir: string): BackupDriver {
         if (await isComplete(placeOf(name).path)) found.push(name);
       }
       found.sort();
-      // What changes within a tick of the file system's clock may have been missed. A directory that is still being
-      // copied here becomes complete without a change to its parent.
+      // What changes within a tick of the file system's clock may have been missed. A directory that is still
+      // being copied here becomes complete without a change to its parent.
       const is_final = Date.now() - changed_ms > settled_ms && found.length === names.length;
       listed = is_final ? { changed_ms, names: found } : null;
       return found;

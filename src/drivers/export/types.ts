@@ -46,7 +46,10 @@ export interface BackupDriver {
   begin(name: string): Promise<void>;
   /** Like {@link begin}, for writing through {@link draft}. It ends any other attempt. */
   openDraft(name: string, attempt: string): Promise<void>;
-  /** @throws DriverError unless the attempt is open. None survives a restart, after which unsynced data may be missing. */
+  /**
+   * @throws DriverError unless the attempt is open. None survives a restart, after which unsynced data may be
+   * missing.
+   */
   draft(name: string, attempt: string): Draft;
   /** @param config the same for Ganeti, as its `config.ini` */
   complete(name: string, description: string, config?: string): Promise<void>;

@@ -1,9 +1,9 @@
 /**
- * Looks for what is certainly wrong with this host: memory errors, a file system that went read-only, a disk that says
- * that it fails, and whatever the operator's own program looks at.
+ * Looks for what is certainly wrong with this host: memory errors, a file system that went read-only, a disk
+ * that says that it fails, and whatever the operator's own program looks at.
  *
- * A source that cannot be asked says nothing new: what it said last stands. Guarantees: leaves nothing on the host, wakes
- * no sleeping disk to ask for its health, and each look ends in bounded time.
+ * A source that cannot be asked says nothing new: what it said last stands. Guarantees: leaves nothing on the
+ * host, wakes no sleeping disk to ask for its health, and each look ends in bounded time.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,8 +1,9 @@
 /**
- * Which file systems the kernel has made read-only because of an error. Pure: reads the text of /proc/self/mountinfo.
+ * Which file systems the kernel has made read-only because of an error. Pure: reads the text of
+ * /proc/self/mountinfo.
  *
- * A person who mounts read-only sets it for the mount as well; the kernel that gives up writing sets it for the file system
- * alone.
+ * A person who mounts read-only sets it for the mount as well; the kernel that gives up writing sets it for
+ * the file system alone.
  */
 
 interface Mount {

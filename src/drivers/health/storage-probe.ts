@@ -1,4 +1,7 @@
-/** Finds out whether a storage directory works by using it: the mount table does not show a server or a disk that gave up. */
+/**
+ * Finds out whether a storage directory works by using it: the mount table does not show a server or a disk
+ * that gave up.
+ */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
@@ -62,7 +65,9 @@ async function write(directory: string): Promise<void> {
   }
 }
 
-/** Writes and syncs a small file in `directory`. Rejects as `node:fs` does, or with a DriverError `timeout`. */
+/**
+ * Writes and syncs a small file in `directory`. Rejects as `node:fs` does, or with a DriverError `timeout`.
+ */
 export function tryWrite(directory: string): Promise<void> {
   const written = writes.get(directory) ?? write(directory).finally(() => writes.delete(directory));
   writes.set(directory, written);

@@ -1,6 +1,7 @@
 /**
- * The operator's hook scripts on this host, where Ganeti has them: `DIRECTORY/HOOK-pre.d` and `HOOK-post.d`, run in the
- * order of their names, with an environment of their own, nothing to read, and `/` as their directory.
+ * The operator's hook scripts on this host, where Ganeti has them: `DIRECTORY/HOOK-pre.d` and `HOOK-post.d`,
+ * run in the order of their names, with an environment of their own, nothing to read, and `/` as their
+ * directory.
  *
  * Every run ends: a script after {@link script_timeout_ms}, all of a directory after {@link run_timeout_ms}.
  */

@@ -1,6 +1,6 @@
 /**
- * Whether this host is ready to run guests. Needs neither an agent nor a cluster, and changes nothing. Storage is
- * examined by child processes with a timeout, because a share may hang.
+ * Whether this host is ready to run guests. Needs neither an agent nor a cluster, and changes nothing.
+ * Storage is examined by child processes with a timeout, because a share may hang.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -9,7 +9,10 @@ import { debianPackageOf, findProgram, missingProgram } from '../process/program
 import { type CommandResult, runCommand } from '../process/run-command.ts';
 import { activeVolumesOfGuests } from '../storage/guest-volume-groups.ts';
 
-/** `warning`: guests run, but something is slower or less safe. `error`: guests cannot be created with the defaults. */
+/**
+ * `warning`: guests run, but something is slower or less safe. `error`: guests cannot be created with the
+ * defaults.
+ */
 export interface Finding {
   readonly check: string;
   readonly status: 'ok' | 'warning' | 'error';
@@ -33,7 +36,9 @@ export interface HostCheckSettings {
 export interface HostCheckContext {
   /** TCP ports that must be free. */
   readonly ports: readonly number[];
-  /** Why KVM does not work although its device exists; empty if it works. Absent: only the device is checked. */
+  /**
+   * Why KVM does not work although its device exists; empty if it works. Absent: only the device is checked.
+   */
   readonly kvmProblem?: () => Promise<string>;
   /** Tests only: where /dev, /proc and /sys are. */
   readonly root?: string;

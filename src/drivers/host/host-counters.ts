@@ -1,6 +1,6 @@
 /**
- * The kernel's counters for this host. They are read synchronously: these files of /proc never wait for a device, while
- * an asynchronous read would share the threads that write the Raft log.
+ * The kernel's counters for this host. They are read synchronously: these files of /proc never wait for a
+ * device, while an asynchronous read would share the threads that write the Raft log.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import type { TrafficCounters } from '../hypervisor/usage-types.ts';
@@ -14,7 +14,9 @@ export const sector_bytes = 512;
 
 export type CpuSeconds = Readonly<Record<(typeof cpu_modes)[number], number>>;
 
-/** One line of /proc/diskstats, with the names that Ganeti's monitoring agent uses. Times are in milliseconds. */
+/**
+ * One line of /proc/diskstats, with the names that Ganeti's monitoring agent uses. Times are in milliseconds.
+ */
 const diskstats_columns = [
   'readsNum',
   'mergedReads',

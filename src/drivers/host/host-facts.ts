@@ -1,4 +1,7 @@
-/** Facts about this host that are cheap enough to read every minute. Only firewall and routing rules need a program. */
+/**
+ * Facts about this host that are cheap enough to read every minute. Only firewall and routing rules need a
+ * program.
+ */
 
 import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';

@@ -19,8 +19,8 @@ const max_pending_bytes = 1 << 20;
 const max_page_bytes = 512 << 10;
 
 /**
- * Returns a function that appends a line. It never throws and never waits for the disk: a full or slow disk loses
- * lines here, which standard error still has. What is pending when the process exits is written then.
+ * Returns a function that appends a line. It never throws and never waits for the disk: a full or slow disk
+ * loses lines here, which standard error still has. What is pending when the process exits is written then.
  */
 export function createLogWriter(path: string, rotate_bytes = default_rotate_bytes): (line: string) => void {
   let fd: number | null = null;

@@ -1,4 +1,6 @@
-/** The identity of this machine, which its firmware holds and a copy of its disks therefore does not carry. */
+/**
+ * The identity of this machine, which its firmware holds and a copy of its disks therefore does not carry.
+ */
 import { readFileSync } from 'node:fs';
 
 /** The SMBIOS system UUID, and the serial number of boards that have a device tree instead. */
@@ -21,7 +23,10 @@ export function parseMachineId(text: string): string {
   return new Set(id.replaceAll('-', '')).size > 4 ? id : '';
 }
 
-/** Returns '' if the machine has no identity. `SKEIN_MACHINE_ID_FILE` names a file to read instead of the firmware. */
+/**
+ * Returns '' if the machine has no identity. `SKEIN_MACHINE_ID_FILE` names a file to read instead of the
+ * firmware.
+ */
 export function readMachineId(env: Readonly<Record<string, string | undefined>>): string {
   const chosen = env['SKEIN_MACHINE_ID_FILE'];
   for (const path of chosen ? [chosen] : sources) {

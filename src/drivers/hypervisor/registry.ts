@@ -1,4 +1,6 @@
-/** The driver of each hypervisor in src/config/hypervisors. A row there without a line here does not compile. */
+/**
+ * The driver of each hypervisor in src/config/hypervisors. A row there without a line here does not compile.
+ */
 import { join } from 'node:path';
 import type { HypervisorName } from '../../config/hypervisors/index.ts';
 import type { NetworkDriver } from '../network/types.ts';

@@ -19,15 +19,18 @@ export interface GuestDisk {
   readonly mode: 'rw' | 'ro';
   readonly uuid: string;
   /**
-   * Writes also go to an NBD export on a Unix socket, named by the disk's uuid. A write is acknowledged when both
-   * copies have it, or when the export returns an error.
+   * Writes also go to an NBD export on a Unix socket, named by the disk's uuid. A write is acknowledged when
+   * both copies have it, or when the export returns an error.
    */
   readonly mirror?: GuestMirror;
   /** The disk is opened before it gets its `mirror`, as on the target of a migration. */
   readonly awaits_mirror?: true;
   /** An I/O error pauses the guest, which never sees it. This is fixed for the life of the process. */
   readonly pauses_on_error?: true;
-  /** Other hosts can reach the disk, so no write may wait in this host's page cache and land after a successor's. */
+  /**
+   * Other hosts can reach the disk, so no write may wait in this host's page cache and land after a
+   * successor's.
+   */
   readonly shared?: boolean;
   /** The storage replicates the disk, and a successor's replica accepts no write of this guest. */
   readonly replicated?: true;
@@ -83,7 +86,10 @@ export interface GuestSpec {
   readonly protected: boolean;
   /** The guest gets whole cores or NUMA nodes to itself. Undefined if it shares them. */
   readonly exclusive?: 'cpu' | 'numa';
-  /** All memory is allocated at the start. With `exclusive`, it comes from the NUMA nodes of the guest's cores. */
+  /**
+   * All memory is allocated at the start. With `exclusive`, it comes from the NUMA nodes of the guest's
+   * cores.
+   */
   readonly exclusive_memory?: true;
   /** The cluster's UID pool, for `security_model=pool`. */
   readonly uid_pool?: readonly (readonly [first: number, last: number])[];
@@ -92,7 +98,10 @@ export interface GuestSpec {
   readonly helper?: Helper;
   /** What is in the cloud-init volume. It is set only on the way to the target of a live migration. */
   readonly seed_contents?: SeedContents;
-  /** Which CD-ROM images Skein has provided: a catalog image by name, and the cloud-init volume. `ejected`: the first drive is empty. */
+  /**
+   * Which CD-ROM images Skein has provided: a catalog image by name, and the cloud-init volume. `ejected`:
+   * the first drive is empty.
+   */
   readonly media?: {
     readonly iso?: string;
     readonly seed?: true;
@@ -132,7 +141,9 @@ export interface GuestPlatform {
   readonly address_bits?: number;
 }
 
-/** The memory and CPUs available to guests. They differ from the host system's where that is itself a guest. */
+/**
+ * The memory and CPUs available to guests. They differ from the host system's where that is itself a guest.
+ */
 export interface HostResources {
   readonly total_memory_mib: number;
   /** Includes memory that can be reclaimed. */
@@ -198,19 +209,30 @@ export interface GuestInfo {
   readonly name: string;
   readonly uuid: string;
   readonly epoch: number;
-  /** A `killed` guest is mirrored and can never run again, but its process cannot exit and may still write its replicas. */
+  /**
+   * A `killed` guest is mirrored and can never run again, but its process cannot exit and may still write its
+   * replicas.
+   */
   readonly state: 'running' | 'paused' | 'starting' | 'shutdown' | 'killed';
   /** Its state is `shutdown`, but it has not powered off. */
   readonly crash?: GuestCrash;
-  /** With `signal` and `no-answer`, `state` is the last known one, because fencing takes `paused` as proof. */
+  /**
+   * With `signal` and `no-answer`, `state` is the last known one, because fencing takes `paused` as proof.
+   */
   readonly halt?: GuestHalt;
   /** The guest is `killed`, and its network interfaces are gone. */
   readonly is_isolated?: true;
   /** A request to one of its mirrored replicas on this host makes no progress. */
   readonly storage_hang?: StorageHang;
-  /** Its process may have stopped in the middle of a request to the secondary, so a stall proves nothing about that. */
+  /**
+   * Its process may have stopped in the middle of a request to the secondary, so a stall proves nothing about
+   * that.
+   */
   readonly is_blocked?: true;
-  /** The hypervisor has not reported `state` since the agent started or the guest was thawed, so it may be wrong. */
+  /**
+   * The hypervisor has not reported `state` since the agent started or the guest was thawed, so it may be
+   * wrong.
+   */
   readonly is_state_assumed?: true;
   /** Excludes memory that the balloon has returned. */
   readonly memory_mib: number;
@@ -221,11 +243,16 @@ export interface GuestInfo {
   readonly screen_port?: number;
   /** Undefined if the guest shares its CPUs. */
   readonly assignment?: Assignment;
-  /** The indexes of disks that ran out of space. The guest is paused until {@link HypervisorDriver.retryWrites} succeeds. */
+  /**
+   * The indexes of disks that ran out of space. The guest is paused until
+   * {@link HypervisorDriver.retryWrites} succeeds.
+   */
   readonly full_disks?: readonly number[];
   /** The uuids of mirrored disks with {@link MirrorJob.own_failed}. */
   readonly failed_disks?: readonly string[];
-  /** The UUIDs of the disks whose errors have paused the guest. Only {@link GuestMirroring.retry} resumes it. */
+  /**
+   * The UUIDs of the disks whose errors have paused the guest. Only {@link GuestMirroring.retry} resumes it.
+   */
   readonly paused_by_disks?: readonly string[];
   /** The node that was given to {@link GuestMirroring.switchTo}. */
   readonly switched_to?: string;
@@ -285,7 +312,9 @@ export interface MigrationResult {
   /** The downtime. */
   readonly stood_ms: number;
   readonly sent_bytes: number;
-  /** Some memory is still only here, and there is no way back once the copy has resumed: see {@link Postcopy}. */
+  /**
+   * Some memory is still only here, and there is no way back once the copy has resumed: see {@link Postcopy}.
+   */
   readonly postcopy?: true;
 }
 
@@ -307,7 +336,8 @@ export interface Migration {
    * @param with_disks the disk contents are sent too; the disks exist and are empty
    * @param port the first of 64 ports to try (and 64 more for disks); 0 means any
    * @param postcopy the copy may have to resume before all memory has arrived
-   * @param blank_disks the uuids of thin volumes that were just created, so that no zeros need to be written to them
+   * @param blank_disks the uuids of thin volumes that were just created, so that no zeros need to be written
+   * to them
    * @returns why post-copy is impossible; null if it is possible or was not requested
    */
   receive(
@@ -321,9 +351,10 @@ export interface Migration {
   /** Where a waiting copy listens. */
   endpoint(name: string): Promise<MigrationEndpoint>;
   /**
-   * Sends a guest's state, or continues an attempt to the same endpoint. When it resolves, the guest is paused with
-   * its writes flushed, and only {@link HypervisorDriver.resume} can resume it. When it rejects, which it also does
-   * once `signal` is aborted, the guest may be running or paused; {@link abort} tells which.
+   * Sends a guest's state, or continues an attempt to the same endpoint. When it resolves, the guest is
+   * paused with its writes flushed, and only {@link HypervisorDriver.resume} can resume it. When it rejects,
+   * which it also does once `signal` is aborted, the guest may be running or paused; {@link abort} tells
+   * which.
    */
   send(
     name: string,
@@ -333,13 +364,13 @@ export interface Migration {
     signal: AbortSignal,
   ): Promise<MigrationResult>;
   /**
-   * Stops sending and reports the guest's state. It does not resume a paused guest. `lost` means that the guest can
-   * never resume, because the connection broke after post-copy had begun.
+   * Stops sending and reports the guest's state. It does not resume a paused guest. `lost` means that the
+   * guest can never resume, because the connection broke after post-copy had begun.
    */
   abort(name: string): Promise<'running' | 'paused' | 'lost'>;
   /**
-   * Waits until a copy has loaded the state that was sent, and resolves with the reason if it has ended instead. The
-   * result is null if it has loaded the state, or is still busy with it after `timeout_ms`.
+   * Waits until a copy has loaded the state that was sent, and resolves with the reason if it has ended
+   * instead. The result is null if it has loaded the state, or is still busy with it after `timeout_ms`.
    */
   loadProblem?(name: string, timeout_ms: number): Promise<string | null>;
   /**
@@ -363,7 +394,10 @@ export interface Postcopy {
   ): Promise<void>;
   /** Makes a copy that has lost its connection listen again, and resolves with the port. */
   listenAgain(name: string): Promise<number>;
-  /** Whether a guest has all of its memory after sending has ended; false if that is still uncertain after `timeout_ms`. */
+  /**
+   * Whether a guest has all of its memory after sending has ended; false if that is still uncertain after
+   * `timeout_ms`.
+   */
   isWhole(name: string, timeout_ms: number): Promise<boolean>;
 }
 
@@ -372,13 +406,13 @@ export interface Hotplug {
   /** Why the change cannot be made while the guest runs; null if it can. */
   problem(name: string, change: PlugChange): Promise<string | null>;
   /**
-   * Adds the devices whose uuids the guest lacks, and reconnects the NICs that it already has. After a failure the
-   * guest may have some of the new devices.
+   * Adds the devices whose uuids the guest lacks, and reconnects the NICs that it already has. After a
+   * failure the guest may have some of the new devices.
    */
   plug(name: string, devices: Pick<GuestSpec, 'disks' | 'nics'>, opened?: DisksOpened): Promise<void>;
   /**
-   * Removes devices, which the guest has to release. Resolves when they are closed. Rejects on a timeout or once
-   * `signal` is aborted; {@link plug} then restores those that were released.
+   * Removes devices, which the guest has to release. Resolves when they are closed. Rejects on a timeout or
+   * once `signal` is aborted; {@link plug} then restores those that were released.
    */
   unplug(name: string, uuids: readonly string[], signal: AbortSignal): Promise<void>;
   /** Takes the links of NICs down until the next {@link plug}. */
@@ -401,7 +435,10 @@ export interface Resize {
   memory(name: string, memory_mib: number, mayAdd: MayAdd): Promise<Resized>;
 }
 
-/** Runs when the hypervisor has opened disks, before the guest can write them. If it rejects, the guest never gets them. */
+/**
+ * Runs when the hypervisor has opened disks, before the guest can write them. If it rejects, the guest never
+ * gets them.
+ */
 export type DisksOpened = ((disk_uuid?: string) => Promise<void>) | undefined;
 
 export interface BalloonSetting {
@@ -416,22 +453,34 @@ export interface BalloonReading {
   readonly setting?: BalloonSetting;
   /** The host memory that the guest occupies now. The host measures it, so the guest cannot falsify it. */
   readonly resident_mib: number;
-  /** The last sign of life of the guest's balloon driver, and what the guest says it could spare. Undefined if unknown. */
+  /**
+   * The last sign of life of the guest's balloon driver, and what the guest says it could spare. Undefined if
+   * unknown.
+   */
   readonly report?: { readonly age_ms: number; readonly available_mib?: number };
 }
 
 /** The setting must outlive the agent, and be part of what {@link HypervisorDriver.describe} returns. */
 export interface AutomaticBalloon {
-  /** Called every few seconds for every guest, also for one without a balloon. It must not wait for a busy guest. */
+  /**
+   * Called every few seconds for every guest, also for one without a balloon. It must not wait for a busy
+   * guest.
+   */
   inspect(name: string): Promise<BalloonReading>;
   /** Sets a target that is not manual, and does not wait for the guest. */
   ask(name: string, memory_mib: number): Promise<void>;
 }
 
 export interface Balloon {
-  /** Without it, guests always count with their maximum. With it, {@link resize} below the maximum sets a manual target. */
+  /**
+   * Without it, guests always count with their maximum. With it, {@link resize} below the maximum sets a
+   * manual target.
+   */
   readonly automatic?: AutomaticBalloon;
-  /** Asks a guest to use this much memory, waits briefly, and resolves with what it has. It may comply later, or never. */
+  /**
+   * Asks a guest to use this much memory, waits briefly, and resolves with what it has. It may comply later,
+   * or never.
+   */
   resize(name: string, memory_mib: number): Promise<number>;
 }
 
@@ -439,7 +488,8 @@ export interface Balloon {
 export interface GuestMirroring {
   /**
    * One for each mirrored disk, in order; empty if the guest is not running.
-   * @param drain holds back the guest's new requests until those in flight are complete, and reports that moment
+   * @param drain holds back the guest's new requests until those in flight are complete, and reports that
+   * moment
    */
   jobs(name: string, drain?: boolean): Promise<readonly MirrorJob[]>;
   /**
@@ -452,21 +502,22 @@ export interface GuestMirroring {
   /** Finds out ahead of a start what the hypervisor with these parameters supports. */
   probe?(hvparams: GuestSpec['hvparams']): Promise<void>;
   /**
-   * Prepares a full resync, because the replica was replaced or the disk has grown. The guest learns the new size.
-   * The disk gate must return errors meanwhile.
+   * Prepares a full resync, because the replica was replaced or the disk has grown. The guest learns the new
+   * size. The disk gate must return errors meanwhile.
    */
   renew(name: string, disk: string, epoch: number, size_bytes: number): Promise<void>;
   /**
-   * Makes a guest that a disk error has paused use only its secondary replicas, which are on `node`. All mirror jobs
-   * must be in sync. It is safe to repeat, and the guest stays paused.
+   * Makes a guest that a disk error has paused use only its secondary replicas, which are on `node`. All
+   * mirror jobs must be in sync. It is safe to repeat, and the guest stays paused.
    */
   switchTo(name: string, node: string): Promise<void>;
   /** Resumes a guest that a disk error has paused, and repeats its requests. Does nothing after a `pause`. */
   retry(name: string): Promise<void>;
   /**
-   * Pauses the guest briefly, gives it the disk's new size, and replaces the job with one that copies only new writes.
-   * Both replicas must have zeros in the new space. It does nothing if the job has anything left to copy. After a
-   * failure the disk may have no job, so the secondary must not be recorded as in sync meanwhile.
+   * Pauses the guest briefly, gives it the disk's new size, and replaces the job with one that copies only
+   * new writes. Both replicas must have zeros in the new space. It does nothing if the job has anything left
+   * to copy. After a failure the disk may have no job, so the secondary must not be recorded as in sync
+   * meanwhile.
    */
   grow(name: string, disk: string, size_bytes: number): Promise<void>;
 }
@@ -487,8 +538,8 @@ export interface DiskMoves {
   /** Rejects if a copy has failed. */
   progress(name: string): Promise<DiskMoveProgress>;
   /**
-   * Pauses the guest briefly. When it resolves, the new volumes durably have all data, and until {@link settle} a write or
-   * flush succeeds only if it succeeds on both volumes.
+   * Pauses the guest briefly. When it resolves, the new volumes durably have all data, and until
+   * {@link settle} a write or flush succeeds only if it succeeds on both volumes.
    */
   join(name: string): Promise<void>;
   /**
@@ -504,13 +555,19 @@ export type FreezeResult<T> =
   | { readonly value: T; readonly frozen: true }
   | { readonly value: T; readonly frozen: false; readonly reason: string };
 
-/** Makes a guest flush its file systems and hold further writes, so that a snapshot of its disks is consistent. */
+/**
+ * Makes a guest flush its file systems and hold further writes, so that a snapshot of its disks is
+ * consistent.
+ */
 export interface FileSystemFreeze {
   /**
-   * Freezes the guest, runs `act`, and thaws the guest, also if `act` rejects. A thaw that fails is retried, and so is
-   * one that a crash has prevented. If the guest cannot be frozen, `act` runs all the same and is told so.
-   * @param limit_ms from the call until the guest is thawed, even if `act` is still running; at most 10 minutes
-   * @param act `thawing` is aborted when the freeze ends early: at the limit, or for a shutdown or a migration
+   * Freezes the guest, runs `act`, and thaws the guest, also if `act` rejects. A thaw that fails is retried,
+   * and so is one that a crash has prevented. If the guest cannot be frozen, `act` runs all the same and is
+   * told so.
+   * @param limit_ms from the call until the guest is thawed, even if `act` is still running; at most 10
+   * minutes
+   * @param act `thawing` is aborted when the freeze ends early: at the limit, or for a shutdown or a
+   * migration
    * @throws DriverError `not-found` unless the guest is running
    */
   whileFrozen<T>(
@@ -549,7 +606,9 @@ export type GuestRemains = Pick<GuestSpec, 'name' | 'uuid'>;
 export interface Remains {
   /** They are listed until {@link HypervisorDriver.cleanup}, whether they were stopped or killed. */
   list(): Promise<readonly GuestRemains[]>;
-  /** Takes the NICs down and removes the sockets, but keeps the logs. Does nothing if the guest runs again. */
+  /**
+   * Takes the NICs down and removes the sockets, but keeps the logs. Does nothing if the guest runs again.
+   */
   disconnect(name: string): Promise<void>;
 }
 
@@ -562,19 +621,21 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   validate(hvparams: GuestSpec['hvparams']): void;
   /**
    * Refuses if the guest is running with another uuid or epoch.
-   * @param options `paused`: create the guest without starting its CPUs. `here`: refuse unless it exists already
+   * @param options `paused`: create the guest without starting its CPUs. `here`: refuse unless it exists
+   * already
    */
   start(
     guest: GuestSpec,
     options: { readonly paused: boolean; readonly here?: boolean; readonly opened?: DisksOpened },
   ): Promise<void>;
   /**
-   * Asks the guest to power off, and kills it after `timeout_ms` (0: at once). Resolves when it is proven gone and its
-   * NICs are down.
-   * @param pause_first whether a guest with mirrored disks is paused before it is killed, which may take seconds; by
-   * default it is, unless the timeout is 0
+   * Asks the guest to power off, and kills it after `timeout_ms` (0: at once). Resolves when it is proven
+   * gone and its NICs are down.
+   * @param pause_first whether a guest with mirrored disks is paused before it is killed, which may take
+   * seconds; by default it is, unless the timeout is 0
    * @param stop_token the next capture may use the guest's dirty bitmaps on any storage, if it has this token
-   * @returns the final state of its mirrored disks if it could be paused first; otherwise only those known to have failed
+   * @returns the final state of its mirrored disks if it could be paused first; otherwise only those known to
+   * have failed
    */
   stop(
     name: string,
@@ -586,19 +647,24 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   reset(name: string, key: string): Promise<void>;
   /**
    * Stops the CPUs and drains I/O, and resolves only when the hypervisor has confirmed that.
-   * @returns false if the guest may still write: QEMU resumes it when a migration fails at its end, and a TPM finishes its command
+   * @returns false if the guest may still write: QEMU resumes it when a migration fails at its end, and a TPM
+   * finishes its command
    */
   pause(name: string, timeout_ms: number): Promise<boolean>;
   /**
-   * Runs `act` while the guest is paused and its writes are flushed. The guest continues after `limit_ms` at the latest.
-   * Rejects unless it was paused all the time. If the agent dies meanwhile, the next agent resumes the guest under a lease.
+   * Runs `act` while the guest is paused and its writes are flushed. The guest continues after `limit_ms` at
+   * the latest. Rejects unless it was paused all the time. If the agent dies meanwhile, the next agent
+   * resumes the guest under a lease.
    */
   whilePaused?(name: string, limit_ms: number, act: () => Promise<void>): Promise<void>;
   /** @param onWarning receives, instead of the agent's log, what could not be set up for a migrated guest */
   resume(name: string, onWarning?: (text: string) => void): Promise<void>;
   /** Every guest of this driver that really exists on this host. */
   list(): Promise<readonly GuestInfo[]>;
-  /** What a guest is running with, including this host's defaults, so that another host can start an identical one. */
+  /**
+   * What a guest is running with, including this host's defaults, so that another host can start an identical
+   * one.
+   */
   describe(name: string): Promise<GuestSpec>;
   console(name: string): ConsoleInfo;
   /** Removes the sockets, logs and taps of a guest that is gone. */
@@ -611,7 +677,9 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   variableTemplate?(role: DiskRole): Promise<Uint8Array>;
   /** Rejects if this host lacks a file that the parameters name. */
   checkPaths?(hvparams: GuestSpec['hvparams']): Promise<void>;
-  /** Rejects if this host lacks a CPU, a device, an address or a memory directory that the parameters name. */
+  /**
+   * Rejects if this host lacks a CPU, a device, an address or a memory directory that the parameters name.
+   */
   checkHardware?(hvparams: GuestSpec['hvparams']): Promise<void>;
   /**
    * Rejects if this host cannot provide the machine type, accelerator or CPU that the parameters ask for.
@@ -621,16 +689,26 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   platformOf?(name: string): Promise<GuestPlatform>;
   /** What new guests get, as last found by {@link capabilities} or a start; undefined before that. */
   accelerator?(): HostAccelerator | undefined;
-  /** One for each accelerator that works, the one of new guests first; undefined until {@link accelerator} is known. */
+  /**
+   * One for each accelerator that works, the one of new guests first; undefined until {@link accelerator} is
+   * known.
+   */
   readonly cpuSupport?: () => Promise<readonly CpuSupport[] | undefined>;
-  /** Rejects if the hypervisor would refuse the guest. It runs nothing, and resolves with what it could not check. */
+  /**
+   * Rejects if the hypervisor would refuse the guest. It runs nothing, and resolves with what it could not
+   * check.
+   */
   dryStart?(guest: GuestSpec): Promise<readonly string[]>;
   /** Whether a process of this guest has outlived an earlier keeper, because it waits for its storage. */
   hasOrphan?(name: string): Promise<boolean>;
-  /** Makes a guest with `full_disks` retry its writes. Does nothing for other guests, or after a {@link pause}. */
+  /**
+   * Makes a guest with `full_disks` retry its writes. Does nothing for other guests, or after a
+   * {@link pause}.
+   */
   retryWrites?(name: string): Promise<void>;
   /**
-   * Resumes a guest that neither fencing nor a migration nor a disk has halted, and resolves with whether it did.
+   * Resumes a guest that neither fencing nor a migration nor a disk has halted, and resolves with whether it
+   * did.
    * @param isAllowed is asked immediately before
    */
   endHalt?(name: string, isAllowed: () => boolean): Promise<boolean>;

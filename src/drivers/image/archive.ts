@@ -1,4 +1,7 @@
-/** Finds the one disk in a tar or zip archive. It is unpacked to a pipe, so no name in the archive becomes a path on the host. */
+/**
+ * Finds the one disk in a tar or zip archive. It is unpacked to a pipe, so no name in the archive becomes a
+ * path on the host.
+ */
 
 import { movedGib } from '../process/progress.ts';
 import { outputTail, runCommand } from '../process/run-command.ts';
@@ -25,7 +28,8 @@ const tools = {
   zip: {
     list: ['unzip', '-Z', '-T', parser_input],
     regular_file: /^[-?]\S+ +\S+ \S+ +(\d+) \S+ \S+ \d+\.\d+ (.*[^/\n])$/gm,
-    // unzip takes a pattern, and does not print every character as it is. The empty password prevents a prompt.
+    // unzip takes a pattern, and does not print every character as it is. The empty password prevents a
+    // prompt.
     extract: (name: string) => ['unzip', '-p', '-P', '', parser_input, name.replace(/^-|[^\w ./-]+/g, '*')],
   },
 };
@@ -45,7 +49,10 @@ function onlyDisk(members: readonly Member[]): Member {
   );
 }
 
-/** The size of the disk, and the parser's command that prints it. @param path a file that everybody may read */
+/**
+ * The size of the disk, and the parser's command that prints it.
+ * @param path a file that everybody may read
+ */
 export async function findDisk(
   kind: keyof typeof tools,
   path: string,

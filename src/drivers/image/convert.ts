@@ -1,6 +1,7 @@
 /**
- * Writes an image file of any format to a volume. Two processes share the work. An unprivileged qemu-nbd parses the image
- * and cannot reach the volume. qemu-img copies raw data from it to the volume, and is the one that the keeper fences.
+ * Writes an image file of any format to a volume. Two processes share the work. An unprivileged qemu-nbd
+ * parses the image and cannot reach the volume. qemu-img copies raw data from it to the volume, and is the
+ * one that the keeper fences.
  */
 
 import { existsSync } from 'node:fs';
@@ -86,7 +87,8 @@ export function convertImage(
     withDiskFiles([target], { signal, ...(admit && { admit }) }, async ({ paths, prefix }) => {
       await opened?.();
       const cached = size_bytes > most_cached_bytes && prefix.length === 0 ? 'writethrough' : 'unsafe';
-      // No write may wait in this host's page cache and land after a successor's. The file of a URI has no such cache.
+      // No write may wait in this host's page cache and land after a successor's. The file of a URI has no
+      // such cache.
       const cache = admit !== undefined && prefix.length === 0 ? 'none' : cached;
       const from = `nbd+unix:///?socket=${encodeURIComponent(socket)}`;
       // The file of a URI cannot punch holes, so zeros are written.

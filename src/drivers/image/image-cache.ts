@@ -97,7 +97,8 @@ export class FileImageCache implements ImageCache {
         await this.#complete(file, path);
         return { ...shape, sha256, file_bytes };
       } finally {
-        // An agent that is being stopped continues later. The files of a canceled job are removed by its undo.
+        // An agent that is being stopped continues later. The files of a canceled job are removed by its
+        // undo.
         if (!task.signal.aborted) await this.#files.rm(download, { force: true });
         await this.#files.rm(unpacked, { force: true });
       }
@@ -151,7 +152,10 @@ export class FileImageCache implements ImageCache {
     return Math.max(0, Math.ceil(size / piece_bytes) - 1) * piece_bytes;
   }
 
-  /** A complete upload never changes, so it need not take its space twice. Returns false if the source must be copied. */
+  /**
+   * A complete upload never changes, so it need not take its space twice. Returns false if the source must be
+   * copied.
+   */
   async #linkUpload(source: string, path: string): Promise<boolean> {
     if (dirname(source) !== uploadDirectory(this.#dir)) return false;
     await this.#files.rm(path, { force: true });

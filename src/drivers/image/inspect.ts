@@ -1,6 +1,7 @@
 /**
- * Finds the format and size of an image file, and refuses one that refers to other files. Such an image could copy any
- * file of the host into a guest. QEMU is always told the format, so a raw image is never taken for something else.
+ * Finds the format and size of an image file, and refuses one that refers to other files. Such an image could
+ * copy any file of the host into a guest. QEMU is always told the format, so a raw image is never taken for
+ * something else.
  */
 
 import * as z from 'zod';

@@ -1,4 +1,7 @@
-/** Opens an image for writing to a disk. A raw image is streamed. Other formats need a file, which may be a temporary copy. */
+/**
+ * Opens an image for writing to a disk. A raw image is streamed. Other formats need a file, which may be a
+ * temporary copy.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';

@@ -1,4 +1,6 @@
-/** Converts an untrusted image of any format into a sparse raw file, with the same precautions as for a disk. */
+/**
+ * Converts an untrusted image of any format into a sparse raw file, with the same precautions as for a disk.
+ */
 
 import { constants } from 'node:fs';
 import { filesFor } from '../storage/storage-files.ts';

@@ -20,8 +20,8 @@ async function needSpace(files: StorageFiles, directory: string): Promise<void> 
 }
 
 /**
- * A first piece with offset 0 replaces the file, and any other continues it. Everybody may read the file, so that the
- * unprivileged parser can; its directory keeps others out.
+ * A first piece with offset 0 replaces the file, and any other continues it. Everybody may read the file, so
+ * that the unprivileged parser can; its directory keeps others out.
  */
 export async function savePieces(
   files: StorageFiles,

@@ -1,4 +1,7 @@
-/** The NoCloud volumes of cloud-init: ISO images with the label `cidata`, which a host makes whenever it starts a guest. */
+/**
+ * The NoCloud volumes of cloud-init: ISO images with the label `cidata`, which a host makes whenever it
+ * starts a guest.
+ */
 
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -91,7 +91,8 @@ async function fromUrl(url: string, resume: Resume, signal: AbortSignal): Promis
   }
   if (status !== 200)
     throw new Error(`the ${status === 407 ? 'proxy' : 'server'} answered ${status}: expected 200`);
-  // Like curl, this keeps the bytes as they are sent. gzip and zstd are recognized later, but others would pass for a raw disk.
+  // Like curl, this keeps the bytes as they are sent. gzip and zstd are recognized later, but others would
+  // pass for a raw disk.
   if (/\b(br|deflate)\b/i.test(headers['content-encoding'] ?? ''))
     throw new Error(
       `the server sent it with the encoding ${headers['content-encoding']}, which was not requested`,

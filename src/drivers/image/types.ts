@@ -1,4 +1,7 @@
-/** The driver interface for disk images: reading them in any format, this host's cache of the catalog, and cloud-init volumes. */
+/**
+ * The driver interface for disk images: reading them in any format, this host's cache of the catalog, and
+ * cloud-init volumes.
+ */
 
 import type { Image } from '../../config/model.ts';
 import type { WriteFence } from '../storage/types.ts';
@@ -45,7 +48,8 @@ export interface ImageCache {
   pathOf(uuid: string): string;
   has(uuid: string): Promise<boolean>;
   /**
-   * Copies a file or downloads a URL, unpacks it and checks it. A call that is repeated continues the download.
+   * Copies a file or downloads a URL, unpacks it and checks it. A call that is repeated continues the
+   * download.
    * @param checksum `ALGORITHM:HEX` of the source as it is published, or null
    */
   add(uuid: string, source: string, checksum: string | null, task: ImageTask): Promise<ImageFacts>;

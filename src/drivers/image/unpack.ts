@@ -95,7 +95,8 @@ function withDecompressed<T>(
 
 /**
  * Rejects unless the stream is a disk image or an archive with one. Both may be compressed.
- * @param asFile provides an archive as a file, because it is read twice. That may be the source, or a copy of the pieces.
+ * @param asFile provides an archive as a file, because it is read twice. That may be the source, or a copy of
+ * the pieces.
  */
 export function withContent<T>(
   source: Pieces,

@@ -1,6 +1,6 @@
 /**
- * The files that clients are uploading to this host. `ID.json` describes an upload, and `ID.data` has its bytes.
- * The offset in the description never counts bytes that a power failure could take.
+ * The files that clients are uploading to this host. `ID.json` describes an upload, and `ID.data` has its
+ * bytes. The offset in the description never counts bytes that a power failure could take.
  */
 
 import { join } from 'node:path';

@@ -84,7 +84,8 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
     await network();
     await ip('addr', 'flush', 'dev', 'eth0', 'scope', 'global');
     await driver.start({ ...v4, netmask: 24 });
-    await ip('addr', 'add', '192.0.2.1/24', 'dev', 'eth0'); // Now the master IP is the primary one of the subnet.
+    // Now the master IP is the primary one of the subnet.
+    await ip('addr', 'add', '192.0.2.1/24', 'dev', 'eth0');
     await driver.stop({ ...v4, netmask: 24 });
     assert.match(await ip('-4', '-o', 'addr', 'show', 'dev', 'eth0'), /192\.0\.2\.1\//);
     await ip('addr', 'add', '192.0.2.50/24', 'dev', 'eth0');

@@ -1,10 +1,11 @@
 /**
- * Puts the master IP on this host and takes it off, through Ganeti's script interface: the built-in script or an
- * operator's in its place, with the same arguments and environment. Guarantees that after `stop` has settled, resolved
- * or rejected, the address is off this host, or the rejection says that it is not. A hanging script is killed.
+ * Puts the master IP on this host and takes it off, through Ganeti's script interface: the built-in script or
+ * an operator's in its place, with the same arguments and environment. Guarantees that after `stop` has
+ * settled, resolved or rejected, the address is off this host, or the rejection says that it is not. A
+ * hanging script is killed.
  *
- * `start` does not ask whether the address answers elsewhere: the caller's lease rules that out, and asking would
- * cost every takeover the time of a probe.
+ * `start` does not ask whether the address answers elsewhere: the caller's lease rules that out, and asking
+ * would cost every takeover the time of a probe.
  */
 
 import { isIP } from 'node:net';
@@ -125,7 +126,8 @@ export function createMasterIpDriver(options: MasterIpDriverOptions): MasterIpDr
       check(params);
       let problem: unknown = null;
       let removed = 0;
-      // A script that hangs must not keep the address up beside the next master: it is removed while the script runs on.
+      // A script that hangs must not keep the address up beside the next master: it is removed while the
+      // script runs on.
       const impatient = setTimeout(() => {
         removeDirectly(params).then(
           (count) => {

@@ -1,4 +1,7 @@
-/** Waits for the direct writes that a process has left behind. With io_uring, it can exit while they are still in flight. */
+/**
+ * Waits for the direct writes that a process has left behind. With io_uring, it can exit while they are still
+ * in flight.
+ */
 import { readFile, realpath } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,7 +14,8 @@ const poll_ms = 20;
 /** @throws DriverError `timeout` */
 export async function awaitDirectWrites(path: string): Promise<void> {
   if (!path.startsWith('/dev/')) {
-    // This changes no data. ext4 and XFS wait for a file's direct I/O before they allocate, which a sync does not.
+    // This changes no data. ext4 and XFS wait for a file's direct I/O before they allocate, which a sync does
+    // not.
     await runCommand(['fallocate', '--keep-size', '--length', '1', path], {
       timeout_ms,
       allow_failure: true,

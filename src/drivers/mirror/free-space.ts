@@ -1,6 +1,7 @@
 /**
- * Checks whether a replica that could not be written is worth another attempt. The primary's agent, which can be of another
- * release, matches the text of these errors (src/node/local/mirror/write-problem.ts), so it must not change.
+ * Checks whether a replica that could not be written is worth another attempt. The primary's agent, which can
+ * be of another release, matches the text of these errors (src/node/local/mirror/write-problem.ts), so it
+ * must not change.
  */
 import { constants } from 'node:fs';
 import { bytes_per_mib } from '../../text/quantities.ts';
@@ -11,8 +12,8 @@ import { DriverError } from '../types.ts';
 const least_bytes = 16 * bytes_per_mib;
 
 /**
- * @throws DriverError if the file cannot be written, or if less than {@link least_bytes} is free and that is too little
- * to fill its holes
+ * @throws DriverError if the file cannot be written, or if less than {@link least_bytes} is free and that is
+ * too little to fill its holes
  */
 export async function checkFreeSpace(path: string): Promise<void> {
   const { access, stat, statfs } = filesFor(path);

@@ -1,6 +1,6 @@
 /**
- * Sends commands to the disk gate as JSON lines over its control socket (docs/internals/mirror.md). Every command has a
- * timeout.
+ * Sends commands to the disk gate as JSON lines over its control socket (docs/internals/mirror.md). Every
+ * command has a timeout.
  */
 
 import { connect, type Socket } from 'node:net';
@@ -10,7 +10,10 @@ import { DriverError } from '../types.ts';
 export type Fields = Readonly<Record<string, unknown>>;
 
 export interface GateClient {
-  /** Rejects with `failed` if the gate refuses the command or has ended, and with `timeout` if it does not answer. */
+  /**
+   * Rejects with `failed` if the gate refuses the command or has ended, and with `timeout` if it does not
+   * answer.
+   */
   ask(type: string, fields?: Fields): Promise<Fields>;
   close(): void;
 }

@@ -1,6 +1,6 @@
 /**
- * Each host has one disk gate. It is started when it is first needed, as a child of the keeper, the host's supervisor
- * process.
+ * Each host has one disk gate. It is started when it is first needed, as a child of the keeper, the host's
+ * supervisor process.
  */
 
 import { mkdir } from 'node:fs/promises';
@@ -36,7 +36,10 @@ export interface GateProcess {
 export const gate_name = 'gate';
 const start_timeout_ms = 10_000;
 const command_timeout_ms = 10_000;
-/** The gate writes or syncs small requests in Node's thread pool, so this many disks can do that at the same moment. */
+/**
+ * The gate writes or syncs small requests in Node's thread pool, so this many disks can do that at the same
+ * moment.
+ */
 const gate_threads = 16;
 const poll_ms = 20;
 

@@ -1,6 +1,6 @@
 /**
- * Two hosts' drivers with a real gate and a real export each; an NBD client stands in for QEMU. A write that was
- * acknowledged is in the replica's file, or was let go on without it under an epoch that allows that.
+ * Two hosts' drivers with a real gate and a real export each; an NBD client stands in for QEMU. A write that
+ * was acknowledged is in the replica's file, or was let go on without it under an epoch that allows that.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';

@@ -1,7 +1,7 @@
 /**
- * Mirrored disks on a real host: tells the disk gate about primary and secondary replicas, one call per disk at a time.
- * A restarted gate knows nothing, so the caller repeats whatever `status` no longer shows. The fencing epochs are kept
- * on disk (promises.ts), and are always recorded before the gate acts on them.
+ * Mirrored disks on a real host: tells the disk gate about primary and secondary replicas, one call per disk
+ * at a time. A restarted gate knows nothing, so the caller repeats whatever `status` no longer shows. The
+ * fencing epochs are kept on disk (promises.ts), and are always recorded before the gate acts on them.
  */
 
 import { rm } from 'node:fs/promises';
@@ -32,8 +32,8 @@ export interface MirrorDriverOptions extends GateOptions, ExportOptions {
 const no_peer: MirrorPeer = { host: '127.0.0.1', port: 9, fingerprint: '0'.repeat(64) };
 
 /**
- * A gate of the release without cached writes uses the path only to sync early. That is useless with a block device,
- * whose page cache QEMU bypasses.
+ * A gate of the release without cached writes uses the path only to sync early. That is useless with a block
+ * device, whose page cache QEMU bypasses.
  */
 const needsPath = (told: Fields, path: string): boolean =>
   isAbsolute(path) && ('unsynced' in told || ('file' in told && !path.startsWith('/dev/')));
@@ -145,8 +145,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
             export: export_at,
             closed_epoch,
           });
-          // The gate keeps running when the agent is upgraded, so it may be too old for this command. A gate that has
-          // it reports `compares`.
+          // The gate keeps running when the agent is upgraded, so it may be too old for this command. A gate
+          // that has it reports `compares`.
           if (settled && 'compares' in told)
             await gate.ask('compare', { role: 'replica', disk: spec.disk, on: true });
           // Only an export that was started just now is known to write the file at this path.
@@ -164,8 +164,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
             if ((await gateEntry(gate, 'primary', disk)) !== undefined)
               await gate.ask('remove', { role: 'primary', disk });
           });
-        // The gate removes only sockets that it has created itself, and the keeper holds a socket open for as long as
-        // its file exists.
+        // The gate removes only sockets that it has created itself, and the keeper holds a socket open for as
+        // long as its file exists.
         const socket = socketPath(disk);
         for (const path of [socket, flushSocketOf(socket), unsyncedFileOf(socket)])
           if (path !== null) await rm(path, { force: true });
@@ -192,8 +192,8 @@ async function capabilities(): Promise<Capabilities> {
 }
 
 /**
- * A release lets the guest write without its secondary replica. If the agent died after it had recorded the withdrawal
- * of a release, the gate still allows that. This makes the gate hold the writes back.
+ * A release lets the guest write without its secondary replica. If the agent died after it had recorded the
+ * withdrawal of a release, the gate still allows that. This makes the gate hold the writes back.
  */
 async function holdIfWithdrawn(
   gate: GateClient,

@@ -1,11 +1,12 @@
 /**
- * The fencing promises that this host has made for each mirrored disk. They last until its replica here is deleted:
+ * The fencing promises that this host has made for each mirrored disk. They last until its replica here is
+ * deleted:
  *
  * - Up to `withdrawn_epoch`, this host no longer lets a guest write without its secondary replica.
  * - Up to `closed_epoch`, it no longer lets another host write its local replica.
  *
- * A promise is stored before any other process learns of it, and an epoch is never lowered. If the file cannot be read,
- * every operation that needs it fails, because it might otherwise break a promise.
+ * A promise is stored before any other process learns of it, and an epoch is never lowered. If the file
+ * cannot be read, every operation that needs it fails, because it might otherwise break a promise.
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -25,8 +26,9 @@ export interface Promises {
   /** The promise is durable when this resolves. An epoch that is lower than the stored one is ignored. */
   raise(disk: string, more: Partial<Promised>): Promise<void>;
   /**
-   * Drops the promises when this host's replica is deleted. The UUID of a removed disk is never used again. A disk that
-   * still exists may get a new replica here, but the agent accepts a primary only for the epoch in its applied state.
+   * Drops the promises when this host's replica is deleted. The UUID of a removed disk is never used again. A
+   * disk that still exists may get a new replica here, but the agent accepts a primary only for the epoch in
+   * its applied state.
    */
   forget(disk: string): Promise<void>;
 }

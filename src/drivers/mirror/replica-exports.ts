@@ -1,6 +1,7 @@
 /**
- * One qemu-storage-daemon, run by the keeper, for each replica that another host writes. Every export gets a socket path
- * that was never used before: a new path tells the gate that no request of the previous export can still reach the disk.
+ * One qemu-storage-daemon, run by the keeper, for each replica that another host writes. Every export gets a
+ * socket path that was never used before: a new path tells the gate that no request of the previous export
+ * can still reach the disk.
  */
 
 import { existsSync } from 'node:fs';
@@ -57,8 +58,8 @@ export async function fuaExports(keeper: ProcessKeeper): Promise<readonly string
 async function startExport(options: ExportOptions, spec: MirrorSpec): Promise<string> {
   const { keeper, run_dir } = options;
   const socket = checkSocketPath(join(run_dir, `e-${options.uniqueName()}`));
-  // Zeros that a resync copies then take no space, as in the primary replica. The guest's own discard requests are not
-  // mirrored.
+  // Zeros that a resync copies then take no space, as in the primary replica. The guest's own discard
+  // requests are not mirrored.
   const sparse = { discard: 'unmap' };
   const driver = (await isDevice(spec.path)) ? 'host_device' : 'file';
   const file = { driver, filename: spec.path, locking: 'off', ...sparse };
@@ -97,7 +98,10 @@ export async function endExport(keeper: ProcessKeeper, disk: string): Promise<vo
   if (running !== undefined) await rm(exportSocket(running.tag), { force: true });
 }
 
-/** The export that the running gate uses, or a new one. `settled` means that it is new and synced, so its data may be compared. */
+/**
+ * The export that the running gate uses, or a new one. `settled` means that it is new and synced, so its data
+ * may be compared.
+ */
 export async function exportFor(
   options: ExportOptions,
   gate: GateClient,
@@ -108,11 +112,11 @@ export async function exportFor(
   const running = await runningExport(keeper, spec.disk);
   const socket = exportSocket(running?.tag ?? '');
   const known = await gateEntry(gate, 'replica', spec.disk);
-  // A resync by checksums needs a new export. It is restarted only when the epoch rises, because no primary is
-  // connected then whose writes would stall.
+  // A resync by checksums needs a new export. It is restarted only when the epoch rises, because no primary
+  // is connected then whose writes would stall.
   const unfit = behind && known?.['compares'] === false && Number(known['epoch']) < spec.epoch;
-  // An export keeps the size that its file had at its start. The tag includes the size, so a grown disk gets a new
-  // export.
+  // An export keeps the size that its file had at its start. The tag includes the size, so a grown disk gets
+  // a new export.
   if (exportBytes(running?.tag ?? '') === spec.size_bytes && known !== undefined && !unfit)
     return { socket, started: false, settled: false };
   await endExport(keeper, spec.disk);

@@ -1,6 +1,6 @@
 /**
- * Prepares a replica for a comparison. Reads must return what is really on the disk, because blocks that compare as
- * equal are not written again.
+ * Prepares a replica for a comparison. Reads must return what is really on the disk, because blocks that
+ * compare as equal are not written again.
  */
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
@@ -8,9 +8,9 @@ import { DriverError } from '../types.ts';
 const timeout_ms = 60_000;
 
 /**
- * Flushes what a killed guest has left in the page cache, and then drops the cache. Linux keeps pages that it failed to
- * write as if they had been written. A flush through the NBD export would not do, because QEMU skips it until it has
- * written something itself.
+ * Flushes what a killed guest has left in the page cache, and then drops the cache. Linux keeps pages that it
+ * failed to write as if they had been written. A flush through the NBD export would not do, because QEMU
+ * skips it until it has written something itself.
  * @param path of a file that no process is writing
  */
 export const settleCopy = (path: string): Promise<void> => syncReplica(path, 'oflag=nocache');

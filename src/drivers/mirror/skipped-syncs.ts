@@ -1,6 +1,7 @@
 /**
- * Deals with the exports of releases up to 0.2.0, which rely on QEMU's FUA. With QEMU 10 or later, they acknowledge
- * some writes without a sync (`withoutFua`), so a power cut may have taken such writes from a replica that is in sync.
+ * Deals with the exports of releases up to 0.2.0, which rely on QEMU's FUA. With QEMU 10 or later, they
+ * acknowledge some writes without a sync (`withoutFua`), so a power cut may have taken such writes from a
+ * replica that is in sync.
  */
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';

@@ -1,7 +1,8 @@
 /**
- * The driver interface for disks that are replicated to a second host. QEMU sends the writes for the secondary replica
- * to its host's disk gate, which relays them to the gate of the other host. A disk's epoch is a counter in the Raft log
- * that fences outdated primaries. A release lets the guest write without its secondary replica.
+ * The driver interface for disks that are replicated to a second host. QEMU sends the writes for the
+ * secondary replica to its host's disk gate, which relays them to the gate of the other host. A disk's epoch
+ * is a counter in the Raft log that fences outdated primaries. A release lets the guest write without its
+ * secondary replica.
  */
 
 import type { WindowReader } from '../storage/holes.ts';
@@ -39,18 +40,20 @@ export type MirrorStatus =
       readonly disk: string;
       readonly epoch: number;
       /**
-       * In the mode `hold`, writes wait, because the gate does not know the secondary's address or must not use it yet.
+       * In the mode `hold`, writes wait, because the gate does not know the secondary's address or must not
+       * use it yet.
        */
       readonly mode: 'relay' | 'release' | 'hold';
       /**
-       * How long QEMU's requests or its NBD handshake have waited without any progress. It is 0 if nothing is waiting.
+       * How long QEMU's requests or its NBD handshake have waited without any progress. It is 0 if nothing is
+       * waiting.
        */
       readonly waiting_ms: number;
       /** The setting of {@link MirrorDriver.compare}. It is undefined if the gate is too old to compare. */
       readonly compares?: boolean;
       /**
-       * The bytes that the gate has sent, and those that it has left out because their checksums matched. A gate of
-       * release 0.2.0 does not report them, and cannot replicate discards either.
+       * The bytes that the gate has sent, and those that it has left out because their checksums matched. A
+       * gate of release 0.2.0 does not report them, and cannot replicate discards either.
        */
       readonly traffic?: { readonly sent_bytes: number; readonly matched_bytes: number };
       /** The guest's writes take the fast path. */
@@ -62,8 +65,8 @@ export type MirrorStatus =
       /** Whether the secondary's gate has accepted the connection. */
       readonly connected: boolean;
       /**
-       * Why a connection last failed or was dropped, or the last error of the socket for QEMU. It is empty at first,
-       * and again once the secondary has answered the requests that were left waiting.
+       * Why a connection last failed or was dropped, or the last error of the socket for QEMU. It is empty at
+       * first, and again once the secondary has answered the requests that were left waiting.
        */
       readonly reason: string;
     }
@@ -76,48 +79,54 @@ export type MirrorStatus =
     };
 
 /**
- * This host's side of its mirrored disks: the gate, and the NBD exports of its secondary replicas. The epochs that it
- * has withdrawn or fenced are stored on disk, so they survive a restart of the agent or of the host.
+ * This host's side of its mirrored disks: the gate, and the NBD exports of its secondary replicas. The epochs
+ * that it has withdrawn or fenced are stored on disk, so they survive a restart of the agent or of the host.
  */
 export interface MirrorDriver {
   capabilities(): Promise<Capabilities>;
   /** Returns the port and the key fingerprint of this host's gate. It starts the gate if necessary. */
   identity(): Promise<Omit<MirrorPeer, 'host'>>;
-  /** The Unix socket on which QEMU reaches a disk's secondary replica. The path is known before the socket exists. */
+  /**
+   * The Unix socket on which QEMU reaches a disk's secondary replica. The path is known before the socket
+   * exists.
+   */
   socketOf(disk: string): string;
   /**
-   * Configures the disk on the primary's gate. If the epoch or the peer has changed, the gate drops its connections,
-   * and waiting writes keep waiting. A disk that is new to the gate begins in the mode `hold`.
+   * Configures the disk on the primary's gate. If the epoch or the peer has changed, the gate drops its
+   * connections, and waiting writes keep waiting. A disk that is new to the gate begins in the mode `hold`.
    * @param peer null if the address of the secondary is not known
    * @returns the socket for the guest's flushes, if the gate has one
    */
   lead(spec: MirrorSpec, peer: MirrorPeer | null): Promise<string | undefined>;
   /**
-   * Lets the guest write without its secondary replica, and resolves when that is in effect. It rejects if the release
-   * of this epoch was withdrawn.
+   * Lets the guest write without its secondary replica, and resolves when that is in effect. It rejects if
+   * the release of this epoch was withdrawn.
    */
   release(disk: string, epoch: number): Promise<void>;
   /**
-   * Permanently withdraws the release of this epoch and all lower ones. Writes are then relayed to the secondary
-   * replica, and wait while it is unreachable.
+   * Permanently withdraws the release of this epoch and all lower ones. Writes are then relayed to the
+   * secondary replica, and wait while it is unreachable.
    */
   relay(disk: string, epoch: number): Promise<void>;
   /**
-   * Sets whether the primary's gate compares checksums before a large write, and sends only the blocks that differ.
-   * That costs one more round trip.
+   * Sets whether the primary's gate compares checksums before a large write, and sends only the blocks that
+   * differ. That costs one more round trip.
    */
   compare(disk: string, on: boolean): Promise<void>;
   /** Withdraws the release like {@link relay}, for a disk that no guest has open. The gate is not told. */
   withdraw(disk: string, epoch: number): Promise<void>;
-  /** Returns a reader of the known holes in this host's replica. Holes read as zeros, and other parts may too. */
+  /**
+   * Returns a reader of the known holes in this host's replica. Holes read as zeros, and other parts may too.
+   */
   holes(replica: DiskAccess): WindowReader;
   /** Returns the highest epoch whose release was withdrawn on this host, or 0 if there is none. */
   withdrawn(disk: string): Promise<number>;
   /**
-   * Lets the primary with this fingerprint, and no other, write this host's secondary replica in this epoch. It rejects
-   * if the epoch is fenced.
-   * @param copy with `failed`, an earlier write has failed, so the call rejects while the replica is read-only or lacks
-   * free space. With `behind`, the replica is out of sync, and is prepared for a comparison.
+   * Lets the primary with this fingerprint, and no other, write this host's secondary replica in this epoch.
+   * It rejects if the epoch is fenced.
+   * @param copy with `failed`, an earlier write has failed, so the call rejects while the replica is
+   * read-only or lacks free space. With `behind`, the replica is out of sync, and is prepared for a
+   * comparison.
    */
   follow(
     spec: MirrorSpec,
@@ -125,12 +134,15 @@ export interface MirrorDriver {
     copy?: { readonly failed?: boolean; readonly behind?: boolean },
   ): Promise<void>;
   /**
-   * Fences this host's replica against this epoch and all lower ones, until {@link forget}. It resolves when no earlier
-   * write can reach the replica any more, and neither the gate nor an export has it open. For a disk that the gate does
-   * not know, it only records the epoch.
+   * Fences this host's replica against this epoch and all lower ones, until {@link forget}. It resolves when
+   * no earlier write can reach the replica any more, and neither the gate nor an export has it open. For a
+   * disk that the gate does not know, it only records the epoch.
    */
   close(disk: string, epoch: number): Promise<void>;
-  /** Fences a disk that is removed from this host, and then deletes it from the gate and from the recorded epochs. */
+  /**
+   * Fences a disk that is removed from this host, and then deletes it from the gate and from the recorded
+   * epochs.
+   */
   forget(disk: string): Promise<void>;
   status(): Promise<readonly MirrorStatus[]>;
   /** Rejects while this host's replica has direct writes in flight. Simulated hosts have none. */
@@ -160,18 +172,22 @@ export interface SkippedSyncs {
 export interface MirrorJob {
   readonly disk: string;
   /**
-   * `none` means that the guest has no such job. `stopped` means that the job is paused, usually because the secondary
-   * could not be written, and records the blocks that differ.
+   * `none` means that the guest has no such job. `stopped` means that the job is paused, usually because the
+   * secondary could not be written, and records the blocks that differ.
    */
   readonly state: 'none' | 'stopped' | 'copying' | 'in-sync';
   readonly left_bytes: number;
-  /** The size of the disk as the guest sees it. A state disk has none, because only a fixed part of it is used. */
+  /**
+   * The size of the disk as the guest sees it. A state disk has none, because only a fixed part of it is
+   * used.
+   */
   readonly size_bytes?: number;
   /** The epoch of the disk in which the job began to record the blocks that differ, or 0 if there is none. */
   readonly since: number;
   /**
-   * The primary replica has had an I/O error since the guest started on this host, so it may differ from the secondary.
-   * If the flush before a stop fails, this is set for all disks, because QEMU does not say which one failed.
+   * The primary replica has had an I/O error since the guest started on this host, so it may differ from the
+   * secondary. If the flush before a stop fails, this is set for all disks, because QEMU does not say which
+   * one failed.
    */
   readonly own_failed?: true;
   /** The guest was started with a socket for its flushes. */

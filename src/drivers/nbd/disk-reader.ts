@@ -1,6 +1,6 @@
 /**
- * Reads a disk over NBD. Every copy of a capture is read through this class, which keeps the copy at the capture's
- * instant (docs/internals/capture.md).
+ * Reads a disk over NBD. Every copy of a capture is read through this class, which keeps the copy at the
+ * capture's instant (docs/internals/capture.md).
  */
 
 import { type Extent, NbdConnection, type NbdExport, type NbdLimits } from './nbd-connection.ts';
@@ -11,7 +11,10 @@ export const cluster_bytes = 1 << 16;
 export const dropped_bitmap = 'dropped';
 
 export interface DiskExport extends NbdExport {
-  /** It is the view of a capture, under which a guest goes on writing. It has the bitmap {@link dropped_bitmap}. */
+  /**
+   * It is the view of a capture, under which a guest goes on writing. It has the bitmap
+   * {@link dropped_bitmap}.
+   */
   readonly is_view?: boolean;
 }
 
@@ -38,7 +41,10 @@ function selectionOf({ is_view }: DiskExport, changes: string | undefined): Sele
     : { context: 'base:allocation', isWanted: (flags) => (flags & zero_flag) === 0 };
 }
 
-/** Makes QEMU forget the whole clusters in a range of a view. QEMU 7 aborts if it is given a part of a cluster. */
+/**
+ * Makes QEMU forget the whole clusters in a range of a view. QEMU 7 aborts if it is given a part of a
+ * cluster.
+ */
 export async function dropClusters(view: NbdConnection, { offset, length }: Extent): Promise<void> {
   const end = Math.floor((offset + length) / cluster_bytes) * cluster_bytes;
   for (let at = Math.ceil(offset / cluster_bytes) * cluster_bytes; at < end; at += status_bytes)
@@ -65,7 +71,8 @@ export class DiskReader {
   }
 
   /**
-   * The parts of a range that are to be copied, in order. The rest is zeros, or unchanged if `changes` was given.
+   * The parts of a range that are to be copied, in order. The rest is zeros, or unchanged if `changes` was
+   * given.
    * @param answered is called for each answer of QEMU
    */
   async *wanted({ offset, length }: Extent, answered?: () => void): AsyncGenerator<Extent> {
@@ -82,8 +89,8 @@ export class DiskReader {
   }
 
   /**
-   * No request for a view spans two clusters. Before version 8.0, QEMU answers a request that runs from a saved cluster
-   * into an unsaved one with the guest's new data.
+   * No request for a view spans two clusters. Before version 8.0, QEMU answers a request that runs from a
+   * saved cluster into an unsaved one with the guest's new data.
    */
   async read(into: Buffer, offset: number): Promise<void> {
     if (!this.#is_view) return await this.#connection.read(into, offset);

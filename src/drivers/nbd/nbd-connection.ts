@@ -18,7 +18,9 @@ export interface NbdExport {
 export interface NbdLimits {
   /** It closes the connection. */
   readonly signal?: AbortSignal | undefined;
-  /** The connection fails if QEMU owes an answer and is silent for this long. By default there is no limit. */
+  /**
+   * The connection fails if QEMU owes an answer and is silent for this long. By default there is no limit.
+   */
   readonly timeout_ms?: number;
 }
 
@@ -44,7 +46,10 @@ const force_unit_access = 1;
 const no_space = 28;
 /** QEMU refuses to read or write more than 32 MiB in one request. */
 const request_bytes = 16 << 20;
-/** One system call receives several answers. They are then copied, since Node cannot receive into shared memory. */
+/**
+ * One system call receives several answers. They are then copied, since Node cannot receive into shared
+ * memory.
+ */
 const receive_bytes = 256 << 10;
 
 interface Request {

@@ -1,6 +1,6 @@
 /**
- * Tests whether bridges reach each other, without an IP address and without a listener: one host broadcasts a frame, and
- * the bridges of the others learn its source address.
+ * Tests whether bridges reach each other, without an IP address and without a listener: one host broadcasts a
+ * frame, and the bridges of the others learn its source address.
  */
 import { hypervisorHas } from '../../config/hypervisors/index.ts';
 import { readJson, writeDurableJson } from '../process/durable-file.ts';
@@ -9,7 +9,10 @@ import { runCommand } from '../process/run-command.ts';
 import { listed } from './host-commands.ts';
 import type { BridgeFrames } from './types.ts';
 
-/** RFC 7600 reserves this address, so no host has it. The frame is an ARP probe, which changes no neighbour's cache. */
+/**
+ * RFC 7600 reserves this address, so no host has it. The frame is an ARP probe, which changes no neighbour's
+ * cache.
+ */
 const unused_address = '192.0.0.8';
 const send_timeout_ms = 3_000;
 

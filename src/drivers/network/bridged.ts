@@ -1,4 +1,6 @@
-/** NIC mode `bridged`: a tap on an existing bridge, in the VLANs that the NIC names. It never makes a bridge. */
+/**
+ * NIC mode `bridged`: a tap on an existing bridge, in the VLANs that the NIC names. It never makes a bridge.
+ */
 import { findProgram } from '../process/program-path.ts';
 import { DriverError } from '../types.ts';
 import { type Vlans, vlanIds } from '../vlan.ts';

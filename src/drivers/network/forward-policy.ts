@@ -1,7 +1,7 @@
 /**
- * Finds host firewalls that drop all forwarded traffic of guests, as Docker, ufw and firewalld do by default. A rule that
- * might accept some of it is taken for the administrator's intent.
- * Rules of iptables are seen if it uses nftables, as on Debian.
+ * Finds host firewalls that drop all forwarded traffic of guests, as Docker, ufw and firewalld do by default.
+ * A rule that might accept some of it is taken for the administrator's intent. Rules of iptables are seen if
+ * it uses nftables, as on Debian.
  */
 import { readFile } from 'node:fs/promises';
 import { findProgram } from '../process/program-path.ts';
@@ -35,7 +35,10 @@ function mayConcern(rule: string, { device, exits }: Path): boolean {
   return !opens_nothing.test(rule) && (leaves || named.some(([, , pattern]) => matches(pattern!, device)));
 }
 
-/** What a chain does with the packets of a path: it may accept some, drops all, or else returns some to its caller. */
+/**
+ * What a chain does with the packets of a path: it may accept some, drops all, or else returns some to its
+ * caller.
+ */
 function outcome(
   chains: Chains,
   name: string,
@@ -62,7 +65,8 @@ function outcome(
 }
 
 /**
- * The name of a chain in the output of `nft list ruleset` that drops whatever is forwarded through `device`, or null.
+ * The name of a chain in the output of `nft list ruleset` that drops whatever is forwarded through `device`,
+ * or null.
  * @param exits a rule that names only these as the outgoing interface concerns the device too
  */
 export function droppingChain(ruleset: string, device: string, exits: readonly string[] = []): string | null {
@@ -97,7 +101,10 @@ async function defaultExits(): Promise<readonly string[]> {
 }
 
 export interface HostFirewall {
-  /** Reads the rules, and resolves with a function that names a chain which drops all that passes a device or a bridge. */
+  /**
+   * Reads the rules, and resolves with a function that names a chain which drops all that passes a device or
+   * a bridge.
+   */
   read(): Promise<(device: string, is_bridge: boolean) => string | null>;
 }
 

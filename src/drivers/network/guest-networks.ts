@@ -103,7 +103,10 @@ export class GuestNetworks {
     return this.#nics.adopt(running);
   }
 
-  /** Applies the present plans of networks. Like the next two methods, it reports to {@link problems} and never rejects. */
+  /**
+   * Applies the present plans of networks. Like the next two methods, it reports to {@link problems} and
+   * never rejects.
+   */
   async updateNetworks(): Promise<void> {
     const uuids = new Set([...this.#neededNetworks(), ...this.#sites.uuids()]);
     await Promise.allSettled([...[...uuids].map((uuid) => this.#sites.update(uuid)), this.#host.update()]);
@@ -126,13 +129,19 @@ export class GuestNetworks {
     await this.#sites.repair();
   }
 
-  /** The part of {@link repair} that needs no current state. Outdated rules on the host could keep it from getting a lease. */
+  /**
+   * The part of {@link repair} that needs no current state. Outdated rules on the host could keep it from
+   * getting a lease.
+   */
   async repairHost(): Promise<void> {
     await this.#host.repair();
     await this.#sites.repairInherited();
   }
 
-  /** Restores the NICs of running guests. It needs no current state, and never rejects. See {@link NicWatch.restore}. */
+  /**
+   * Restores the NICs of running guests. It needs no current state, and never rejects. See
+   * {@link NicWatch.restore}.
+   */
   async restoreNics(running: () => Promise<readonly AttachedNic[]>): Promise<void> {
     const uuids = async () => new Set((await running()).map(({ nic }) => nic.uuid));
     await this.problems.attempt('restore', 'cannot check the NICs of the running guests', () =>
@@ -173,7 +182,9 @@ export class GuestNetworks {
     return this.#nics.list().flatMap(({ nic }) => (nic.network?.uuid === network ? nic : []));
   }
 
-  /** While changes wait for a guest's next start, only its host knows which addresses it is connected with. */
+  /**
+   * While changes wait for a guest's next start, only its host knows which addresses it is connected with.
+   */
   #networkPlan(uuid: string): NetworkPlan | null {
     const plan = this.#neededNetworks().has(uuid) ? this.#plans.network(uuid) : null;
     if (plan === null) return null;

@@ -1,6 +1,7 @@
 /**
- * A network namespace that outlives the agent, because it is mounted on a file. It has its own nftables rules and its own
- * connection table, so neither affects the host, and `nft flush ruleset` on the host does not affect them.
+ * A network namespace that outlives the agent, because it is mounted on a file. It has its own nftables rules
+ * and its own connection table, so neither affects the host, and `nft flush ruleset` on the host does not
+ * affect them.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -29,7 +30,10 @@ export class NetworkCommands {
     return (await runCommand(await this.argv(...argv), { timeout_ms, ...options })).stdout;
   }
 
-  /** Runs several commands in one process, and stops at the first error. The lines must not contain users' text. */
+  /**
+   * Runs several commands in one process, and stops at the first error. The lines must not contain users'
+   * text.
+   */
   async batch(program: 'ip' | 'bridge' | 'tc', lines: readonly string[]): Promise<void> {
     if (lines.length > 0) await this.run([program, '-batch', '-'], { input: `${lines.join('\n')}\n` });
   }
@@ -39,7 +43,10 @@ export class NetworkCommands {
     await this.runWithFile(['nft', '-f'], script);
   }
 
-  /** Adds the path of a file with this text to the arguments. Standard input would be cut short if the agent died. */
+  /**
+   * Adds the path of a file with this text to the arguments. Standard input would be cut short if the agent
+   * died.
+   */
   async runWithFile(argv: readonly [string, ...string[]], text: string): Promise<void> {
     const path = join(this.scratchDir(), `skein-input-${randomUUID()}`);
     try {
@@ -109,7 +116,10 @@ export class NetworkNamespace extends NetworkCommands {
     await run('unshare', `--net=${this.path}`, 'true');
   }
 
-  /** The kernel deletes its devices a little later. Delete those first whose names or IDs may be needed again at once. */
+  /**
+   * The kernel deletes its devices a little later. Delete those first whose names or IDs may be needed again
+   * at once.
+   */
   async remove(): Promise<void> {
     if (await this.exists()) await run('umount', '--lazy', this.path);
     await rm(this.path, { force: true });

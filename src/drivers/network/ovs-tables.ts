@@ -7,7 +7,10 @@ export function membersOf(cell: unknown): readonly string[] {
   return (is_list ? (cell[1] as unknown[]) : [cell]).map(String);
 }
 
-/** The rows of each table, read in one transaction. @param tables the columns of each table, separated by commas */
+/**
+ * The rows of each table, read in one transaction.
+ * @param tables the columns of each table, separated by commas
+ */
 export async function readTables(tables: Readonly<Record<string, string>>): Promise<readonly unknown[][][]> {
   const lists = Object.entries(tables).flatMap(([table, columns]) => [
     '--',

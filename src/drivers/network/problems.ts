@@ -1,4 +1,7 @@
-/** What is wrong with the filters and networks of this host's guests. The node reports it, and the leader raises an alert. */
+/**
+ * What is wrong with the filters and networks of this host's guests. The node reports it, and the leader
+ * raises an alert.
+ */
 
 import type { BrokenNic } from './types.ts';
 

@@ -1,9 +1,10 @@
 /**
- * Limits the traffic of a guest's interface, in the same way for every NIC mode. Each limited direction is redirected
- * through an ifb device of its own, which has a token bucket.
+ * Limits the traffic of a guest's interface, in the same way for every NIC mode. Each limited direction is
+ * redirected through an ifb device of its own, which has a token bucket.
  *
- * The interface itself only gets a `clsact` qdisc. Open vSwitch leaves that kind alone, whereas it deletes root qdiscs and
- * `ingress` qdiscs from its ports when it restarts. Without a limit, the qdiscs of an operator's script are not touched.
+ * The interface itself only gets a `clsact` qdisc. Open vSwitch leaves that kind alone, whereas it deletes
+ * root qdiscs and `ingress` qdiscs from its ports when it restarts. Without a limit, the qdiscs of an
+ * operator's script are not touched.
  */
 
 import { createHash } from 'node:crypto';

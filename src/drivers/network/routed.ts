@@ -1,6 +1,7 @@
 /**
- * NIC mode `routed`: the host routes the NIC's addresses to its tap, and answers the guest's ARP for all others. `link` is the
- * routing table that has these routes and is asked for what the guest sends; '' is the main one.
+ * NIC mode `routed`: the host routes the NIC's addresses to its tap, and answers the guest's ARP for all
+ * others. `link` is the routing table that has these routes and is asked for what the guest sends; '' is the
+ * main one.
  */
 
 import { existsSync } from 'node:fs';
@@ -62,7 +63,8 @@ const link_local_gateway = 'fe80::1';
 /** Unlike proxy ARP, the NDP proxy answers only for addresses that it has been given. */
 async function answerAsGateway6(tap: string, { network }: NicSpec): Promise<void> {
   await writeFile(`/proc/sys/net/ipv6/conf/${tap}/accept_ra`, '0');
-  // While the tap's own address is being checked for duplicates, the host could not ask for the guest's MAC address.
+  // While the tap's own address is being checked for duplicates, the host could not ask for the guest's MAC
+  // address.
   await run('ip', 'address', 'replace', `${link_local_gateway}/64`, 'dev', tap, 'nodad');
   const gateway = network?.gateway6 ?? link_local_gateway;
   if (gateway === link_local_gateway) return;

@@ -1,7 +1,7 @@
 /**
- * Decides how to give a host the Open vSwitch bridge that its node parameters ask for. Pure.
- * It never takes an interface that the host uses, never changes the uplink of a switch on which the host has an address,
- * and only removes ports that Skein has added.
+ * Decides how to give a host the Open vSwitch bridge that its node parameters ask for. Pure. It never takes
+ * an interface that the host uses, never changes the uplink of a switch on which the host has an address, and
+ * only removes ports that Skein has added.
  */
 import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import { DriverError } from '../types.ts';

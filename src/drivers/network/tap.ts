@@ -1,6 +1,7 @@
 /**
- * What all NIC modes with a tap have in common: it is made, handed to the mode's {@link Wiring} or to the operator's script,
- * and removed. Its name follows from the NIC's uuid alone, so that it can be found and removed whoever made it.
+ * What all NIC modes with a tap have in common: it is made, handed to the mode's {@link Wiring} or to the
+ * operator's script, and removed. Its name follows from the NIC's uuid alone, so that it can be found and
+ * removed whoever made it.
  */
 
 import { createHash } from 'node:crypto';
@@ -45,7 +46,10 @@ export function tapName(nic_uuid: string): string {
   return `sk${digest(nic_uuid).slice(0, 12)}`;
 }
 
-/** High, since a bridge takes the lowest of its ports; the same on every host, since a routed guest remembers it. */
+/**
+ * High, since a bridge takes the lowest of its ports; the same on every host, since a routed guest remembers
+ * it.
+ */
 export const tapMac = (nic_uuid: string): string =>
   `fe${digest(nic_uuid).slice(0, 10).replace(/../g, ':$&')}`;
 
@@ -120,7 +124,10 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
     connected.set(ifname, await readDevice(ifname));
   }
 
-  /** Only the script knows what is right, so it runs again only if the tap has plainly lost what the script gave it. */
+  /**
+   * Only the script knows what is right, so it runs again only if the tap has plainly lost what the script
+   * gave it.
+   */
   async function scriptFaults(
     tap: Device,
     host: Listing,
@@ -146,8 +153,8 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
   }
 
   /**
-   * The MTU is only ever raised. A bridge takes the lowest MTU of its ports, so lowering that of a tap could end jumbo
-   * frames for the host, and a bridge that has followed a tap down does not show what is right.
+   * The MTU is only ever raised. A bridge takes the lowest MTU of its ports, so lowering that of a tap could
+   * end jumbo frames for the host, and a bridge that has followed a tap down does not show what is right.
    */
   async function mtuFaults({ ifname, mtu }: Device, nic: NicSpec, host: Listing): Promise<readonly Fault[]> {
     const link = wiring.has_link_mtu ? await host.device(nic.link) : undefined;

@@ -30,7 +30,9 @@ export interface NicSpec {
   readonly more_ips?: readonly string[];
   /** Absent: it is in none. */
   readonly network?: NicNetwork;
-  /** Filled: `bridged`, `routed`, `openvswitch`, or `user` (QEMU's user-mode network, for hosts without root). */
+  /**
+   * Filled: `bridged`, `routed`, `openvswitch`, or `user` (QEMU's user-mode network, for hosts without root).
+   */
   readonly mode: string;
   readonly link: string;
   readonly vlan: string;
@@ -64,7 +66,10 @@ export interface NetworkDriver {
   mtuOf?(link: string): Promise<number | undefined>;
   /** Only the mode `bridged` has it. */
   bridges?(): Promise<Bridges>;
-  /** The tap alone, of a guest that still runs elsewhere; `up` follows once it is here. Absent: `up` does no harm before. */
+  /**
+   * The tap alone, of a guest that still runs elsewhere; `up` follows once it is here. Absent: `up` does no
+   * harm before.
+   */
   prepare?(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }>;
   /** Makes the tap and connects it (nothing for `user`). Answers what QEMU needs. */
   up(
@@ -73,13 +78,19 @@ export interface NetworkDriver {
     tags: readonly string[],
   ): Promise<{ readonly ifname: string | null }>;
   down(instance_name: string, nic: NicSpec): Promise<void>;
-  /** Connects and limits an interface that a hypervisor has created. This and the next two are absent in mode `user`. */
+  /**
+   * Connects and limits an interface that a hypervisor has created. This and the next two are absent in mode
+   * `user`.
+   */
   connect?(ifname: string, instance_name: string, nic: NicSpec, tags: readonly string[]): Promise<void>;
   /** Removes what {@link connect} leaves behind once the interface is gone. It never rejects. */
   disconnect?(ifname: string): Promise<void>;
   /** Replaces the rate limits of a connected interface. */
   limit?(ifname: string, rates: NicRates | undefined): Promise<void>;
-  /** How an interface differs from what {@link connect} set up, in the order in which to restore it. Changes nothing. */
+  /**
+   * How an interface differs from what {@link connect} set up, in the order in which to restore it. Changes
+   * nothing.
+   */
   inspect?(
     ifname: string,
     instance_name: string,
@@ -117,7 +128,10 @@ export interface EnforcedNic {
   readonly problem: string | null;
 }
 
-/** The Open vSwitch bridge of this host. Both calls reject with a DriverError if the switch is unsafe or impossible. */
+/**
+ * The Open vSwitch bridge of this host. Both calls reject with a DriverError if the switch is unsafe or
+ * impossible.
+ */
 export interface SwitchDriver {
   /** Changes nothing. */
   check(wanted: NodeSwitch): Promise<void>;

@@ -1,4 +1,7 @@
-/** NIC mode `user`: QEMU's own user-mode network, for hosts without root. Guests reach out; nobody reaches them. */
+/**
+ * NIC mode `user`: QEMU's own user-mode network, for hosts without root. Guests reach out; nobody reaches
+ * them.
+ */
 import { DriverError } from '../types.ts';
 import type { NetworkDriver } from './types.ts';
 

@@ -76,7 +76,9 @@ function teams(url: URL, message: Message): Post {
   return json(url, { type: 'message', attachments: [attachment] });
 }
 
-/** The title goes into the query, because a header cannot carry all characters. The user's own parameters win. */
+/**
+ * The title goes into the query, because a header cannot carry all characters. The user's own parameters win.
+ */
 function ntfy(topic: URL, message: Message): Post {
   const style = {
     critical: { priority: '5', tags: 'rotating_light' },

@@ -3,7 +3,10 @@ import { sendRequest } from '../outbound/request.ts';
 import type { Message, WebhookSettings } from './types.ts';
 import { webhook_formats } from './webhook-formats.ts';
 
-/** A redirect is an error, because following it would pass the headers on. The answer's body may repeat secrets and is ignored. */
+/**
+ * A redirect is an error, because following it would pass the headers on. The answer's body may repeat
+ * secrets and is ignored.
+ */
 export async function postWebhook(
   { url, format = 'json', headers, ca }: WebhookSettings,
   message: Message,

@@ -19,7 +19,10 @@ export interface Script {
 
 const size_mark = 'skein-expected-size: ';
 
-/** Node connects a child by sockets, which a script cannot open as /dev/stdout. `cat` gives it pipes, as under Ganeti. */
+/**
+ * Node connects a child by sockets, which a script cannot open as /dev/stdout. `cat` gives it pipes, as under
+ * Ganeti.
+ */
 const piped = (line: string): readonly string[] => [
   '/bin/bash',
   '--norc',

@@ -1,4 +1,7 @@
-/** What a helper guest is served to install an instance with, in Ganeti's forms. Nothing private or secret is written to a file. */
+/**
+ * What a helper guest is served to install an instance with, in Ganeti's forms. Nothing private or secret is
+ * written to a file.
+ */
 import { mkdtemp, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';

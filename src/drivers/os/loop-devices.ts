@@ -1,7 +1,7 @@
 /**
- * Shows disks that are files as block devices, which many OS definitions need. A small process holds each loop device
- * open and has detached it already, so the kernel releases it when the last user has ended. That process ends with its
- * input, and therefore also when the agent dies.
+ * Shows disks that are files as block devices, which many OS definitions need. A small process holds each
+ * loop device open and has detached it already, so the kernel releases it when the last user has ended. That
+ * process ends with its input, and therefore also when the agent dies.
  */
 
 import { PassThrough } from 'node:stream';
@@ -69,7 +69,10 @@ async function attach(file: string, { prefix, read_only }: LoopOptions): Promise
   };
 }
 
-/** `use` gets a device for each file, and null for each null. What it wrote is in the files when this resolves. */
+/**
+ * `use` gets a device for each file, and null for each null. What it wrote is in the files when this
+ * resolves.
+ */
 export async function withLoopDevices(
   files: readonly (string | null)[],
   options: LoopOptions,

@@ -1,6 +1,7 @@
 /**
- * The metadata service, on 169.254.169.254:80 for as long as a guest of this host is being installed by a helper. A guest is
- * known by its address, and answered only while the route to that is its own tap: who borrows an address hears nothing.
+ * The metadata service, on 169.254.169.254:80 for as long as a guest of this host is being installed by a
+ * helper. A guest is known by its address, and answered only while the route to that is its own tap: who
+ * borrows an address hears nothing.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';

@@ -1,6 +1,6 @@
 /**
- * Reads OS definitions, the directories in which a script installs an operating system: Ganeti's interface, in the
- * versions 10, 15 and 20. An invalid definition is reported with the reason, never left out.
+ * Reads OS definitions, the directories in which a script installs an operating system: Ganeti's interface,
+ * in the versions 10, 15 and 20. An invalid definition is reported with the reason, never left out.
  */
 import { constants } from 'node:fs';
 import { join } from 'node:path';
@@ -65,7 +65,9 @@ async function requireScript(directory: string, name: string): Promise<void> {
   if (name === 'create') await refuseCrlf(path);
 }
 
-/** The kernel takes the carriage return for a part of the interpreter's name, and reports only "No such file". */
+/**
+ * The kernel takes the carriage return for a part of the interpreter's name, and reports only "No such file".
+ */
 async function refuseCrlf(path: string): Promise<void> {
   const head = await filesFor(path)
     .readStart(path, 128)

@@ -208,7 +208,10 @@ const contained = process.getuid?.() === 0 ? false : 'needs root (a PID namespac
 const stubborn =
   "setsid sh -c 'while :; do date +%N >@TOP@/disk.img; sleep 0.02; done' & echo started; sleep 300";
 
-/** Whether no process is left that has the rig's directory in its command line, as the script and its writer do. */
+/**
+ * Whether no process is left that has the rig's directory in its command line, as the script and its writer
+ * do.
+ */
 async function allGone(rig: Rig): Promise<boolean> {
   const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name));
   const lines = await Promise.all(

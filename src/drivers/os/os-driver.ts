@@ -1,7 +1,7 @@
 /**
- * Runs the scripts of OS definitions. Guarantees a clean environment, the definition's directory as the working
- * directory, a log of everything said, an end by timeout or cancellation, and that nothing a script started outlives
- * it or us: a left-over writer could write to a disk that somebody else owns by then.
+ * Runs the scripts of OS definitions. Guarantees a clean environment, the definition's directory as the
+ * working directory, a log of everything said, an end by timeout or cancellation, and that nothing a script
+ * started outlives it or us: a left-over writer could write to a disk that somebody else owns by then.
  */
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -70,8 +70,8 @@ function checkRun(
 }
 
 /**
- * Takes `values` out of a line, as a script under `set -x` prints them. Each line of a value counts for itself, and the
- * longest first, since one may be part of another.
+ * Takes `values` out of a line, as a script under `set -x` prints them. Each line of a value counts for
+ * itself, and the longest first, since one may be part of another.
  */
 function striker(values: readonly string[]): (line: string) => string {
   const parts = values

@@ -1,6 +1,6 @@
 /**
- * The environment of an OS definition's scripts, as Ganeti gives it: complete, clean, and with Python's spelling of
- * True, False and None, which existing scripts compare with. A pure function.
+ * The environment of an OS definition's scripts, as Ganeti gives it: complete, clean, and with Python's
+ * spelling of True, False and None, which existing scripts compare with. A pure function.
  */
 
 import type { NicNetwork } from '../network/types.ts';
@@ -61,7 +61,10 @@ export function networkEnvironment(network: NicNetwork, prefix: string): Readonl
   );
 }
 
-/** What `create` gets. `block_devices` tells for each disk whether it is one (otherwise it is a file), and `paths` where a disk with a URI is shown as a file. */
+/**
+ * What `create` gets. `block_devices` tells for each disk whether it is one (otherwise it is a file), and
+ * `paths` where a disk with a URI is shown as a file.
+ */
 export function createEnvironment(
   run: OsRun,
   api_version: number,

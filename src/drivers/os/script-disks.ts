@@ -1,4 +1,7 @@
-/** Gives a script of an OS definition a path for each disk, and a block device unless the definition asks for files. */
+/**
+ * Gives a script of an OS definition a path for each disk, and a block device unless the definition asks for
+ * files.
+ */
 
 import { join } from 'node:path';
 import { filesFor } from '../storage/storage-files.ts';
@@ -34,7 +37,8 @@ export async function withScriptDisks(
       const are_devices = await Promise.all(
         paths.map(async (path) => (await filesFor(path).stat(path)).is_block_device),
       );
-      // Nothing fences or mirrors the writes of an export script, so it gets a read-only device even for a block device.
+      // Nothing fences or mirrors the writes of an export script, so it gets a read-only device even for a
+      // block device.
       const files = paths.map((path, at) => (takes_files || (are_devices[at] && !read_only) ? null : path));
       await withLoopDevices(files, { prefix, read_only, onProblem }, (loops) =>
         use({

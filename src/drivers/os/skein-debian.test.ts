@@ -1,4 +1,7 @@
-/** The parameter checks, partition and routes of skein-debian. test/hosts/debian-guest.test.ts installs and boots a guest. */
+/**
+ * The parameter checks, partition and routes of skein-debian. test/hosts/debian-guest.test.ts installs and
+ * boots a guest.
+ */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -39,7 +39,10 @@ export interface OsRun {
   readonly force_variant?: boolean;
   readonly log_file: string;
   readonly timeout_ms: number;
-  /** The script that is given the disks waits, as this process, until that resolves; if it rejects, it never begins. */
+  /**
+   * The script that is given the disks waits, as this process, until that resolves; if it rejects, it never
+   * begins.
+   */
   readonly admit?: ((pid: number) => Promise<void>) | undefined;
   /** Runs when the disks are open on this host, before the script. */
   readonly opened?: (() => Promise<void>) | undefined;
@@ -69,12 +72,17 @@ export interface DumpSink {
 }
 
 export interface OsDriver {
-  /** Has the parameters verified here, then serves them and the definition to the helper guest of `run`, until that is closed. */
+  /**
+   * Has the parameters verified here, then serves them and the definition to the helper guest of `run`, until
+   * that is closed.
+   */
   offer(run: HelperRun, signal: AbortSignal): Promise<Installation>;
   list(): Promise<readonly OsDefinition[]>;
   /** Runs `create`; rejects with the last lines of its log. `onLine` sees its output as it comes. */
   create(run: OsRun, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;
-  /** Runs `rename`, which tells what is installed its new name, that of `run`. Otherwise like {@link create}. */
+  /**
+   * Runs `rename`, which tells what is installed its new name, that of `run`. Otherwise like {@link create}.
+   */
   rename(run: OsRun, old_name: string, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;
   /** Runs `export` for the disk with this index. It gets read-only loop devices where that is possible. */
   exportDisk(run: OsRun, index: number, sink: DumpSink, signal: AbortSignal): Promise<void>;

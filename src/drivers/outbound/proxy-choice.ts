@@ -1,4 +1,6 @@
-/** Chooses the proxy for a server outside the cluster, from the variables that curl reads and by its rules. */
+/**
+ * Chooses the proxy for a server outside the cluster, from the variables that curl reads and by its rules.
+ */
 
 import { BlockList, isIP } from 'node:net';
 

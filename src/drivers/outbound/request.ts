@@ -1,4 +1,7 @@
-/** Sends an HTTP request to a server outside the cluster, with the host's proxy and CAs. Nodes never use this among themselves. */
+/**
+ * Sends an HTTP request to a server outside the cluster, with the host's proxy and CAs. Nodes never use this
+ * among themselves.
+ */
 
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';

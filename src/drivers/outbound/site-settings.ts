@@ -1,4 +1,7 @@
-/** The CAs that this host trusts, and the variables that a child process needs to reach a server outside the cluster. */
+/**
+ * The CAs that this host trusts, and the variables that a child process needs to reach a server outside the
+ * cluster.
+ */
 
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 import { cleanPem, decodeText } from '../../text/decode.ts';

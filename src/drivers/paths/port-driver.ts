@@ -1,4 +1,7 @@
-/** Tries TCP ports, and briefly listens on idle ones: otherwise a firewall that rejects would look like a closed port. */
+/**
+ * Tries TCP ports, and briefly listens on idle ones: otherwise a firewall that rejects would look like a
+ * closed port.
+ */
 import { readFile } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import type { Address, ConnectResult, PortDriver } from './types.ts';

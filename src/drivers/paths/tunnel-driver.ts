@@ -1,4 +1,7 @@
-/** Sends VXLAN packets to another host's probe device (overlay/probe-device.ts), and counts those that arrive here. */
+/**
+ * Sends VXLAN packets to another host's probe device (overlay/probe-device.ts), and counts those that arrive
+ * here.
+ */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';

@@ -13,17 +13,29 @@ export interface PortDriver {
   connect(to: Address, timeout_ms: number): Promise<ConnectResult>;
   /** The TCP ports on which any program of this host listens. */
   listening(): Promise<ReadonlySet<number>>;
-  /** Listens until one connection for each call has arrived, or for `hold_ms`. False if the port cannot be had. */
+  /**
+   * Listens until one connection for each call has arrived, or for `hold_ms`. False if the port cannot be
+   * had.
+   */
   expect(at: Address, hold_ms: number): Promise<boolean>;
   close(): void;
 }
 
 export interface TunnelDriver {
-  /** Sends tunnel packets that are as large as those of a network with this MTU. Rejects if they cannot leave this host. */
+  /**
+   * Sends tunnel packets that are as large as those of a network with this MTU. Rejects if they cannot leave
+   * this host.
+   */
   send(from: string, to: string, mtu: number): Promise<void>;
-  /** Why this host cannot send to the tunnel port of another, or null. The other host does not count this packet. */
+  /**
+   * Why this host cannot send to the tunnel port of another, or null. The other host does not count this
+   * packet.
+   */
   sendProblem(from: string, to: string): Promise<string | null>;
-  /** Counts the packets of `send` that have arrived here. Null while this host is not set up for private networks. */
+  /**
+   * Counts the packets of `send` that have arrived here. Null while this host is not set up for private
+   * networks.
+   */
   received(): Promise<number | null>;
   /** The interface that has this address. */
   underlay(address: string): Promise<{ readonly ifname: string; readonly mtu: number } | undefined>;

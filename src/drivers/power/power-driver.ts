@@ -1,7 +1,9 @@
 /**
- * Takes hosts down and up again: this one by the operator's program, another one by Ganeti's out-of-band program.
+ * Takes hosts down and up again: this one by the operator's program, another one by Ganeti's out-of-band
+ * program.
  *
- * Only an operator's program can reboot a host. `systemctl poweroff` runs without one, because a UPS cannot wait.
+ * Only an operator's program can reboot a host. `systemctl poweroff` runs without one, because a UPS cannot
+ * wait.
  */
 import { findProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
@@ -9,11 +11,19 @@ import { DriverError } from '../types.ts';
 import { type OobCommand, type OobPayload, oob_health_states, type PowerDriver } from './types.ts';
 
 export interface PowerDriverOptions {
-  /** Absolute path of the program that reboots this host; it is given the node's name, and `hard` if it is to be at once. */
+  /**
+   * Absolute path of the program that reboots this host; it is given the node's name, and `hard` if it is to
+   * be at once.
+   */
   readonly reboot_program: string;
-  /** Absolute path of the program that switches this host off. Absent: {@link default_poweroff_program} if it exists. */
+  /**
+   * Absolute path of the program that switches this host off. Absent: {@link default_poweroff_program} if it
+   * exists.
+   */
   readonly poweroff_program?: string | undefined;
-  /** For one run of the reboot program; the most for asking an out-of-band program whether a host has power. */
+  /**
+   * For one run of the reboot program; the most for asking an out-of-band program whether a host has power.
+   */
   readonly timeout_ms: number;
 }
 
@@ -32,7 +42,10 @@ async function need(program: string, hint: string): Promise<string> {
 const most_status_ms = 10_000;
 const oob_hint = 'install it on every node, or correct oob_program of the node';
 
-/** Ganeti's forms: `{"powered": true}`, `[["item", "OK"], …]`. @throws DriverError for anything else: it is no answer */
+/**
+ * Ganeti's forms: `{"powered": true}`, `[["item", "OK"], …]`.
+ * @throws DriverError for anything else: it is no answer
+ */
 function parsePayload(program: string, command: OobCommand, text: string): OobPayload {
   if (command !== 'power-status' && command !== 'health') return null;
   let said: unknown;
@@ -101,7 +114,8 @@ export function createPowerDriver({
     },
 
     async powerOff(node) {
-      // A program that was named but is missing is an error: a lab must never switch off the machine that it runs on.
+      // A program that was named but is missing is an error: a lab must never switch off the machine that it
+      // runs on.
       const program =
         poweroff_program === undefined
           ? await findProgram(default_poweroff_program)

@@ -23,11 +23,15 @@ export type BmcLogin = Bmc;
 /** No error of it contains the password. */
 export interface BmcDriver {
   /**
-   * Logs in to a BMC that is about to be set, and adds what later calls need: its IP address, and its cipher suite or system.
+   * Logs in to a BMC that is about to be set, and adds what later calls need: its IP address, and its cipher
+   * suite or system.
    * @throws DriverError unless it tells whether its host has power
    */
   discover(given: Omit<BmcLogin, 'ip'>): Promise<{ readonly bmc: BmcLogin; readonly powered: boolean }>;
-  /** Carries out a command of Ganeti's out-of-band interface. @throws DriverError unless the outcome is certain */
+  /**
+   * Carries out a command of Ganeti's out-of-band interface.
+   * @throws DriverError unless the outcome is certain
+   */
   run(bmc: BmcLogin, command: OobCommand, timeout_ms: number): Promise<OobPayload>;
 }
 
@@ -35,17 +39,23 @@ export interface PowerDriver {
   /** Absent on a simulated host. */
   readonly bmc?: BmcDriver;
   /**
-   * Runs the operator's program that reboots this host, `PROGRAM NODE`. The host may be gone before this resolves.
+   * Runs the operator's program that reboots this host, `PROGRAM NODE`. The host may be gone before this
+   * resolves.
    * @param hard `PROGRAM NODE hard`: at once, whatever runs there
    */
   reboot(node: string, hard: boolean): Promise<void>;
-  /** Runs the program that switches this host off, `PROGRAM NODE`. The host may be gone before this resolves. */
+  /**
+   * Runs the program that switches this host off, `PROGRAM NODE`. The host may be gone before this resolves.
+   */
   powerOff(node: string): Promise<void>;
   /**
    * Runs Ganeti's out-of-band program, `PROGRAM COMMAND NODE`, for another host, and reads what it says.
-   * @throws DriverError when it fails, takes longer than `timeout_ms`, or says what Ganeti's interface does not know
+   * @throws DriverError when it fails, takes longer than `timeout_ms`, or says what Ganeti's interface does
+   * not know
    */
   outOfBand(program: string, command: OobCommand, node: string, timeout_ms: number): Promise<OobPayload>;
-  /** Runs `PROGRAM power-status NODE`. Rejects, within 10 s, unless it answers whether that host has power. */
+  /**
+   * Runs `PROGRAM power-status NODE`. Rejects, within 10 s, unless it answers whether that host has power.
+   */
   isPowered(program: string, node: string): Promise<boolean>;
 }

@@ -1,5 +1,6 @@
 /**
- * Which CPUs this host has, as the kernel says now: CPUs that share a core (SMT siblings), cores that share a NUMA node.
+ * Which CPUs this host has, as the kernel says now: CPUs that share a core (SMT siblings), cores that share a
+ * NUMA node.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +16,10 @@ export interface CpuCore {
 export interface CpuTopology {
   /** All that are switched on. */
   readonly online: CpuSet;
-  /** Of those that this process may use itself: what is kept from it (`CPUAffinity=` of its unit, `isolcpus`) is not shared out. */
+  /**
+   * Of those that this process may use itself: what is kept from it (`CPUAffinity=` of its unit, `isolcpus`)
+   * is not shared out.
+   */
   readonly cores: readonly CpuCore[];
 }
 
@@ -82,7 +86,10 @@ export function numaMemory(
   };
 }
 
-/** MiB in the free huge pages of a NUMA node. @param page_kib only pages of this size count; by default all do */
+/**
+ * MiB in the free huge pages of a NUMA node.
+ * @param page_kib only pages of this size count; by default all do
+ */
 export function freeHugeMib(node: number, page_kib?: number, sys = '/sys/devices/system'): number {
   const directory = join(sys, 'node', `node${node}`, 'hugepages');
   let free_kib = 0;
@@ -94,7 +101,10 @@ export function freeHugeMib(node: number, page_kib?: number, sys = '/sys/devices
   return Math.floor(free_kib / 1024);
 }
 
-/** MiB in huge pages of one size that a new process can have, including those that the kernel may add on demand. */
+/**
+ * MiB in huge pages of one size that a new process can have, including those that the kernel may add on
+ * demand.
+ */
 export function unreservedHugeMib(page_kib: number, root = '/sys/kernel/mm/hugepages'): number {
   function pages(name: string): number {
     const path = join(root, `hugepages-${page_kib}kB`, `${name}_hugepages`);

@@ -1,7 +1,7 @@
 /**
- * Space and inodes that are set aside in the data directory for the writes that guests depend on. Whatever has filled
- * the file system would also take a reserve that is released at once, so each write gets only about what it needs.
- * The keeper and the agent share it, and its files are its only state.
+ * Space and inodes that are set aside in the data directory for the writes that guests depend on. Whatever
+ * has filled the file system would also take a reserve that is released at once, so each write gets only
+ * about what it needs. The keeper and the agent share it, and its files are its only state.
  */
 import { mkdir, readdir, rm, stat, statfs, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,7 +21,10 @@ export function useReserveOf(directory: string): void {
   data_dir = directory;
 }
 
-/** Whether the error or one of its causes reports a full disk or quota. LevelDB passes on only the system's words. */
+/**
+ * Whether the error or one of its causes reports a full disk or quota. LevelDB passes on only the system's
+ * words.
+ */
 export function isDiskFull(error: unknown): boolean {
   let at: unknown = error;
   for (let depth = 0; depth < longest_chain && at instanceof Error; depth += 1) {
@@ -67,8 +70,8 @@ async function release(bytes: number): Promise<boolean> {
 }
 
 /**
- * Repeats `write` with growing pieces of the reserve while the disk is full. It must write all of its data again each
- * time, because a sync that is merely repeated can succeed without the data.
+ * Repeats `write` with growing pieces of the reserve while the disk is full. It must write all of its data
+ * again each time, because a sync that is merely repeated can succeed without the data.
  */
 export async function withReserve<T>(path: string, write: () => Promise<T>): Promise<T> {
   for (let attempt = 0; ; attempt += 1) {
@@ -97,7 +100,10 @@ export async function fillReserve(
     if (!held_inodes.includes(name)) await writeFile(inReserve(name), '', { mode: 0o600 });
 }
 
-/** Whether the file system is full and a quarter of the reserve is gone. The rest is for moving the guests away. */
+/**
+ * Whether the file system is full and a quarter of the reserve is gone. The rest is for moving the guests
+ * away.
+ */
 export async function isReserveRunningOut(): Promise<boolean> {
   if (data_dir === null) return false;
   const { wanted_bytes, held_bytes, spare_bytes, free_inodes, held_inodes } = await measure();

@@ -1,6 +1,6 @@
 /**
- * Small files that must survive a crash: written whole, synced, then renamed into place, with the directory synced
- * after it. A reader sees the old content or the new, never a part.
+ * Small files that must survive a crash: written whole, synced, then renamed into place, with the directory
+ * synced after it. A reader sees the old content or the new, never a part.
  */
 import { randomBytes } from 'node:crypto';
 import { cp, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -59,7 +59,10 @@ export async function removeDurable(path: string): Promise<void> {
   await syncDirectory(dirname(path));
 }
 
-/** Copies those of `names` that exist in `from`, with all that is in them, into a new directory `to`. Durable when it resolves. */
+/**
+ * Copies those of `names` that exist in `from`, with all that is in them, into a new directory `to`. Durable
+ * when it resolves.
+ */
 export async function copyDurable(from: string, names: readonly string[], to: string): Promise<void> {
   await mkdir(to, { mode: 0o700 });
   const present = new Set(await readdir(from));

@@ -1,4 +1,7 @@
-/** Asks the kernel's log whether the OOM killer has ended a process. Guests have no memory cgroup that could tell. */
+/**
+ * Asks the kernel's log whether the OOM killer has ended a process. Guests have no memory cgroup that could
+ * tell.
+ */
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { uptime } from 'node:os';
 
@@ -7,7 +10,9 @@ const max_age_s = 3600;
 const max_records = 100_000;
 const max_record_bytes = 8192;
 
-/** @param record as /dev/kmsg gives it: priority, sequence number, microseconds since the boot, flags and text */
+/**
+ * @param record as /dev/kmsg gives it: priority, sequence number, microseconds since the boot, flags and text
+ */
 export function isOomKill(record: string, pid: number, uptime_s: number): boolean {
   // Only the kernel can log with a priority below 8.
   const [, time_us, victim] = /^[0-7],\d+,(\d+),[^;]*;.*: Killed process (\d+) \(/.exec(record) ?? [];

@@ -1,6 +1,7 @@
 /**
- * The unit protects keeper and agent from the OOM killer with a negative score, and children inherit it. Guests, hooks and OS
- * scripts must not: a host that is short of memory would kill its own services before any of them.
+ * The unit protects keeper and agent from the OOM killer with a negative score, and children inherit it.
+ * Guests, hooks and OS scripts must not: a host that is short of memory would kill its own services before
+ * any of them.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 
@@ -20,8 +21,8 @@ export function dropOomProtection(pid: number): number | null {
 }
 
 /**
- * Runs `spawn` while this process is unprotected, so that the child inherits a score of 0. Changing the child's score
- * afterwards would miss the processes that it has started by then.
+ * Runs `spawn` while this process is unprotected, so that the child inherits a score of 0. Changing the
+ * child's score afterwards would miss the processes that it has started by then.
  */
 export function withoutOomProtection<T>(spawn: () => T): T {
   const score = dropOomProtection(process.pid);

@@ -1,13 +1,16 @@
 /**
- * Where a program is, and which Debian package brings it. Guarantees that a missing program is always reported with
- * the package to install; never runs anything.
+ * Where a program is, and which Debian package brings it. Guarantees that a missing program is always
+ * reported with the package to install; never runs anything.
  */
 import { constants } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { DriverError } from '../types.ts';
 
-/** The path that external programs are looked up on: Ganeti's, with the places of local administrators in front. */
+/**
+ * The path that external programs are looked up on: Ganeti's, with the places of local administrators in
+ * front.
+ */
 export const default_path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 const debian_packages: Readonly<Record<string, string>> = {

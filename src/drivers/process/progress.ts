@@ -9,7 +9,10 @@ const step_bytes = 2 ** 30;
 const readOf = (pid: string, name: string): Promise<string> =>
   readFile(`/proc/${pid}/${name}`, 'latin1').catch(() => '');
 
-/** How many GiB a program and its process group have read and written. Linux adds a child that has ended to its parent. */
+/**
+ * How many GiB a program and its process group have read and written. Linux adds a child that has ended to
+ * its parent.
+ */
 export async function movedGib({ pid }: { readonly pid: number }): Promise<number> {
   let bytes = 0;
   for (const entry of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {

@@ -1,7 +1,7 @@
 /**
- * Runs one external program to its end. Guarantees: an argument list, never a shell string; a timeout; the whole
- * process group is killed on timeout and abort; the error carries the tail of what the program said. It never waits
- * for a grandchild that merely kept our pipes open.
+ * Runs one external program to its end. Guarantees: an argument list, never a shell string; a timeout; the
+ * whole process group is killed on timeout and abort; the error carries the tail of what the program said. It
+ * never waits for a grandchild that merely kept our pipes open.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -17,18 +17,27 @@ interface Running {
 
 export interface RunOptions {
   readonly timeout_ms: number;
-  /** It is asked when the time is up. If its figure has grown by at least 1, the program gets the same time again. */
+  /**
+   * It is asked when the time is up. If its figure has grown by at least 1, the program gets the same time
+   * again.
+   */
   readonly progress?: ((running: Running) => Promise<number>) | undefined;
   /** The complete environment; by default only PATH and LC_ALL=C. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly cwd?: string | undefined;
   /** Written to standard input, which is empty otherwise. */
   readonly input?: string | Uint8Array | Readable | undefined;
-  /** Gets standard output, which is then neither kept nor split into lines. It may be written after the program has succeeded. */
+  /**
+   * Gets standard output, which is then neither kept nor split into lines. It may be written after the
+   * program has succeeded.
+   */
   readonly output?: Writable | undefined;
   /** Its process does nothing until this resolves. If it rejects, that is killed and the error passed on. */
   readonly admit?: ((pid: number) => Promise<void>) | undefined;
-  /** Sees each line of stdout and stderr as it comes. If it throws, the program is killed and the error passed on. */
+  /**
+   * Sees each line of stdout and stderr as it comes. If it throws, the program is killed and the error passed
+   * on.
+   */
   readonly onLine?: ((line: string, stream: 'stdout' | 'stderr') => void) | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Of each stream the last so many bytes are kept (default 1 MiB). */

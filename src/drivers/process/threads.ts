@@ -1,4 +1,7 @@
-/** Reads the state of a process's threads. It uses only /proc, so it never waits for the storage that they wait for. */
+/**
+ * Reads the state of a process's threads. It uses only /proc, so it never waits for the storage that they
+ * wait for.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 
 export interface Thread {

@@ -1,8 +1,8 @@
 /** The driver interface for processes that outlive the agent. */
 
 /**
- * Starts and ends processes that outlive the agent. The keeper implements it; a fake does in tests. Names are unique
- * on a host: `guest/INSTANCE`.
+ * Starts and ends processes that outlive the agent. The keeper implements it; a fake does in tests. Names are
+ * unique on a host: `guest/INSTANCE`.
  */
 export interface ProcessKeeper {
   /** Starts unless one of that name and `tag` runs already; resolves with its pid once exec succeeded. */
@@ -51,13 +51,22 @@ export interface ProcessSpec {
   readonly log_file: string;
   /** Subject to the lease: the keeper freezes and kills it when the lease has run out. */
   readonly protected: boolean;
-  /** It may send its listening sockets to the keeper: the next one of its name is given them, as `--fd N=PATH`. */
+  /**
+   * It may send its listening sockets to the keeper: the next one of its name is given them, as
+   * `--fd N=PATH`.
+   */
   readonly holds_sockets?: boolean;
   /** Ignored by old keepers, and on hosts without the cpuset controller. */
   readonly cpuset?: Cpuset;
-  /** It changes its user, and so outlives a keeper that is killed: refused if protected, or if the next one could not find it. */
+  /**
+   * It changes its user, and so outlives a keeper that is killed: refused if protected, or if the next one
+   * could not find it.
+   */
   readonly untied?: boolean;
-  /** It may have writes in flight while it is frozen, so it must be stopped through its monitor before it is held. */
+  /**
+   * It may have writes in flight while it is frozen, so it must be stopped through its monitor before it is
+   * held.
+   */
   readonly needs_drain?: boolean;
   readonly domain?: KeptDomain;
 }

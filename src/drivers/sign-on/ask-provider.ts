@@ -1,4 +1,7 @@
-/** Asks an identity provider in a separate process, so that neither its libraries nor a hung DNS lookup burden the agent. */
+/**
+ * Asks an identity provider in a separate process, so that neither its libraries nor a hung DNS lookup burden
+ * the agent.
+ */
 import { fileURLToPath } from 'node:url';
 import { siteVariables } from '../outbound/site-settings.ts';
 import { default_path } from '../process/program-path.ts';

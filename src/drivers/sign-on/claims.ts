@@ -3,7 +3,9 @@
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** A dot leads into a nested claim. Names may contain dots too, as URLs do, and the whole name comes first. */
+/**
+ * A dot leads into a nested claim. Names may contain dots too, as URLs do, and the whole name comes first.
+ */
 export function claimAt(claims: unknown, path: string): unknown {
   if (!isObject(claims)) return undefined;
   if (Object.hasOwn(claims, path)) return claims[path];

@@ -1,4 +1,7 @@
-/** Finds a user and their groups in a directory, and checks the password by a bind. Nothing is sent without TLS. */
+/**
+ * Finds a user and their groups in a directory, and checks the password by a bind. Nothing is sent without
+ * TLS.
+ */
 import { connect, type Socket } from 'node:net';
 import { Client, type Entry, Filter, NoSuchObjectError, ResultCodeError } from 'ldapts';
 import type { LdapSettings } from '../../config/access/realm-schemas.ts';
@@ -10,7 +13,8 @@ import type { Answer, NoteStep, Provider, Question } from './types.ts';
 async function open({ settings: { url, bind_dn }, secret, ca }: Provider<LdapSettings>): Promise<Client> {
   const tls = { ...tlsNames(hostOf(new URL(url))), ...(ca ? { ca } : { secureContext: await hostTrust() }) };
   let has_connected = false;
-  // The library would replace a lost connection without repeating StartTLS, and send the password in the clear.
+  // The library would replace a lost connection without repeating StartTLS, and send the password in the
+  // clear.
   function connectOnce(port: number, host: string): Socket {
     if (has_connected) throw new Error('the directory closed the connection');
     has_connected = true;
@@ -33,7 +37,10 @@ function fill(filter: string, values: Readonly<Record<string, string>>): string 
   return filter.replace(/\{(dn|name)\}/g, (all, key: string) => Filter.escape(values[key] ?? all));
 }
 
-/** The values of the first of these attributes that the entry has. A directory spells their names in its own case. */
+/**
+ * The values of the first of these attributes that the entry has. A directory spells their names in its own
+ * case.
+ */
 function valuesOf(entry: Entry, attributes: readonly string[]): readonly string[] {
   for (const attribute of attributes) {
     const values = Object.keys(entry)
@@ -45,7 +52,10 @@ function valuesOf(entry: Entry, attributes: readonly string[]): readonly string[
   return [];
 }
 
-/** A DN will not do, because it may be given to another person later. Another order would change the IDs of users. */
+/**
+ * A DN will not do, because it may be given to another person later. Another order would change the IDs of
+ * users.
+ */
 const id_attributes = ['entryUUID', 'objectGUID', 'ipaUniqueID', 'nsUniqueId'];
 
 const nameAttributes = ({ name_attribute }: LdapSettings): readonly string[] =>

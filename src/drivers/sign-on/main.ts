@@ -1,4 +1,7 @@
-/** The process that talks to an identity provider. It reads questions from standard input, and prints their answers. */
+/**
+ * The process that talks to an identity provider. It reads questions from standard input, and prints their
+ * answers.
+ */
 import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { askDirectory } from './ldap.ts';

@@ -35,7 +35,10 @@ export type Question =
   | ({ readonly type: 'code'; readonly url: string } & Challenge)
   | ({ readonly type: 'renew' } & Omit<Identity, 'groups'>);
 
-/** `refused` is the provider's decision. `failed` means that there is none, but the refresh token may have been replaced. */
+/**
+ * `refused` is the provider's decision. `failed` means that there is none, but the refresh token may have
+ * been replaced.
+ */
 export type Answer = { readonly steps?: readonly Step[] } & (
   | { readonly type: 'endpoint'; readonly url: string }
   | ({ readonly type: 'identity' } & Identity)

@@ -1,6 +1,7 @@
 /**
- * Messages on a connection between sites. A frame has the lengths of its two parts, then JSON, then raw bytes. Each side
- * sends an empty frame every second, so that silence means a broken link even while a call takes long.
+ * Messages on a connection between sites. A frame has the lengths of its two parts, then JSON, then raw
+ * bytes. Each side sends an empty frame every second, so that silence means a broken link even while a call
+ * takes long.
  */
 
 import type { Duplex } from 'node:stream';

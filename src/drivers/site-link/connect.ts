@@ -26,7 +26,8 @@ export async function openSocket(address: string, key: LinkKey): Promise<TLSSock
   socket.setNoDelay().on('error', () => undefined);
   try {
     await once(socket, 'secureConnect', { signal: AbortSignal.timeout(handshake_timeout_ms) });
-    // A server may ignore the key and present a certificate. Only the use of the key counts as a reused session.
+    // A server may ignore the key and present a certificate. Only the use of the key counts as a reused
+    // session.
     if (!socket.isSessionReused()) throw new Error(key_refused);
     return socket;
   } catch (error) {

@@ -30,7 +30,10 @@ function answerCalls(socket: TLSSocket, key: LinkKey, service: LinkService, tick
   });
 }
 
-/** Drops the oldest unfinished handshake when there are too many, so that idle strangers cannot lock a site out. */
+/**
+ * Drops the oldest unfinished handshake when there are too many, so that idle strangers cannot lock a site
+ * out.
+ */
 function limitHandshakes(server: Server): ReadonlyMap<string, Socket> {
   const pending = new Map<string, Socket>();
   const nameOf = (socket: Socket): string =>

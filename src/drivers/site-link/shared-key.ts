@@ -1,4 +1,6 @@
-/** TLS 1.3 with a pre-shared key. OpenSSL always adds a Diffie-Hellman exchange, which gives forward secrecy. */
+/**
+ * TLS 1.3 with a pre-shared key. OpenSSL always adds a Diffie-Hellman exchange, which gives forward secrecy.
+ */
 
 import { constants, createHmac } from 'node:crypto';
 import type { SecureContextOptions } from 'node:tls';

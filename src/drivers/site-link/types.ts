@@ -2,11 +2,16 @@
 
 export interface LinkKey {
   readonly secret: string;
-  /** The UUID of the cluster that accepts the connection, so that nobody can send a cluster's calls back to it. */
+  /**
+   * The UUID of the cluster that accepts the connection, so that nobody can send a cluster's calls back to
+   * it.
+   */
   readonly server: string;
 }
 
-/** The other side has answered with an error. After any other error, it is unknown whether the call has run. */
+/**
+ * The other side has answered with an error. After any other error, it is unknown whether the call has run.
+ */
 export class CallRefused extends Error {}
 
 /** Parameters and results are JSON. An object may also have one field `bytes` with a Uint8Array. */

@@ -1,6 +1,6 @@
 /**
- * What all drivers share whose volumes are block devices. Unlike a new file, a new device may contain earlier data, and it
- * may be larger than its disk, because storage allocates whole extents.
+ * What all drivers share whose volumes are block devices. Unlike a new file, a new device may contain earlier
+ * data, and it may be larger than its disk, because storage allocates whole extents.
  */
 
 import { constants } from 'node:fs';
@@ -19,7 +19,10 @@ const zeroing_bytes = 1 << 30;
 const zeroing_timeout_ms = 300_000;
 const zeros = Buffer.alloc(chunk_bytes);
 
-/** Resolves links such as /dev/VG/LV. Rejects for anything but a block device, so that no file in /dev is ever written. */
+/**
+ * Resolves links such as /dev/VG/LV. Rejects for anything but a block device, so that no file in /dev is ever
+ * written.
+ */
 export async function deviceNode(path: string): Promise<string> {
   const files = filesFor(path);
   const node = await files.realpath(path).catch((error: NodeJS.ErrnoException) => {
@@ -31,7 +34,9 @@ export async function deviceNode(path: string): Promise<string> {
   return node;
 }
 
-/** For `createVolumeIo` and `withFencedWrites`. It runs for every read and write, so `pathOf` must be cheap. */
+/**
+ * For `createVolumeIo` and `withFencedWrites`. It runs for every read and write, so `pathOf` must be cheap.
+ */
 export function withBlockDevice(pathOf: (disk: DiskSpec) => string | Promise<string>): WithVolume {
   return async (disk, flags, use) => {
     const path = await pathOf(disk);
@@ -40,7 +45,10 @@ export function withBlockDevice(pathOf: (disk: DiskSpec) => string | Promise<str
   };
 }
 
-/** Durably zeroes a range, given in bytes that are multiples of the sector size. A guest may have the device open. */
+/**
+ * Durably zeroes a range, given in bytes that are multiples of the sector size. A guest may have the device
+ * open.
+ */
 export async function zeroRange(
   path: string,
   offset: number,
@@ -72,8 +80,8 @@ export interface DeviceCopyOptions extends Pick<DiskCopyOptions, 'signal' | 'pro
 }
 
 /**
- * Durably overwrites the first `size_bytes` of the device with `source`, and with zeros where the source is shorter. The rest
- * of a larger device stays as it is: see {@link zeroRange}.
+ * Durably overwrites the first `size_bytes` of the device with `source`, and with zeros where the source is
+ * shorter. The rest of a larger device stays as it is: see {@link zeroRange}.
  */
 export async function copyToDevice(
   path: string,

@@ -10,7 +10,9 @@ import type { DiskAccess } from './types.ts';
 import { openUri } from './uri/open-uri.ts';
 
 export interface Reader extends Pick<OpenFile, 'read'> {
-  /** The parts of a range that may hold data. Only a capture has this, because no other program can map it. */
+  /**
+   * The parts of a range that may hold data. Only a capture has this, because no other program can map it.
+   */
   dataIn?(range: Extent): AsyncIterable<Extent>;
 }
 

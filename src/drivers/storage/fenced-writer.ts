@@ -1,5 +1,7 @@
 /**
- * Writes images through a process of its own, which the keeper can end whatever the agent does (docs/internals/fencing.md, "Programs that write to disks"). Each piece is synced before the next, so that no more than one is in the page cache when it is killed.
+ * Writes images through a process of its own, which the keeper can end whatever the agent does
+ * (docs/internals/fencing.md, "Programs that write to disks"). Each piece is synced before the next, so that
+ * no more than one is in the page cache when it is killed.
  */
 import { PassThrough } from 'node:stream';
 import { runCommand } from '../process/run-command.ts';
@@ -15,7 +17,9 @@ const timeout_ms = 24 * 86_400_000;
 
 type Write = (path: string, offset: number, bytes: Uint8Array) => Promise<void>;
 
-/** Calls `use` once the process is admitted, and ends that after it. What waits is what `use` has not awaited. */
+/**
+ * Calls `use` once the process is admitted, and ends that after it. What waits is what `use` has not awaited.
+ */
 export async function withFencedWriter<T>(fence: WriteFence, use: (write: Write) => Promise<T>): Promise<T> {
   const input = new PassThrough();
   const waiting: { resolve(): void; reject(error: Error): void }[] = [];

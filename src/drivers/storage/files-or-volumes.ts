@@ -1,4 +1,7 @@
-/** The driver of a template whose disks are either image files or logical volumes. A disk's `logical_id` says which. */
+/**
+ * The driver of a template whose disks are either image files or logical volumes. A disk's `logical_id` says
+ * which.
+ */
 
 import { type TemplateName, volumePath, volumeTemplate } from '../../config/disk-templates.ts';
 import { withBlockDevice } from './block-device.ts';
@@ -7,7 +10,10 @@ import { imagePath } from './file/image-path.ts';
 import type { DiskSpec, StorageDriver } from './types.ts';
 import { createVolumeIo, type WithVolume, withFencedWrites } from './volume-io.ts';
 
-/** The pools, the listing and the capabilities are those of the files. Another template reports on the volume group. */
+/**
+ * The pools, the listing and the capabilities are those of the files. Another template reports on the volume
+ * group.
+ */
 export function filesOrVolumes(
   template: TemplateName,
   options: ImageFileOptions,

@@ -1,4 +1,7 @@
-/** The generation of a mirrored replica, as it is stored with the data (docs/internals/replica-generations.md). */
+/**
+ * The generation of a mirrored replica, as it is stored with the data
+ * (docs/internals/replica-generations.md).
+ */
 
 import type { Generation } from './types.ts';
 

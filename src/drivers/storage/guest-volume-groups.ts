@@ -1,6 +1,6 @@
 /**
- * A guest's disk may hold a volume group, which the host's LVM activates when the device appears. The host could then
- * write to the disk, and could not detach it.
+ * A guest's disk may hold a volume group, which the host's LVM activates when the device appears. The host
+ * could then write to the disk, and could not detach it.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -30,8 +30,8 @@ export const hasActiveVolumes = async (node: string): Promise<boolean> =>
   node !== '' && (await activeVolumesOn(basename(node))).length > 0;
 
 /**
- * It uses `dmsetup`, because the guest's group may have the name of one of the host's. A volume that is mounted stays,
- * and never keeps a guest from starting.
+ * It uses `dmsetup`, because the guest's group may have the name of one of the host's. A volume that is
+ * mounted stays, and never keeps a guest from starting.
  */
 export async function deactivateGuestVolumes(node: string): Promise<void> {
   for (const name of await activeVolumesOn(basename(node)))

@@ -1,6 +1,7 @@
 /**
- * Finds the parts of a sparse image that read as zeros, so that a copy need not read them. It looks at one window at a
- * time, so its memory use does not grow with the disk. Whatever is not known to be a hole counts as data.
+ * Finds the parts of a sparse image that read as zeros, so that a copy need not read them. It looks at one
+ * window at a time, so its memory use does not grow with the disk. Whatever is not known to be a hole counts
+ * as data.
  */
 
 import { bytes_per_mib } from '../../text/quantities.ts';

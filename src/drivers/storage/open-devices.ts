@@ -5,8 +5,8 @@ import { runCommand } from '../process/run-command.ts';
 const timeout_ms = 30_000;
 
 /**
- * Whether a process has the device open. QEMU does not claim a device exclusively, so only /proc shows it. The links there
- * are read and not followed, so a hanging file system does not matter.
+ * Whether a process has the device open. QEMU does not claim a device exclusively, so only /proc shows it.
+ * The links there are read and not followed, so a hanging file system does not matter.
  * @param node the device's path without symbolic links
  */
 export function isOpenInProcess(node: string): Promise<boolean> {

@@ -1,4 +1,7 @@
-/** The storage driver of each disk template. The type requires a line here for every row of the template table. */
+/**
+ * The storage driver of each disk template. The type requires a line here for every row of the template
+ * table.
+ */
 
 import { isLocal, poolLocation, type TemplateName, template_names } from '../../config/disk-templates.ts';
 import { createAdoptedDeviceDriver } from './blockdev/adopted-devices.ts';

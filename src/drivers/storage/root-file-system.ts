@@ -1,15 +1,22 @@
 /**
- * Tells whether a path is on the host's local root file system, without touching any other file system. A call on such a
- * path cannot hang on a file server, and if the root file system hangs, the host is lost anyway.
+ * Tells whether a path is on the host's local root file system, without touching any other file system. A
+ * call on such a path cannot hang on a file server, and if the root file system hangs, the host is lost
+ * anyway.
  */
 import { readFileSync } from 'node:fs';
 import { lstat, readlink } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 
 const local_types = new Set(['btrfs', 'ext2', 'ext3', 'ext4', 'f2fs', 'overlay', 'tmpfs', 'xfs', 'zfs']);
-/** What was found out serves a burst of calls. A share that was mounted within this time has only just answered. */
+/**
+ * What was found out serves a burst of calls. A share that was mounted within this time has only just
+ * answered.
+ */
 const max_age_ms = 100;
-/** A long table of mounts is costly to read, and a host that lacks CPU time would read it again for every call. */
+/**
+ * A long table of mounts is costly to read, and a host that lacks CPU time would read it again for every
+ * call.
+ */
 const long_table = { mounts: 100, max_age_ms: 3_000 };
 const max_links = 8;
 
@@ -40,7 +47,10 @@ export function foreignMounts(mountinfo: string): ReadonlySet<string> {
   );
 }
 
-/** Follows the path one name at a time. null: it leaves the root file system, or it ends at a device or a pipe. */
+/**
+ * Follows the path one name at a time. null: it leaves the root file system, or it ends at a device or a
+ * pipe.
+ */
 async function resolve(survey: Survey, path: string, links: number): Promise<string | null> {
   if (dirname(path) === path) return survey.foreign.has('/') ? null : '/';
   const known = survey.resolved.get(path);

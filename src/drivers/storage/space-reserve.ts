@@ -1,4 +1,7 @@
-/** Keeps optional data, such as snapshots and scratch files, from filling a file system that guests or the Raft log need. */
+/**
+ * Keeps optional data, such as snapshots and scratch files, from filling a file system that guests or the
+ * Raft log need.
+ */
 
 import { dirname } from 'node:path';
 import { bytes_per_mib } from '../../text/quantities.ts';

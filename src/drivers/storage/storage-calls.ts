@@ -1,11 +1,12 @@
 /**
  * Sends calls to the storage helper, and keeps a directory that hangs from holding up the others.
  *
- * A call on a hard NFS mount neither fails nor can be canceled, so each directory may occupy only a few of the helper's
- * threads. A call that has timed out may still take effect later. Until it has returned, every other call on its directory
- * fails at once, so that nothing overtakes it.
+ * A call on a hard NFS mount neither fails nor can be canceled, so each directory may occupy only a few of
+ * the helper's threads. A call that has timed out may still take effect later. Until it has returned, every
+ * other call on its directory fails at once, so that nothing overtakes it.
  *
- * The helper costs 10 MiB, so it runs only while it is used. Lookups on the root file system are made without it.
+ * The helper costs 10 MiB, so it runs only while it is used. Lookups on the root file system are made without
+ * it.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { DriverError } from '../types.ts';
@@ -26,7 +27,10 @@ const most_waiting = 4096;
 const grace_ms = 1_000;
 /** Longer than the interval at which shares are tested, so that a node with a share keeps its helper. */
 const helper_idle_ms = 20_000;
-/** For this long after a call that needed the helper, lookups go to it too, which is faster than examining their paths. */
+/**
+ * For this long after a call that needed the helper, lookups go to it too, which is faster than examining
+ * their paths.
+ */
 const helper_busy_ms = 5_000;
 
 interface Call extends Request {
@@ -170,8 +174,8 @@ function timeOut(call: Call): void {
 }
 
 /**
- * Makes one call in the helper. Rejects as `node:fs` does, or with a DriverError `timeout`, after which a change may
- * still take place.
+ * Makes one call in the helper. Rejects as `node:fs` does, or with a DriverError `timeout`, after which a
+ * change may still take place.
  */
 export function callStorage<N extends keyof Calls>(
   directory: string,

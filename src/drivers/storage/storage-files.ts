@@ -1,6 +1,7 @@
 /**
- * Files on the operator's storage: disks, images, backups and OS definitions. Use this and not `node:fs` for any path that
- * may be on a share. The four threads of `node:fs` also write the Raft log, and four calls that hang would stop the node.
+ * Files on the operator's storage: disks, images, backups and OS definitions. Use this and not `node:fs` for
+ * any path that may be on a share. The four threads of `node:fs` also write the Raft log, and four calls that
+ * hang would stop the node.
  */
 import { dirname, join } from 'node:path';
 import { DriverError } from '../types.ts';
@@ -122,7 +123,10 @@ export function filesIn(root: string, timeouts = default_timeouts): StorageFiles
   return createFiles(root, timeouts);
 }
 
-/** For a single path, such as a CD-ROM image. It belongs to the configured directory that it is in, or else to its own. */
+/**
+ * For a single path, such as a CD-ROM image. It belongs to the configured directory that it is in, or else to
+ * its own.
+ */
 export function filesFor(path: string): StorageFiles {
   const around = [...roots].filter((root) => path.startsWith(join(root, '/')));
   return createFiles(around.sort((a, b) => b.length - a.length)[0] ?? dirname(path), default_timeouts);

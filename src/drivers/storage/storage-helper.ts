@@ -1,7 +1,7 @@
 /**
- * The process that makes the agent's calls on the operator's storage (storage-files.ts). It makes single calls only, so
- * that an operation which the agent has given up does not go on here. No call is synchronous: the event loop must stay free
- * to notice that the agent has ended.
+ * The process that makes the agent's calls on the operator's storage (storage-files.ts). It makes single
+ * calls only, so that an operation which the agent has given up does not go on here. No call is synchronous:
+ * the event loop must stay free to notice that the agent has ended.
  */
 import * as fs from 'node:fs/promises';
 import { lookups } from './storage-lookups.ts';
@@ -81,7 +81,8 @@ async function answer({ id, name, args }: Request): Promise<Answer> {
 // An ordinary exit would wait for the calls that hang, and let them finish.
 const die = () => process.kill(process.pid, 'SIGKILL');
 process.on('disconnect', die);
-// A signal to the whole process group is meant for the agent, which may still need its storage while it stops.
+// A signal to the whole process group is meant for the agent, which may still need its storage while it
+// stops.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => undefined);
 process.on('message', async (request: Request) => {
   process.send?.(await answer(request), (error: Error | null) => error && die());

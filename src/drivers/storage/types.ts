@@ -1,6 +1,6 @@
 /**
- * The driver of one disk template on this host. Every call is idempotent, because a step is repeated after a crash.
- * testing/contract.ts checks these promises for every driver.
+ * The driver of one disk template on this host. Every call is idempotent, because a step is repeated after a
+ * crash. testing/contract.ts checks these promises for every driver.
  */
 
 import type { PoolName } from '../../config/disk-templates.ts';
@@ -17,7 +17,10 @@ export interface StorageHost {
   cluster(): Cluster | undefined;
   /** This host's node; undefined until it is in a cluster. */
   nodeUuid(): string | undefined;
-  /** The template's parameters on this node: the defaults, the cluster's and its group's. {@link DiskSpec.params} override them. */
+  /**
+   * The template's parameters on this node: the defaults, the cluster's and its group's.
+   * {@link DiskSpec.params} override them.
+   */
   diskParams(template: string): Params;
   /** The agent's data and run directories, and further ones with storage providers. Absent: the defaults. */
   readonly directories?: {
@@ -63,7 +66,9 @@ export interface VolumeInfo {
   readonly size: number;
   /** Names the volume in messages and in {@link StorageDriver.list}. To open it, use `activate`. */
   readonly path: string;
-  /** Its growth was interrupted. {@link StorageDriver.grow} must complete it before a guest uses the volume. */
+  /**
+   * Its growth was interrupted. {@link StorageDriver.grow} must complete it before a guest uses the volume.
+   */
   readonly unfinished?: true;
 }
 
@@ -116,12 +121,20 @@ export interface StorageDriver extends VolumeIo {
   capabilities(): Promise<Capabilities>;
   /** The pools that the cluster has configured for this template. Never rejects. */
   pools(): Promise<readonly PoolUsage[]>;
-  /** The {@link VolumeInfo.path} of everything in those pools, including what other templates have put there. */
+  /**
+   * The {@link VolumeInfo.path} of everything in those pools, including what other templates have put there.
+   */
   list(): Promise<readonly string[]>;
   info(disk: DiskSpec): Promise<VolumeInfo>;
-  /** A new volume reads as zeros. Rejects with `exists` if it exists with another size. A failure leaves nothing behind. */
+  /**
+   * A new volume reads as zeros. Rejects with `exists` if it exists with another size. A failure leaves
+   * nothing behind.
+   */
   create(disk: DiskSpec): Promise<void>;
-  /** Like {@link create}, with the data of `source`, which must not change meanwhile. If the volume exists, it is complete. */
+  /**
+   * Like {@link create}, with the data of `source`, which must not change meanwhile. If the volume exists, it
+   * is complete.
+   */
   copy(disk: DiskSpec, source: DiskAccess, options: DiskCopyOptions): Promise<void>;
   /**
    * Grows the volume to the size in `disk`, and never shrinks it. The new part reads as zeros.
@@ -132,21 +145,33 @@ export interface StorageDriver extends VolumeIo {
   remove(disk: DiskSpec): Promise<void>;
   /** Makes an existing volume usable on this host. It must be cheap for a volume that is active already. */
   activate(disk: DiskSpec, use: DiskUse): Promise<DiskAccess>;
-  /** Calls are not counted: one undoes every `activate`. A volume that is missing, or open in a process, is left alone. */
+  /**
+   * Calls are not counted: one undoes every `activate`. A volume that is missing, or open in a process, is
+   * left alone.
+   */
   deactivate(disk: DiskSpec): Promise<void>;
-  /** Gives `use` a driver whose writes are done by a process that the keeper can kill. Absent for local templates. */
+  /**
+   * Gives `use` a driver whose writes are done by a process that the keeper can kill. Absent for local
+   * templates.
+   */
   fenced?<T>(fence: WriteFence, use: (storage: StorageDriver) => Promise<T>): Promise<T>;
   /**
-   * For storage that allocates whole extents. Rejects unless all of these volumes could be created, or grown if they exist.
-   * Resolves to their sizes in MiB, which are rounded up only with `round`. It changes nothing.
+   * For storage that allocates whole extents. Rejects unless all of these volumes could be created, or grown
+   * if they exist. Resolves to their sizes in MiB, which are rounded up only with `round`. It changes
+   * nothing.
    */
   fit?(disks: readonly DiskSpec[], round: boolean): Promise<readonly number[]>;
-  /** Whether zeroing would allocate space, and whatever reads as zeros is certain to stay so until it is written. */
+  /**
+   * Whether zeroing would allocate space, and whatever reads as zeros is certain to stay so until it is
+   * written.
+   */
   isThin?(disk: DiskSpec): Promise<boolean>;
   /** Writes the instance's name into the volume's tag. */
   tag?(disk: DiskSpec): Promise<void>;
   readonly volume_manager?: VolumeManager;
-  /** For storage that can cut off single clients, and that accepts the writes of a failed host until it does. */
+  /**
+   * For storage that can cut off single clients, and that accepts the writes of a failed host until it does.
+   */
   readonly clients?: VolumeClients;
   readonly snapshots?: Snapshots;
   readonly adoption?: Adoption;
@@ -154,7 +179,10 @@ export interface StorageDriver extends VolumeIo {
   readonly generations?: Generations;
   /** Rejects if this host could not create the volume. It changes no volume. */
   checkNew?(disk: DiskSpec): Promise<void>;
-  /** Rejects if this host could not use the volume. For storage on which {@link info} could take it from the host that has it. */
+  /**
+   * Rejects if this host could not use the volume. For storage on which {@link info} could take it from the
+   * host that has it.
+   */
   checkUsable?(disk: DiskSpec): Promise<void>;
   /** The external storage providers on this host. */
   providers?(): Promise<readonly ProviderReport[]>;
@@ -173,9 +201,10 @@ export interface Generations {
   /** Resolves to null if the volume exists without a generation. It does not wait for an {@link update}. */
   read(disk: DiskSpec): Promise<Generation | 'missing' | null>;
   /**
-   * Durably stores the result of `next`, which gets the present generation and may throw. After a crash, {@link read}
-   * returns the one or the other.
-   * @param keep_ctime the image's ctime must not change, because it may vouch for the saved bitmaps of a stopped guest
+   * Durably stores the result of `next`, which gets the present generation and may throw. After a crash,
+   * {@link read} returns the one or the other.
+   * @param keep_ctime the image's ctime must not change, because it may vouch for the saved bitmaps of a
+   * stopped guest
    */
   update(
     disk: DiskSpec,
@@ -190,7 +219,10 @@ export interface Generations {
 
 /** Turns an existing volume into a disk. None of these calls changes or deletes its data. */
 export interface Adoption {
-  /** Resolves to its size in MiB. Rejects if it is missing, in use, or one of `others`, which are all disks of the template. */
+  /**
+   * Resolves to its size in MiB. Rejects if it is missing, in use, or one of `others`, which are all disks of
+   * the template.
+   */
   inspect(volume: LogicalId, others: readonly DiskSpec[]): Promise<number>;
   /** Afterwards the volume is found by the disk's `logical_id`. */
   take(disk: DiskSpec, volume: LogicalId): Promise<void>;
@@ -213,7 +245,10 @@ export interface ProviderReport {
 }
 
 export interface VolumeClients {
-  /** Durably records the clients that have the volume open on this host. None of them may write before this resolves. */
+  /**
+   * Durably records the clients that have the volume open on this host. None of them may write before this
+   * resolves.
+   */
   record(disk: DiskSpec): Promise<void>;
   /**
    * Cuts off all recorded clients for good, on every host.
@@ -228,11 +263,17 @@ export interface SnapshotPair {
   readonly snapshot: DiskSpec;
 }
 
-/** The storage's own snapshots. Unless {@link in_disk} is present, a snapshot is read and removed like any other volume. */
+/**
+ * The storage's own snapshots. Unless {@link in_disk} is present, a snapshot is read and removed like any
+ * other volume.
+ */
 export interface Snapshots {
   /** Whether {@link create} works for this disk. If not, the caller copies the disk. */
   isPossible(pair: SnapshotPair): Promise<boolean>;
-  /** Takes the snapshot atomically and quickly, because the guest may be paused. The snapshot must not exist yet. */
+  /**
+   * Takes the snapshot atomically and quickly, because the guest may be paused. The snapshot must not exist
+   * yet.
+   */
   create(pair: SnapshotPair): Promise<void>;
   /** Makes the snapshot durable and gives it its name, after the guest has continued. */
   finish?(pair: SnapshotPair): Promise<void>;

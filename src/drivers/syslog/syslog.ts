@@ -1,4 +1,7 @@
-/** Sends audit records to a syslog server as in RFC 5424. Nobody waits for it, and what the server does not take is dropped. */
+/**
+ * Sends audit records to a syslog server as in RFC 5424. Nobody waits for it, and what the server does not
+ * take is dropped.
+ */
 import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
 import { parseSyslogAddress, type SyslogAddress, syslog_address_hint } from '../../text/syslog-address.ts';

@@ -1,6 +1,6 @@
 /**
- * For tests that change the network: runs the test file once more in a network and mount namespace of its own, which
- * the kernel removes with its last process. Nothing of it is ever seen outside.
+ * For tests that change the network: runs the test file once more in a network and mount namespace of its
+ * own, which the kernel removes with its last process. Nothing of it is ever seen outside.
  */
 
 import assert from 'node:assert/strict';
@@ -21,7 +21,10 @@ export async function missingForNamespaces(...programs: readonly string[]): Prom
   return false;
 }
 
-/** Declares the tests in `body` to run inside namespaces of their own. Call it once, last, at a test file's top level. */
+/**
+ * Declares the tests in `body` to run inside namespaces of their own. Call it once, last, at a test file's
+ * top level.
+ */
 export async function inNamespaces(
   file_url: string,
   programs: readonly string[],

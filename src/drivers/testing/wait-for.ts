@@ -2,7 +2,10 @@
 
 const poll_ms = 20;
 
-/** Resolves with the first value that is neither undefined, null nor false; rejects after `timeout_ms`, naming `what`. */
+/**
+ * Resolves with the first value that is neither undefined, null nor false; rejects after `timeout_ms`, naming
+ * `what`.
+ */
 export async function waitFor<T>(
   what: string,
   timeout_ms: number,

@@ -1,7 +1,8 @@
 /**
- * What two clusters know each other by when an instance goes from one to the other: each signs what it tells with a secret
- * that both have, Ganeti's *cluster domain secret*, as Ganeti does (HMAC-SHA-1 over a salt and the text, in hexadecimal
- * digits). The texts travel through whoever moves the instance, and may be read by anybody; nobody else can make them.
+ * What two clusters know each other by when an instance goes from one to the other: each signs what it tells
+ * with a secret that both have, Ganeti's *cluster domain secret*, as Ganeti does (HMAC-SHA-1 over a salt and
+ * the text, in hexadecimal digits). The texts travel through whoever moves the instance, and may be read by
+ * anybody; nobody else can make them.
  */
 import { createHmac, randomBytes, timingSafeEqual, X509Certificate } from 'node:crypto';
 

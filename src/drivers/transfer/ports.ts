@@ -1,6 +1,6 @@
 /**
- * Ports at which disks from another cluster arrive: one for each, open until the one that is expected has come or the time is
- * over. Whoever else comes gets no further than the handshake.
+ * Ports at which disks from another cluster arrive: one for each, open until the one that is expected has
+ * come or the time is over. Whoever else comes gets no further than the handshake.
  */
 import { X509Certificate } from 'node:crypto';
 import type { AddressInfo } from 'node:net';

@@ -1,9 +1,10 @@
 /**
- * A disk as a stream: its magic, then all of its bytes, compressed by gzip if that was agreed on. Exactly as many as the disk
- * has are taken: one more or less fails the transfer.
+ * A disk as a stream: its magic, then all of its bytes, compressed by gzip if that was agreed on. Exactly as
+ * many as the disk has are taken: one more or less fails the transfer.
  *
- * But for Ganeti's: it removes its own disks once it has sent them, and does not ask whether they arrived. So nothing may fail at
- * the end that could be known before, and a volume that is larger than it says, by the rest of an extent of LVM, is taken whole.
+ * But for Ganeti's: it removes its own disks once it has sent them, and does not ask whether they arrived. So
+ * nothing may fail at the end that could be known before, and a volume that is larger than it says, by the
+ * rest of an extent of LVM, is taken whole.
  */
 import { Readable, type Transform, Writable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
@@ -17,7 +18,10 @@ export const idle_timeout_ms = 120_000;
 export const receipt = 'received\n';
 
 const chunk_bytes = 1 << 20;
-/** What is not on the disk yet when the last byte comes is at most so much; of Ganeti's little more than is on its way. */
+/**
+ * What is not on the disk yet when the last byte comes is at most so much; of Ganeti's little more than is on
+ * its way.
+ */
 const sync_every_bytes = 256 * bytes_per_mib;
 const tail_bytes = 16 * bytes_per_mib;
 /** Of a volume of Ganeti's. */

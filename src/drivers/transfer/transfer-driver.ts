@@ -1,6 +1,6 @@
 /**
- * Disks to and from other clusters, as Ganeti's clusters send them to one another: a connection for each, TLS with a certificate
- * at both ends, each checked by the other against the very one that it was told of.
+ * Disks to and from other clusters, as Ganeti's clusters send them to one another: a connection for each, TLS
+ * with a certificate at both ends, each checked by the other against the very one that it was told of.
  */
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { pipeline } from 'node:stream/promises';

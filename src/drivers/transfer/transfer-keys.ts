@@ -1,6 +1,7 @@
 /**
- * Keys that transfers between clusters prove themselves by: each made for one transfer, good for a day. That of an export is
- * made before anybody knows where it goes, and waits in a file of its own; it never leaves its host.
+ * Keys that transfers between clusters prove themselves by: each made for one transfer, good for a day. That
+ * of an export is made before anybody knows where it goes, and waits in a file of its own; it never leaves
+ * its host.
  */
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';

@@ -15,7 +15,9 @@ export interface TransferOptions {
   readonly progress: (done_bytes: number) => void;
 }
 
-/** Disks on their way between clusters: over TLS, each end proving itself by a key that the other was told of. */
+/**
+ * Disks on their way between clusters: over TLS, each end proving itself by a key that the other was told of.
+ */
 export interface TransferDriver {
   /** A key of this host for one export, kept for a day; its certificate is PEM. */
   addKey(): Promise<{ readonly name: string; readonly cert: string }>;
@@ -23,8 +25,9 @@ export interface TransferDriver {
   needKey(name: string): Promise<void>;
   removeKey(name: string): Promise<void>;
   /**
-   * Opens a port at `host` for each of `disks` disks, for whoever proves itself by `peer_cert`. They are closed when that has
-   * come, after `timeout_ms`, and by {@link close}. `cert` identifies this end. Ports that are open under this `id` are reopened.
+   * Opens a port at `host` for each of `disks` disks, for whoever proves itself by `peer_cert`. They are
+   * closed when that has come, after `timeout_ms`, and by {@link close}. `cert` identifies this end. Ports
+   * that are open under this `id` are reopened.
    */
   listen(
     id: string,
@@ -39,8 +42,9 @@ export interface TransferDriver {
     readonly ports: readonly { readonly port: number; readonly magic: string }[];
   }>;
   /**
-   * Fills new, empty disks with what comes. Resolves when all of it is durable, with how many MiB each has: exactly as many as it
-   * was to have, but for volumes of Ganeti's, which may be a little larger than they say.
+   * Fills new, empty disks with what comes. Resolves when all of it is durable, with how many MiB each has:
+   * exactly as many as it was to have, but for volumes of Ganeti's, which may be a little larger than they
+   * say.
    */
   receive(id: string, disks: readonly TransferDisk[], options: TransferOptions): Promise<readonly number[]>;
   /** Whether a certificate is one of Skein's, which sends disks as they are; Ganeti has scripts for that. */

@@ -1,4 +1,7 @@
-/** Self-signed certificates for tests, written as DER by hand: Node makes keys but no certificates (RFC 5280, RFC 8410). */
+/**
+ * Self-signed certificates for tests, written as DER by hand: Node makes keys but no certificates (RFC 5280,
+ * RFC 8410).
+ */
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import { type TlsIdentity, tlsIdentity } from '../tls-identity.ts';
 

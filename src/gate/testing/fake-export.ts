@@ -1,4 +1,7 @@
-/** An NBD export in memory that does as it is told, where tests need what qemu-storage-daemon does not do at will. */
+/**
+ * An NBD export in memory that does as it is told, where tests need what qemu-storage-daemon does not do at
+ * will.
+ */
 import { createServer, type Server, type Socket } from 'node:net';
 import { HeaderScanner } from '../../drivers/mirror/gate/header-scanner.ts';
 import {

@@ -179,7 +179,9 @@ export class Lab {
     return { socket, process };
   }
 
-  /** The guest, mirrored through the gates; resolves when the mirror has said `event` and the guest writes. */
+  /**
+   * The guest, mirrored through the gates; resolves when the mirror has said `event` and the guest writes.
+   */
   async startGuest(event = 'BLOCK_JOB_READY'): Promise<void> {
     const d0 = { driver: 'raw', 'node-name': 'd0', file: 'f0' };
     const f0 = { driver: 'file', 'node-name': 'f0', filename: this.path('a.img'), locking: 'off' };
@@ -251,7 +253,9 @@ export class Lab {
     return [await readFile(this.path('a.img')), await readFile(this.path('b.img'))];
   }
 
-  /** The guest waits with one write that only its own disk has; resolves once that is so and it has been told. */
+  /**
+   * The guest waits with one write that only its own disk has; resolves once that is so and it has been told.
+   */
   async stalled(): Promise<number> {
     await this.primary.event('stalled');
     const { done, failed } = await this.acks();

@@ -1,4 +1,7 @@
-/** Stands in for QEMU's NBD client: connects again by itself, for ever, and then asks again for what is unanswered. */
+/**
+ * Stands in for QEMU's NBD client: connects again by itself, for ever, and then asks again for what is
+ * unanswered.
+ */
 import { connect, type Socket } from 'node:net';
 import { ClientHandshake } from '../../drivers/mirror/gate/client-handshake.ts';
 import { request, type TestRequest } from '../../drivers/mirror/gate/testing/nbd-bytes.ts';

@@ -1,4 +1,7 @@
-/** Two gates in this process, real sockets and TLS between them, a stand-in for QEMU before them and an export behind. */
+/**
+ * Two gates in this process, real sockets and TLS between them, a stand-in for QEMU before them and an export
+ * behind.
+ */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

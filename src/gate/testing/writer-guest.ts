@@ -1,7 +1,7 @@
 /**
- * A guest of 512 bytes that witnesses acknowledgements: at every timer interrupt (18 a second) it writes a rising number
- * to the second sector of its disk and, when the firmware says that this succeeded, a `+` to the first serial port; else
- * a `!`. So the number of `+` never exceeds what was acknowledged.
+ * A guest of 512 bytes that witnesses acknowledgements: at every timer interrupt (18 a second) it writes a
+ * rising number to the second sector of its disk and, when the firmware says that this succeeded, a `+` to
+ * the first serial port; else a `!`. So the number of `+` never exceeds what was acknowledged.
  */
 
 const load_address = 0x7c00;

@@ -1,7 +1,7 @@
 /**
- * Keeps a slow start of the agent from killing guests under an older keeper (docs/internals/fencing.md, "Older keepers").
- * It is a small bundle that
- * dist/agent.mjs runs before its own code, and it uses only messages that every released keeper understands.
+ * Keeps a slow start of the agent from killing guests under an older keeper (docs/internals/fencing.md,
+ * "Older keepers"). It is a small bundle that dist/agent.mjs runs before its own code, and it uses only
+ * messages that every released keeper understands.
  */
 import { once } from 'node:events';
 import { Socket } from 'node:net';
@@ -14,7 +14,9 @@ import { notePauseTime, pauseTimeMs, readPauseTime } from './pause-time.ts';
 import type { GuardOrder } from './thread.ts';
 
 export interface StartGuard {
-  /** The pipe to the keeper, with all of the keeper's messages except the `welcome` that answered this guard. */
+  /**
+   * The pipe to the keeper, with all of the keeper's messages except the `welcome` that answered this guard.
+   */
   readonly stream: Socket;
   /** Call it with each deadline that the keeper is given. The first one ends the guard. */
   leased(deadline_ms: number): void;
@@ -25,8 +27,8 @@ const keeper_fd = 3;
 const holding_revision = 4;
 
 /**
- * Greets the keeper, and leaves all messages except its welcome in the stream. The agent greets it again later, but the
- * keeper sends its queued exits only once.
+ * Greets the keeper, and leaves all messages except its welcome in the stream. The agent greets it again
+ * later, but the keeper sends its queued exits only once.
  */
 function greet(stream: Socket): Promise<Welcome> {
   return new Promise((resolve, reject) => {
@@ -52,8 +54,8 @@ function greet(stream: Socket): Promise<Welcome> {
 }
 
 /**
- * The guard needs its own thread, because loading the agent blocks the main one. Resolves when the thread runs, or has
- * failed.
+ * The guard needs its own thread, because loading the agent blocks the main one. Resolves when the thread
+ * runs, or has failed.
  */
 async function startThread(order: GuardOrder): Promise<Worker> {
   const program = import.meta.url.endsWith('.ts') ? './thread.ts' : './start-guard-thread.mjs';

@@ -1,18 +1,25 @@
 /**
- * The time at which an agent that is still starting must pause the guests, so that they are not killed when the lease
- * expires. It is on the host's boot-time clock. Each agent under an older keeper writes it to a file for the next agent.
- * A keeper of revision 3 passes it in the environment instead, but only during a reload.
+ * The time at which an agent that is still starting must pause the guests, so that they are not killed when
+ * the lease expires. It is on the host's boot-time clock. Each agent under an older keeper writes it to a
+ * file for the next agent. A keeper of revision 3 passes it in the environment instead, but only during a
+ * reload.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The variable holds the time in milliseconds, or `never`, which also keeps the agents of release 0.2.0 from pausing. */
+/**
+ * The variable holds the time in milliseconds, or `never`, which also keeps the agents of release 0.2.0 from
+ * pausing.
+ */
 export const pause_variable = 'SKEIN_PAUSE_AT_MS';
 
 /** The package's postinst writes this file too, because the agents of earlier releases do not. */
 const notePath = (run_dir: string): string => join(run_dir, 'pause-at');
 
-/** Guests are paused after this share of the lease, as a running agent does. The rest is the time for pausing them. */
+/**
+ * Guests are paused after this share of the lease, as a running agent does. The rest is the time for pausing
+ * them.
+ */
 const share_of_lease = 0.65;
 
 export function pauseTimeMs(now_ms: number, deadline_ms: number): number {

@@ -1,7 +1,7 @@
 /**
- * The thread of the start guard. Until the agent has its first lease, it sends the keeper heartbeats, for at most
- * `agent_start_timeout_ms`, and pauses the protected guests at `pause_at_ms`. It only writes to the keeper; the agent
- * ignores the answers, and later thaws the guests.
+ * The thread of the start guard. Until the agent has its first lease, it sends the keeper heartbeats, for at
+ * most `agent_start_timeout_ms`, and pauses the protected guests at `pause_at_ms`. It only writes to the
+ * keeper; the agent ignores the answers, and later thaws the guests.
  */
 import { writeSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
@@ -60,12 +60,14 @@ async function pause(guest: KeptProcess): Promise<void> {
 const pauseAll = (): Promise<unknown> => Promise.all(order.guests.map(pause));
 
 const beats = setInterval(() => send({ type: 'beat' }), beat_ms);
-// After this time the keeper judges the agent by its own heartbeats, so that it still replaces one that hangs.
+// After this time the keeper judges the agent by its own heartbeats, so that it still replaces one that
+// hangs.
 const patience = setTimeout(() => clearInterval(beats), agent_start_timeout_ms);
 const wait_ms = order.pause_at_ms - bootTimeMs();
 const due = wait_ms > 0 ? setTimeout(pauseAll, wait_ms) : undefined;
 if (due === undefined) await pauseAll();
-// A pause that has begun is completed, because the agent would not notice a guest that is stopped but not held.
+// A pause that has begun is completed, because the agent would not notice a guest that is stopped but not
+// held.
 parentPort?.once('message', () => {
   for (const timer of [beats, patience, due]) clearTimeout(timer);
 });

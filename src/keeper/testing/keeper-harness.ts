@@ -1,6 +1,6 @@
 /**
- * For tests: a real keeper process whose agent is a relay to this process, so that the test plays the agent through
- * the real client and may still kill the process that the keeper believes to be it.
+ * For tests: a real keeper process whose agent is a relay to this process, so that the test plays the agent
+ * through the real client and may still kill the process that the keeper believes to be it.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,7 @@
 /**
- * The caller's half of the rpc layer on one connection: calls in flight, their timeouts, notes and cancellation.
- * Every call settles exactly once. It never says `unreachable` for a call that may have left this host.
+ * The caller's half of the rpc layer on one connection: calls in flight, their timeouts, notes and
+ * cancellation. Every call settles exactly once. It never says `unreachable` for a call that may have left
+ * this host.
  */
 
 import type { MeshEnv } from '../carrier.ts';

@@ -1,6 +1,6 @@
 /**
- * The frames of `/skein/rpc/1`: arrays, the kind first. Parsing checks every field; what does not parse is the
- * peer's breach of protocol and ends its connection.
+ * The frames of `/skein/rpc/1`: arrays, the kind first. Parsing checks every field; what does not parse is
+ * the peer's breach of protocol and ends its connection.
  */
 import type { ClusterGeneration, HostGreeting } from '../mesh-types.ts';
 import { decodeWire, encodeWire, errorText } from '../wire.ts';
@@ -26,10 +26,16 @@ export type RpcFrame =
   | { readonly kind: 'cancel'; readonly id: number }
   | { readonly kind: 'ping'; readonly nonce: number }
   | { readonly kind: 'pong'; readonly nonce: number }
-  /** Since feature level 3: the sender no longer needs the connection. The receiver closes it, or answers `keep`. */
+  /**
+   * Since feature level 3: the sender no longer needs the connection. The receiver closes it, or answers
+   * `keep`.
+   */
   | { readonly kind: 'release' }
   | { readonly kind: 'keep' }
-  /** Only between hosts with two connections: the other one is silent, so the receiver should use this one too. */
+  /**
+   * Only between hosts with two connections: the other one is silent, so the receiver should use this one
+   * too.
+   */
   | { readonly kind: 'prefer' };
 
 export class RpcFrameError extends Error {

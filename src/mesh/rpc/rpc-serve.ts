@@ -1,6 +1,7 @@
 /**
- * The serving half of the rpc layer on one connection: runs handlers side by side, tells them when their caller gave
- * up or went away, and answers. A slow handler holds up nobody; a peer cannot have more than a bounded number running.
+ * The serving half of the rpc layer on one connection: runs handlers side by side, tells them when their
+ * caller gave up or went away, and answers. A slow handler holds up nobody; a peer cannot have more than a
+ * bounded number running.
  */
 
 import type { MeshEnv } from '../carrier.ts';
@@ -9,7 +10,10 @@ import type { RpcHandler } from '../mesh-types.ts';
 import { errorText } from '../wire.ts';
 import { encodeRpcFrame, type RpcFrame, RpcFrameError } from './rpc-frame.ts';
 
-/** Says of a call that it was not sent or not begun; from a handler it would be a lie about the call it serves. */
+/**
+ * Says of a call that it was not sent or not begun; from a handler it would be a lie about the call it
+ * serves.
+ */
 const reserved_codes: ReadonlySet<string> = new Set(['unreachable', 'busy']);
 
 export class RpcServe {

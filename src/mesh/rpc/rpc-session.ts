@@ -1,6 +1,6 @@
 /**
- * Both halves of the rpc layer on one connection, and the pings between them. Ends with its connection, so that an
- * answer can never meet a call of an earlier life.
+ * Both halves of the rpc layer on one connection, and the pings between them. Ends with its connection, so
+ * that an answer can never meet a call of an earlier life.
  */
 
 import type { MeshEnv } from '../carrier.ts';
@@ -124,7 +124,9 @@ export class RpcSession {
   }
 }
 
-/** A session whose other end is itself: calls to the own member behave like all others, without the network. */
+/**
+ * A session whose other end is itself: calls to the own member behave like all others, without the network.
+ */
 export function loopbackSession(
   env: MeshEnv,
   member: () => number,

@@ -1,11 +1,15 @@
-/** Connections and streams of the in-memory network: what TCP, noise and yamux do, without bytes on a wire. */
+/**
+ * Connections and streams of the in-memory network: what TCP, noise and yamux do, without bytes on a wire.
+ */
 import { type CarrierConnection, type CarrierStream, DialError } from '../carrier.ts';
 import type { MeshProtocol } from '../limits.ts';
 import type { MemoryPipe } from './memory-pipe.ts';
 
 /** Unread bytes in one direction of a stream before the sender is held back; as yamux's window. */
 const window_bytes = 256 * 1024;
-/** The receiver says that it has read when it has read half a window, as yamux does, and not at each packet. */
+/**
+ * The receiver says that it has read when it has read half a window, as yamux does, and not at each packet.
+ */
 const credit_bytes = window_bytes / 2;
 
 export class MemoryStream implements CarrierStream {

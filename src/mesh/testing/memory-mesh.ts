@@ -1,7 +1,8 @@
 /**
- * An in-memory network of meshes for simulation and tests: the same mesh code as in production over connections that
- * exist only here, in the time that is handed in. Deterministic: it has no clock, timer or chance of its own.
- * Hosts are named by their peer ids, except for a copy of a host, which has a name of its own.
+ * An in-memory network of meshes for simulation and tests: the same mesh code as in production over
+ * connections that exist only here, in the time that is handed in. Deterministic: it has no clock, timer or
+ * chance of its own. Hosts are named by their peer ids, except for a copy of a host, which has a name of its
+ * own.
  */
 
 import {
@@ -40,11 +41,17 @@ export interface MemoryNetwork {
   /** Undoes all cuts between the two; what was held back arrives. */
   heal(a: string, b: string): void;
   healAll(): void;
-  /** Holds back everything between the host and one network, or ends that. A cut between two hosts affects both networks. */
+  /**
+   * Holds back everything between the host and one network, or ends that. A cut between two hosts affects
+   * both networks.
+   */
   setUnplugged(name: string, network: MeshNetwork, is_unplugged: boolean): void;
   /** One-way delay between two hosts, asked for each packet. Without it: the network's default. */
   setDelay(a: string, b: string, delay_ms: () => number): void;
-  /** The host's process is gone. `silent`: with it the power, so that nobody is told; otherwise its kernel resets its connections. */
+  /**
+   * The host's process is gone. `silent`: with it the power, so that nobody is told; otherwise its kernel
+   * resets its connections.
+   */
   kill(peer_id: string, options: { readonly silent: boolean }): void;
   /** Open connections of `a`: to `b`, or to anybody. */
   connections(a: string, b?: string): number;
@@ -57,7 +64,10 @@ interface Host {
   readonly peer_id: string;
   readonly addresses: readonly string[];
   readonly secondary_address: string | undefined;
-  /** Of a host that is dead: {@link nobody}, so that connections that others still have do not keep all of its life. */
+  /**
+   * Of a host that is dead: {@link nobody}, so that connections that others still have do not keep all of its
+   * life.
+   */
   events: CarrierEvents;
   readonly connections: Set<MemoryConnection>;
   /** `dead`: its kernel still refuses connections. `dark`: nothing answers. */
@@ -127,8 +137,8 @@ class Network implements MemoryNetwork {
   }
 
   /**
-   * In the place of the host's former life. Apart from `createMesh`: its closures live as long as the mesh does, and would
-   * hold the former life, which holds the one before.
+   * In the place of the host's former life. Apart from `createMesh`: its closures live as long as the mesh
+   * does, and would hold the former life, which holds the one before.
    */
   #listen(host: Host): void {
     const { name } = host;

@@ -1,6 +1,7 @@
 /**
- * One direction of one connection of the in-memory network: packets arrive in order, each after its delay; while the
- * path is cut they are held back, as TCP holds them, and come when it heals. Nothing is lost while both ends live.
+ * One direction of one connection of the in-memory network: packets arrive in order, each after its delay;
+ * while the path is cut they are held back, as TCP holds them, and come when it heals. Nothing is lost while
+ * both ends live.
  */
 import type { MeshEnv } from '../carrier.ts';
 

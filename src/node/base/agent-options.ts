@@ -1,5 +1,6 @@
 /**
- * What an agent is told on its command line. Everything else is in its data directory or in the replicated state.
+ * What an agent is told on its command line. Everything else is in its data directory or in the replicated
+ * state.
  */
 
 import { mkdirSync } from 'node:fs';
@@ -39,7 +40,10 @@ export interface AgentOptions {
   readonly reboot_program: string;
   /** Run by `skein cluster shutdown` to switch this host off. Absent: the driver's default. */
   readonly poweroff_program?: string | undefined;
-  /** The operator's own, run now and then to ask whether this host is well (docs/reference/repair.md, "Degraded nodes"). */
+  /**
+   * The operator's own, run now and then to ask whether this host is well (docs/reference/repair.md,
+   * "Degraded nodes").
+   */
   readonly health_program: string;
   /** Of the operator's hook scripts. */
   readonly hooks_dir: string;
@@ -51,7 +55,10 @@ export interface AgentOptions {
   readonly remote_commands: boolean;
   /** Guests may be emulated where KVM does not work, as in a lab. Absent: `cluster verify` reports them. */
   readonly emulation_allowed?: true;
-  /** Emulated guests migrate without a pause. Only tests may ask for this, because it can lose writes to memory. */
+  /**
+   * Emulated guests migrate without a pause. Only tests may ask for this, because it can lose writes to
+   * memory.
+   */
   readonly live_emulated?: true;
   /** Directories of OS definitions that are looked into before the usual ones. */
   readonly os_paths: readonly string[];
@@ -191,8 +198,8 @@ function listenAddress(option: string, wanted: string, fallback: Address): Addre
 }
 
 /**
- * The monitoring agent has no authentication, so an upgrade must not open it to the network. By default it listens on
- * loopback, and not at all on a host whose remote API allows no anonymous reads.
+ * The monitoring agent has no authentication, so an upgrade must not open it to the network. By default it
+ * listens on loopback, and not at all on a host whose remote API allows no anonymous reads.
  */
 function mondOptions(
   values: Readonly<Record<string, unknown>>,

@@ -69,11 +69,17 @@ export interface Member {
   copies(): readonly NodeCopy[];
   /** Whether other nodes are connected to another host with this host's key. */
   hasRival(): boolean;
-  /** What holds repair back in the whole cluster, as the leader said with a read just now; '': nothing, or not known. */
+  /**
+   * What holds repair back in the whole cluster, as the leader said with a read just now; '': nothing, or not
+   * known.
+   */
   repairHeld(): string;
   /** How many committed entries each member lacked when the leader last heard of it; by member number. */
   lags(): ReadonlyMap<number, number>;
-  /** Resolves when this replica has applied an index that the leader confirmed after the call. `with_live`: brings what the nodes reported last, too. */
+  /**
+   * Resolves when this replica has applied an index that the leader confirmed after the call. `with_live`:
+   * brings what the nodes reported last, too.
+   */
   readBarrier(timeout_ms: number, with_live: boolean): Promise<void>;
   /** When something was last applied or confirmed (own clock). */
   appliedAt(): number;
@@ -89,7 +95,10 @@ export interface Member {
   /** Await it before `stateHash`, which would otherwise block for long after many changes. */
   prepareHash(): Promise<void>;
   stateHash(): { readonly index: number; readonly hash: string };
-  /** Whether the cluster may be recovered from this host, and what would be lost (docs/internals/consensus.md). */
+  /**
+   * Whether the cluster may be recovered from this host, and what would be lost
+   * (docs/internals/consensus.md).
+   */
   surveyRecovery(): Promise<RecoverLook>;
   /** Before leaving the cluster for good: nothing is begun here any more, and no step's program runs. */
   retire(reason: string): Promise<void>;

@@ -1,8 +1,9 @@
 /**
  * Every call between agents, with its parameters, its result and the notes that it sends before the result.
  *
- * The peer may run an older release, so names and payloads never change, and a field that was added later is optional.
- * These types describe what a member sends. They validate nothing: a handler that needs a check makes it itself.
+ * The peer may run an older release, so names and payloads never change, and a field that was added later is
+ * optional. These types describe what a member sends. They validate nothing: a handler that needs a check
+ * makes it itself.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -42,7 +43,10 @@ type OfDraft = { name: string; attempt: string };
 export interface MasterIpAnswer {
   /** Why the node could not serve the master IP; '' if nothing is known against it. */
   readonly problem: string;
-  /** The members that it reaches over the network of the master IP. Null if it has no node address in that network. */
+  /**
+   * The members that it reaches over the network of the master IP. Null if it has no node address in that
+   * network.
+   */
   readonly reached: readonly number[] | null;
   /** It has been the leader, and could not serve the address then. */
   readonly has_failed: boolean;
@@ -50,7 +54,9 @@ export interface MasterIpAnswer {
 
 export interface PeerMethods {
   // Only the leader answers these; any other member rejects with the code `not-leader`.
-  /** Confirms a read index with a quorum. `lags` and `held` are missing if the leader runs an older release. */
+  /**
+   * Confirms a read index with a quorum. `lags` and `held` are missing if the leader runs an older release.
+   */
   'lead.read': {
     params: { with_live: boolean };
     result: { index: number; live: [string, LiveNode][] | null; lags?: [number, number][]; held?: string };
@@ -71,7 +77,10 @@ export interface PeerMethods {
   /** `doing` is missing if the leader runs an older release. */
   'lead.why': { params: { job: number }; result: { why: string | null; doing?: string | null } };
   /** Sends notes until the caller cancels or the leader changes. */
-  /** With `until_end` it returns when the job has ended, with the index of that moment. Older leaders ignore the flag. */
+  /**
+   * With `until_end` it returns when the job has ended, with the index of that moment. Older leaders ignore
+   * the flag.
+   */
   'lead.progress': {
     params: { job: number; until_end?: true };
     note: Progress & { op: number; step: string };
@@ -81,13 +90,21 @@ export interface PeerMethods {
   'lead.transfer': { params: { to: number | null }; result: null };
 
   // Membership.
-  /** Forwards a lease renewal for a node that cannot reach the leader. Release 0.2.0 does not name the `leader`. */
+  /**
+   * Forwards a lease renewal for a node that cannot reach the leader. Release 0.2.0 does not name the
+   * `leader`.
+   */
   'relay.renew': { params: { renewal: SentRenewal }; result: LeaseGrant & { leader?: number } };
   /** `peers` is null unless the answering member's state is newer than `index`. */
   'member.peers': { params: { index: number }; result: { index: number; peers: MeshPeer[] | null } };
-  /** Tells that `member` has applied the Raft log up to `index`. Returns what an earlier `life` of its agent has told. */
+  /**
+   * Tells that `member` has applied the Raft log up to `index`. Returns what an earlier `life` of its agent
+   * has told.
+   */
   'member.witness': { params: { member: number; life: string; index: number }; result: { index: number } };
-  /** Has the member dial these peers at new addresses. Returns those of its own `ips` that it does not have. */
+  /**
+   * Has the member dial these peers at new addresses. Returns those of its own `ips` that it does not have.
+   */
   'member.moved': {
     params: { peers: readonly Pick<MeshPeer, 'peer_id' | 'addresses'>[]; ips: readonly string[] };
     result: readonly string[];
@@ -95,7 +112,10 @@ export interface PeerMethods {
   'member.removed': { params: None; result: null };
   'recover.ask': { params: None; result: RecoverAnswer };
 
-  /** `is_on_interface` is false if an operator's script does not use the master netdev. Releases up to 0.2.0 lack it. */
+  /**
+   * `is_on_interface` is false if an operator's script does not use the master netdev. Releases up to 0.2.0
+   * lack it.
+   */
   'master-ip.can-serve': {
     params: { members: readonly number[]; is_on_interface: boolean };
     result: MasterIpAnswer;
@@ -109,7 +129,9 @@ export interface PeerMethods {
   // Job steps, and what one node needs from another during a step.
   /** The result is that of the verb in `NodeVerbs`. */
   'node.call': { params: StepCall; note: Progress; result: unknown };
-  /** Agents of feature level 3 first apply the Raft log up to `index`, and report as much as the verb does. */
+  /**
+   * Agents of feature level 3 first apply the Raft log up to `index`, and report as much as the verb does.
+   */
   'node.verify': { params: { index?: number }; result: NodeVerifyReport };
   'storage.providers': { params: None; result: readonly ProviderReport[] };
   'storage.has-marker': { params: { name: string }; result: boolean };
@@ -132,7 +154,10 @@ export interface PeerMethods {
   'mirror.hash': { params: HashAsk; result: readonly string[] };
   /** Claims or returns the node's turn for a background comparison. False: another disk has it. */
   'mirror.compare-turn': { params: { disk: string; is_over: boolean }; result: boolean };
-  /** Asks the primary to compare a disk, unless its last comparison is no longer this one. Releases up to 0.2.0 lack it. */
+  /**
+   * Asks the primary to compare a disk, unless its last comparison is no longer this one. Releases up to
+   * 0.2.0 lack it.
+   */
   'mirror.compare-soon': { params: { disk: string; compared_at: number | null }; result: null };
   /** Has the secondary advance the generations of its replicas after a stop. It needs feature level 6. */
   'mirror.advance': { params: { instance: string }; result: null };
@@ -144,7 +169,10 @@ export interface PeerMethods {
   'mirror.sync-write': { params: SyncAsk & { offset: number; bytes: Uint8Array }; result: null };
   /** Returns the migration endpoint on the target node. */
   'migration.door': { params: OfInstance; result: MigrationEndpoint };
-  /** Returns why the target node could not load the state that was sent, or null. Older releases lack this method. */
+  /**
+   * Returns why the target node could not load the state that was sent, or null. Older releases lack this
+   * method.
+   */
   'migration.load-problem': { params: OfInstance; result: string | null };
   /** Gives the target node the blocks that changed since recent backups. Older releases lack this method. */
   'migration.changes': { params: OfInstance & { changes: Uint8Array }; result: null };
@@ -156,7 +184,9 @@ export interface PeerMethods {
   // Requests that the local API forwards to another node.
   'firewall.counters': { params: { nics: readonly string[]; skip_zeros: boolean }; result: CounterReport };
   'firewall.drops': { params: { nics: readonly string[]; cursor: string }; result: DropReport };
-  /** Whether this node can ask the BMC of another, as it must when it leads. The result is why not, or null. */
+  /**
+   * Whether this node can ask the BMC of another, as it must when it leads. The result is why not, or null.
+   */
   'bmc.check': { params: { node: string }; result: string | null };
   'firewall.enforced': {
     params: { index: number };
@@ -168,12 +198,18 @@ export interface PeerMethods {
   'probe.target-marker': { params: { target: string; name: string }; result: boolean | null };
   /** What the node last saw of its bridges. With `fresh`, it looks again. */
   'probe.bridges': { params: { fresh?: boolean }; result: Bridges };
-  /** Broadcasts a frame on these bridges, and tests the mesh to these members. Returns the bridges that have sent one. */
+  /**
+   * Broadcasts a frame on these bridges, and tests the mesh to these members. Returns the bridges that have
+   * sent one.
+   */
   'probe.send-frames': {
     params: { bridges: readonly string[]; members: readonly number[] };
     result: Readonly<Record<string, { mac: string; mtu: number }>>;
   };
-  /** Which of the addresses each bridge has received frames from, and which members are reached over the primary network. */
+  /**
+   * Which of the addresses each bridge has received frames from, and which members are reached over the
+   * primary network.
+   */
   'probe.frames-heard': {
     params: {
       bridges: readonly string[];
@@ -219,7 +255,10 @@ export interface PeerMethods {
   'paths.listens': { params: { node: string; port: number; is_gate: boolean }; result: boolean };
   /** The node accepts one connection on each of the ports that it returns, for a few seconds. */
   'paths.hold': { params: { service: 'migration' | 'drbd-range' }; result: readonly HeldPort[] };
-  /** The node sends test packets to the caller's tunnel port, and says whether it knows its own tunnels to be broken. */
+  /**
+   * The node sends test packets to the caller's tunnel port, and says whether it knows its own tunnels to be
+   * broken.
+   */
   'paths.send-tunnel': { params: { mtu: number }; result: { is_at_fault: boolean } };
 
   // The audit trail.
@@ -243,7 +282,10 @@ export interface PeerMethods {
   'usage.load': { params: None; result: readonly LoadPart[] };
   /** Counts a login on the leader. Returns the milliseconds that the client must wait, or 0. */
   'login.note': { params: LoginEvent; result: number };
-  /** For the events `right` and `wrong`, which the `login.note` of an older release would take for `undecided`. */
+  /**
+   * For the events `right` and `wrong`, which the `login.note` of an older release would take for
+   * `undecided`.
+   */
   'login.outcome': { params: LoginEvent; result: number };
 
   // The CA of the remote API.
@@ -339,7 +381,10 @@ export interface ShutdownStatus {
   readonly shutting_down: boolean;
   /** Whether its guests would be paused without a lease. */
   readonly armed: boolean;
-  /** The names of its guests whose writes could wait for secondary replicas, by the UUID of the secondary node. */
+  /**
+   * The names of its guests whose writes could wait for secondary replicas, by the UUID of the secondary
+   * node.
+   */
   readonly replicating: Readonly<Record<string, readonly string[]>>;
 }
 

@@ -1,4 +1,6 @@
-/** The life of an agent: it starts its member if this host is in a cluster, and serves the APIs either way. */
+/**
+ * The life of an agent: it starts its member if this host is in a cluster, and serves the APIs either way.
+ */
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -134,7 +136,10 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     return member;
   }
 
-  /** Guests first, membership after: a host that dies in between is still a member, and ends them when asked again. */
+  /**
+   * Guests first, membership after: a host that dies in between is still a member, and ends them when asked
+   * again.
+   */
   async function leave(reason: string, tries: number): Promise<void> {
     env.log('warn', 'leaving the cluster', { reason });
     await Promise.all([services?.retire(), member?.retire(reason)]);

@@ -1,7 +1,7 @@
 /**
- * What a leader does beyond replicating: grants leases, runs jobs, decides on repairs, keeps the voters in order.
- * Made when its term's own entry is applied, ended at once when the lead is lost; a new one knows nothing of an old
- * one but what is in the log.
+ * What a leader does beyond replicating: grants leases, runs jobs, decides on repairs, keeps the voters in
+ * order. Made when its term's own entry is applied, ended at once when the lead is lost; a new one knows
+ * nothing of an old one but what is in the log.
  */
 
 import type { Change } from '../../config/api.ts';
@@ -97,7 +97,10 @@ export interface LeaderDutiesDeps {
   readonly crash: CrashPoint | null;
 }
 
-/** What is of the wrong shape is refused before it costs an entry of every log. @throws CommandRefused `invalid` */
+/**
+ * What is of the wrong shape is refused before it costs an entry of every log.
+ * @throws CommandRefused `invalid`
+ */
 function checkShape(command: Command): void {
   try {
     checkCommand(plainData(command));
@@ -245,7 +248,8 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     isOverloaded,
     async removeMember(member) {
       await voters.removeMember(member);
-      // Before its removal is recorded: from then on the mesh does not reach it, and a later leader has no reason to try.
+      // Before its removal is recorded: from then on the mesh does not reach it, and a later leader has no
+      // reason to try.
       await deps.memberRemoved(member);
     },
   };

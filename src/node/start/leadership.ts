@@ -26,7 +26,10 @@ const removal_ms = 300;
 /** An operator's script may be slow. After a second, the address is removed without it. */
 const external_removal_ms = 1_300;
 
-/** The duties of a new leader keep its event loop busy, so they wait this long at most for the master IP to come up. */
+/**
+ * The duties of a new leader keep its event loop busy, so they wait this long at most for the master IP to
+ * come up.
+ */
 const address_head_start_ms = 50;
 /** For that, and for the commit of the term's first entry. */
 const takeover_ms = 500;
@@ -64,7 +67,10 @@ export interface Leadership {
   masterIpProblem(): Promise<string>;
   /** Null while this member does not lead. */
   duties(): LeaderDuties | null;
-  /** Resolves when this member, which was just elected, has its duties, or soon if it gets none. Otherwise null. */
+  /**
+   * Resolves when this member, which was just elected, has its duties, or soon if it gets none. Otherwise
+   * null.
+   */
   takingOver(): Promise<void> | null;
   /** Starts or stops the duties to match the role. Call it once when all peer calls have their handlers. */
   reconcile(): void;

@@ -1,7 +1,7 @@
 /**
- * The agent process: started by the keeper with a pipe on descriptor 3. It makes the real world's parts and hands them
- * to the agent; it ends when its keeper is gone, on a signal after handing the lead on, and on anything unforeseen
- * that is not the failure of a service.
+ * The agent process: started by the keeper with a pipe on descriptor 3. It makes the real world's parts and
+ * hands them to the agent; it ends when its keeper is gone, on a signal after handing the lead on, and on
+ * anything unforeseen that is not the failure of a service.
  */
 
 import '../base/host/heap-limits.ts';
@@ -102,7 +102,8 @@ async function main(): Promise<void> {
 // Standard error may be a file on a full disk, and a lost line must not end the agent.
 process.stderr.on('error', () => undefined);
 main().catch((error: Error) => {
-  // A damaged log is set aside; this one was begun just now and reads back wrong. The keeper must not try it for ever.
+  // A damaged log is set aside; this one was begun just now and reads back wrong. The keeper must not try it
+  // for ever.
   if (error instanceof LogCorruptError) {
     const what = {
       time: new Date().toISOString(),

@@ -56,7 +56,10 @@ export interface HostDrivers extends Drivers {
    * @param mayStart why this `uuid:epoch` may not start here in this moment; null: it may.
    */
   follow(state: StateView, node_uuid: string, mayStart: (tag: string) => string | null): void;
-  /** Has these hypervisors find out now what they find out once in a boot (KVM's is tried for seconds): no guest waits for it. */
+  /**
+   * Has these hypervisors find out now what they find out once in a boot (KVM's is tried for seconds): no
+   * guest waits for it.
+   */
   warmUp?(hypervisors: readonly string[]): void;
 }
 

@@ -1,4 +1,7 @@
-/** The second half of a member's start: its work on this host, its duties as a leader, and its answers to peers. */
+/**
+ * The second half of a member's start: its work on this host, its duties as a leader, and its answers to
+ * peers.
+ */
 
 import type { Member } from '../base/member-types.ts';
 import { serveLeaderMethods } from '../cluster/leader/methods.ts';

@@ -1,4 +1,7 @@
-/** Starts the services that a member offers to users and to monitoring. None of them can end the agent by failing. */
+/**
+ * Starts the services that a member offers to users and to monitoring. None of them can end the agent by
+ * failing.
+ */
 
 import { join } from 'node:path';
 import { notify } from '../../drivers/notify/notify.ts';

@@ -26,7 +26,9 @@ export function createWaker(
   const { env, events, services, directory, own_number, node, leftovers, leadership } = parts;
   let wake_is_due = false;
   let nodes_changed = false;
-  /** These parts look only at the present state, so one look serves all entries that were applied together. */
+  /**
+   * These parts look only at the present state, so one look serves all entries that were applied together.
+   */
   function wakeParts(): void {
     wake_is_due = false;
     if (isClosing()) return;

@@ -1,6 +1,6 @@
 /**
- * Starts a member of a cluster. This file and the other `member-*` files only wire the parts together, and fix the order
- * in which they start, wake and stop. The rules of each part are in its own file.
+ * Starts a member of a cluster. This file and the other `member-*` files only wire the parts together, and
+ * fix the order in which they start, wake and stop. The rules of each part are in its own file.
  */
 
 import { opcodes } from '../../ops/opcodes/registry.ts';

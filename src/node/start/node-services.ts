@@ -1,4 +1,6 @@
-/** Wires together what every member runs, leader or not: its lease, job steps, mirrored disks and the guard. */
+/**
+ * Wires together what every member runs, leader or not: its lease, job steps, mirrored disks and the guard.
+ */
 
 import type { Command } from '../../config/commands.ts';
 import { haParams, timeScale } from '../../config/ha/ha-settings.ts';

@@ -36,7 +36,10 @@ export async function proposeCommand(
 
 /** How long one attempt at a verb may stay unanswered. A second attempt with the same key joins the first. */
 const default_attempt_minutes = 2;
-/** `closed`: the node's agent is being stopped, and comes back; the act goes on or is done again under its key. */
+/**
+ * `closed`: the node's agent is being stopped, and comes back; the act goes on or is done again under its
+ * key.
+ */
 const retry_codes = new Set(['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed']);
 /** How often evidence against the node is looked for while a call waits for it. */
 const evidence_every_ms = 1_000;
@@ -170,7 +173,8 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       if (configuration.voters.includes(member) || configuration.learners.includes(member)) {
         await replica.changeMembers([{ type: 'remove', id: member }]);
       }
-      // Before its removal is recorded: from then on the mesh does not reach it, and a later leader has no reason to try.
+      // Before its removal is recorded: from then on the mesh does not reach it, and a later leader has no
+      // reason to try.
       await deps.memberRemoved(member);
     },
     voters() {

@@ -97,8 +97,8 @@ export function createRealMeasures(
         told.delete(directory);
         return { total: mib(stats.blocks), free: mib(stats.bavail) } satisfies Space;
       } catch (error) {
-        // Not made yet, or not to be reached: nothing can be put there. A lease is renewed all the same: a host must not
-        // lose its guests because a mount of it is stale.
+        // Not made yet, or not to be reached: nothing can be put there. A lease is renewed all the same: a
+        // host must not lose its guests because a mount of it is stale.
         const { code = '', message } = error as NodeJS.ErrnoException;
         if (code !== 'ENOENT' && told.get(directory) !== code)
           warn('cannot read a storage directory', { directory, error: message });

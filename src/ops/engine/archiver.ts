@@ -23,7 +23,9 @@ export type ArchiverDeps = Pick<OpsPorts, 'state' | 'propose' | 'now_ms' | 'wall
 export function startArchiver(deps: ArchiverDeps): () => void {
   let cancel = deps.after(look_every_ms, look);
   let stopped = false;
-  /** When this leader first saw that each job had ended. A job's own timestamp may come from a wrong clock. */
+  /**
+   * When this leader first saw that each job had ended. A job's own timestamp may come from a wrong clock.
+   */
   let ended_ms: ReadonlyMap<number, number> = new Map();
   noteEnded();
 

@@ -1,6 +1,7 @@
 /**
- * The fingerprint of what a step was asked to do. A replay that asks for something else under the same number must be
- * noticed, so equal requests give equal hashes whatever the order of their keys, and different ones differ.
+ * The fingerprint of what a step was asked to do. A replay that asks for something else under the same number
+ * must be noticed, so equal requests give equal hashes whatever the order of their keys, and different ones
+ * differ.
  */
 import { createHash } from 'node:crypto';
 
@@ -25,7 +26,10 @@ export function argsHash(verb: string, node: string, args: unknown): string {
     .slice(0, 32);
 }
 
-/** What a value is after it was recorded: plain data, so that the first run sees exactly what a replay will see. */
+/**
+ * What a value is after it was recorded: plain data, so that the first run sees exactly what a replay will
+ * see.
+ */
 export function toPlain<T>(value: T): T {
   if (value === undefined || value === null) return null as T;
   return JSON.parse(JSON.stringify(value)) as T;

@@ -1,8 +1,8 @@
 /**
  * Jobs that a job has done by others: submitted once whatever becomes of the leader, and waited for or not.
  *
- * They take their own locks and are jobs like all others: seen, waited for, canceled. Only an op that counts not against
- * the number of running jobs (`waits_for_jobs`) may wait for them, or it might wait for ever.
+ * They take their own locks and are jobs like all others: seen, waited for, canceled. Only an op that counts
+ * not against the number of running jobs (`waits_for_jobs`) may wait for them, or it might wait for ever.
  */
 import { isFinal } from '../../config/jobs/job-status.ts';
 import { opcodeReasons, type ReasonTrail } from '../../config/jobs/reason-trail.ts';
@@ -20,8 +20,8 @@ export interface ChildEnd {
 const most_inherited = 20;
 
 /**
- * Submits one job for each op, or for several that are done one after the other, all or none, once. To their ids, or to
- * none if that was so long ago that they are not known any more.
+ * Submits one job for each op, or for several that are done one after the other, all or none, once. To their
+ * ids, or to none if that was so long ago that they are not known any more.
  * @param name unique within the op
  * @param at_a_time each job waits for the end of the one that is this many places before it
  * @param project the UUID of the project that confines the jobs, as if a member had submitted them

@@ -1,6 +1,6 @@
 /**
- * A dry run is the opcode itself up to its first act: it learns, decides, and asks nodes what they have, and ends well
- * where it would begin to change something. So it refuses what the real one would.
+ * A dry run is the opcode itself up to its first act: it learns, decides, and asks nodes what they have, and
+ * ends well where it would begin to change something. So it refuses what the real one would.
  */
 
 import type { Command } from '../../config/commands.ts';

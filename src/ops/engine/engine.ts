@@ -70,7 +70,8 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
   function wake(): void {
     if (wake_pending || scheduler === null) return;
     wake_pending = true;
-    // Joins the wakes of one turn, and keeps proposals out of the caller's stack (it may be applying entries).
+    // Joins the wakes of one turn, and keeps proposals out of the caller's stack (it may be applying
+    // entries).
     queueMicrotask(() => {
       wake_pending = false;
       scheduler?.update();

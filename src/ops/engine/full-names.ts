@@ -1,6 +1,6 @@
 /**
- * Short names in submitted opcodes: `web1` for `web1.example.org` where that is the only one, as Ganeti takes them. They are
- * replaced once, when a job is taken in: later the same word might mean another instance.
+ * Short names in submitted opcodes: `web1` for `web1.example.org` where that is the only one, as Ganeti takes
+ * them. They are replaced once, when a job is taken in: later the same word might mean another instance.
  */
 
 import type { StateView } from '../../config/api.ts';

@@ -1,4 +1,7 @@
-/** What a running job does to the guests of the instances that it has locked. Repair decides by this whether to wait for it. Pure. */
+/**
+ * What a running job does to the guests of the instances that it has locked. Repair decides by this whether
+ * to wait for it. Pure.
+ */
 
 import type { StateView } from '../../config/api.ts';
 import { stepKey } from '../../config/keys.ts';
@@ -51,7 +54,10 @@ export const mayHaveStarted = (opcodes: Opcodes, job: Job, instance_name: string
 export const leavesGuestAlone = (opcodes: Opcodes, job: Job, instance_name: string): boolean =>
   job.ops.every((op) => declaredEffect(opcodes, op, instance_name) === 'none');
 
-/** Whether the job has this instance's lock only for its other ops, as a scheduled backup does while it prunes. */
+/**
+ * Whether the job has this instance's lock only for its other ops, as a scheduled backup does while it
+ * prunes.
+ */
 export function holdsForOtherOps(
   opcodes: Opcodes,
   state: StateView,
@@ -88,7 +94,9 @@ function exportsRestartedGuest(state: StateView, job: Job): boolean {
   }
 }
 
-/** The effect of a job at this moment. An earlier op of the job may have stopped the guest for the later ones. */
+/**
+ * The effect of a job at this moment. An earlier op of the job may have stopped the guest for the later ones.
+ */
 export function effectOf(opcodes: Opcodes, state: StateView, job: Job, instance_name: string): GuestEffect {
   const begun = job.ops.filter(hasBegun);
   const effects = begun.map((op) => declaredEffect(opcodes, op, instance_name));

@@ -1,6 +1,7 @@
 /**
- * Takes running jobs out of the way of urgent repairs (docs/reference/repair.md). An interruption is an ordinary
- * cancellation, so the job is rolled back with all of its fencing, or finishes if it is past its point of no return.
+ * Takes running jobs out of the way of urgent repairs (docs/reference/repair.md). An interruption is an
+ * ordinary cancellation, so the job is rolled back with all of its fencing, or finishes if it is past its
+ * point of no return.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -31,13 +32,19 @@ interface Waiting {
   readonly locks: readonly LockWish[];
 }
 
-/** A short job ends by itself within this time, and so does one that has lost its node and can tell its own error. */
+/**
+ * A short job ends by itself within this time, and so does one that has lost its node and can tell its own
+ * error.
+ */
 const patience_ms = 2_000;
 const look_every_ms = 500;
 
 const instanceName = (repair: Job): string => String(repair.ops[0]!.input['instance_name']);
 
-/** The locks of an urgent repair. A failover does without a possible target that a job holds which cannot be interrupted. */
+/**
+ * The locks of an urgent repair. A failover does without a possible target that a job holds which cannot be
+ * interrupted.
+ */
 export function repairLocks(
   { opcodes, locks }: Pick<SchedulerParts, 'opcodes' | 'locks'>,
   repair: Job,

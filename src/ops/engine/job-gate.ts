@@ -1,6 +1,6 @@
 /**
- * What must be true before a job may ask for its locks: its opcodes can be read, and what it depends on has ended as
- * it asked for. Pure.
+ * What must be true before a job may ask for its locks: its opcodes can be read, and what it depends on has
+ * ended as it asked for. Pure.
  */
 import type { StateView } from '../../config/api.ts';
 import { jobKey, meta_key, stepKey } from '../../config/keys.ts';
@@ -42,8 +42,9 @@ function never(message: string): Gate {
 }
 
 /**
- * Reads the opcodes of a submission without doing anything; for whoever accepts jobs, so that bad input is refused
- * before it is queued. Throws an {@link OpError} that names the operation, the parameter, its value and what was expected.
+ * Reads the opcodes of a submission without doing anything; for whoever accepts jobs, so that bad input is
+ * refused before it is queued. Throws an {@link OpError} that names the operation, the parameter, its value
+ * and what was expected.
  */
 export function checkOps(opcodes: ReadonlyMap<string, Opcode<unknown>>, ops: readonly OpInput[]): void {
   ops.forEach((input, position) => {

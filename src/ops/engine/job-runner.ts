@@ -1,6 +1,7 @@
 /**
- * Runs one job from wherever the log says it is to its end: each op in turn, rolled back when it fails or is canceled
- * before its point of no return. Used for a job that starts now and for one that an earlier leader had begun.
+ * Runs one job from wherever the log says it is to its end: each op in turn, rolled back when it fails or is
+ * canceled before its point of no return. Used for a job that starts now and for one that an earlier leader
+ * had begun.
  *
  * Costs two entries for a job whose op records nothing: begin (job and op) and end (op and job).
  */
@@ -123,7 +124,8 @@ export function runJob(
         `${input.OP_ID} cannot resume: it was started by version ${version} of the operation, and this node has version ${opcode.version}`,
       );
     }
-    // Its objects may have changed hands while it waited. An opcode that has recorded a step has passed this check.
+    // Its objects may have changed hands while it waited. An opcode that has recorded a step has passed this
+    // check.
     const project = run.upcoming() === null ? projectOfJob(run.context) : undefined;
     if (project) confine(opcode, { state: ports.state, project, op: input });
     if (run.upcoming() === null) guardStandby(ports.state, input);
@@ -191,7 +193,8 @@ export function runJob(
       const now = job();
       // Canceled before it began, or the cluster that it belonged to is gone: it has ended already.
       if (error instanceof CommandRefused && (!now || isFinal(now.status))) return;
-      // A state that refuses a running job's own bookkeeping is a broken invariant; going on would repeat it for ever.
+      // A state that refuses a running job's own bookkeeping is a broken invariant; going on would repeat it
+      // for ever.
       ports.log(
         'error',
         `job ${id} cannot continue: ${error instanceof Error ? error.stack : String(error)}`,

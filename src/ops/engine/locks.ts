@@ -1,15 +1,17 @@
 /**
  * The lock table: who holds what, who waits for whom. Pure; the engine of one term owns one.
  *
- * Guarantees: all locks of a job are granted together or none, so there is no deadlock; an exclusive lock is held by
- * one job alone; a waiting job's claims bind every job behind it in the queue (priority, then id), so nobody starves
- * among equals; a job that was overtaken {@link max_overtakes} times by more urgent ones goes first, but not
- * before an urgent repair.
- * `cluster` is the big lock: nearly every job takes it shared, so that its exclusive holder is alone.
+ * Guarantees: all locks of a job are granted together or none, so there is no deadlock; an exclusive lock is
+ * held by one job alone; a waiting job's claims bind every job behind it in the queue (priority, then id), so
+ * nobody starves among equals; a job that was overtaken {@link max_overtakes} times by more urgent ones goes
+ * first, but not before an urgent repair. `cluster` is the big lock: nearly every job takes it shared, so
+ * that its exclusive holder is alone.
  */
 import type { LockRequest } from '../../config/model.ts';
 
-/** After this many more urgent jobs went first on locks that it waits for, a job is served before all others. */
+/**
+ * After this many more urgent jobs went first on locks that it waits for, a job is served before all others.
+ */
 export const max_overtakes = 64;
 
 /** The priority of urgent repairs. It is outside of the range that users can give. */
@@ -33,8 +35,8 @@ export interface LockTable {
   /** Gives up everything, held or waited for. */
   release(job: number): void;
   /**
-   * Grants what can be granted, in queue order, to at most `slots` jobs; answers them in that order. Jobs that `apart`
-   * chooses have slots of their own instead.
+   * Grants what can be granted, in queue order, to at most `slots` jobs; answers them in that order. Jobs
+   * that `apart` chooses have slots of their own instead.
    */
   grant(slots: number, apart?: (job: number) => boolean, apart_slots?: number): readonly number[];
   /** The jobs that stand between a waiting job and its locks, with the lock concerned; [] when none does. */

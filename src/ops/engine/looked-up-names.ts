@@ -1,6 +1,7 @@
 /**
- * What `name_check` gives an instance: its full name, and its address for `ip=auto`. They are put into the opcodes before a job is
- * taken in, because the name is what it locks. Whatever is wrong with a name is for the job to say (opcodes/name-check.ts).
+ * What `name_check` gives an instance: its full name, and its address for `ip=auto`. They are put into the
+ * opcodes before a job is taken in, because the name is what it locks. Whatever is wrong with a name is for
+ * the job to say (opcodes/name-check.ts).
  */
 
 import { hasLimitedSubmitter } from '../../config/jobs/reason-trail.ts';

@@ -8,7 +8,10 @@ import { messageOf, type Session } from './session.ts';
 import { refusable, type StepBegin, type StepJournal } from './step-journal.ts';
 import { stepWait, tellWait } from './waiting.ts';
 
-/** A call that a node refuses (no lease yet, another term) is repeated this often: 250 ms doubling, 16 s in all. */
+/**
+ * A call that a node refuses (no lease yet, another term) is repeated this often: 250 ms doubling, 16 s in
+ * all.
+ */
 const refused_retries = 6;
 
 interface FailedResult {
@@ -74,7 +77,8 @@ export async function runNodeStep<V extends VerbName>(
     if (error instanceof EngineStopped) throw error;
     const lost = error instanceof NodeCallError && error.code === 'node-lost';
     const failed: FailedResult = { error: messageOf(error) };
-    // In the same turn as the evidence: with a lease from before this entry the node would go on with the step.
+    // In the same turn as the evidence: with a lease from before this entry the node would go on with the
+    // step.
     const release = lost ? session.barLease(asked.node) : undefined;
     await journal.end(asked, false, lost ? 'node-lost' : 'failed', failed, []).finally(release);
     if (error instanceof NodeCallError && error.code === 'canceled') journal.checkCanceled();

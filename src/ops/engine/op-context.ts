@@ -1,11 +1,11 @@
 /**
  * The context of one running op: turns what an opcode asks for into recorded steps.
  *
- * Guarantees: a step that the log calls finished is never acted on again; an open one is called again under the same
- * key; a step other than the recorded one stops the op. Steps are numbered when they are asked for, so an opcode may
- * ask for several at once as long as it asks in the same order each time.
- * After the point of no return every step carries the undo `keep`, which tells a leader that never saw this run that
- * nothing of this op is to be undone.
+ * Guarantees: a step that the log calls finished is never acted on again; an open one is called again under
+ * the same key; a step other than the recorded one stops the op. Steps are numbered when they are asked for,
+ * so an opcode may ask for several at once as long as it asks in the same order each time. After the point of
+ * no return every step carries the undo `keep`, which tells a leader that never saw this run that nothing of
+ * this op is to be undone.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -26,9 +26,9 @@ import { tellWait } from './waiting.ts';
 /** What {@link OpContext} needs beyond the shared contract. */
 export interface RunContext extends OpContext {
   /**
-   * A configuration change whose commands are made at the last moment, from facts of this leader and this moment
-   * (evidence!), without an await in between. null from `make`: not now; nothing is recorded and null is returned.
-   * A replay returns what was recorded and does not call `make`.
+   * A configuration change whose commands are made at the last moment, from facts of this leader and this
+   * moment (evidence!), without an await in between. null from `make`: not now; nothing is recorded and null
+   * is returned. A replay returns what was recorded and does not call `make`.
    */
   commitNow(name: string, make: () => readonly Command[] | null): Promise<readonly unknown[] | null>;
   /** The name of the recorded step that a replay asks for next; null if nothing is recorded from here on. */
@@ -41,24 +41,28 @@ export interface RunContext extends OpContext {
   /** Not recorded: waits, or throws when cancellation was requested. */
   pause(delay_ms: number): Promise<void>;
   /**
-   * Not recorded: waits until something holds of the state, of the nodes' reports or of evidence; it is asked whenever one of
-   * these has changed. false: the time is up. Throws as `pause` does.
+   * Not recorded: waits until something holds of the state, of the nodes' reports or of evidence; it is asked
+   * whenever one of these has changed. false: the time is up. Throws as `pause` does.
    * @param timeout_ms none where it waits for jobs, which have their own, or for people
-   * @param what follows "waiting for", which watchers are told after some seconds; every wait that may last so long has it
+   * @param what follows "waiting for", which watchers are told after some seconds; every wait that may last
+   * so long has it
    */
   until(holds: () => boolean, timeout_ms?: number, what?: string): Promise<boolean>;
   /** Not recorded: the report of a node. It needs feature level 3. @throws NodeCallError */
   verifyNode(node_uuid: string): Promise<NodeVerifyReport>;
   /**
-   * Not recorded: guards the next step by waiting until the node answers (true) or is lost (false). Every leader asks again
-   * until that step is recorded, and from then on the result is true. Throws as `pause` does.
+   * Not recorded: guards the next step by waiting until the node answers (true) or is lost (false). Every
+   * leader asks again until that step is recorded, and from then on the result is true. Throws as `pause`
+   * does.
    */
   probe(node_uuid: string): Promise<boolean>;
   /** Not recorded: waits a few seconds for a node to apply the present filters, and says why it has not. */
   filterProblems(node_uuid: string): Promise<readonly string[]>;
   /** This leader's own clock, for time limits; not recorded. */
   now_ms(): number;
-  /** Wall clock in seconds for the `time` of commands; not recorded, and no part of what a replay compares. */
+  /**
+   * Wall clock in seconds for the `time` of commands; not recorded, and no part of what a replay compares.
+   */
   wall(): number;
   /** Chance, for use inside `learn` only: what is drawn must be recorded. */
   readonly draw: { uuid(): string; random(): number };

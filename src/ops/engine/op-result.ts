@@ -1,6 +1,6 @@
 /**
- * How an opcode's failure is told and kept: Ganeti's wire form `[class, [message, ecode]]`, and the signals that
- * travel through an opcode's stack without being failures of it.
+ * How an opcode's failure is told and kept: Ganeti's wire form `[class, [message, ecode]]`, and the signals
+ * that travel through an opcode's stack without being failures of it.
  */
 import { OpError } from '../types.ts';
 

@@ -1,10 +1,11 @@
 /**
- * What stands between a waiting job and its locks beside other jobs: the rules that operators made for the queue, and
- * limits that reasons carry (`rate-limit:N:LABEL`: so many jobs with that label at a time). Kept by the engine of one
- * term; all of it can be told anew from the state.
+ * What stands between a waiting job and its locks beside other jobs: the rules that operators made for the
+ * queue, and limits that reasons carry (`rate-limit:N:LABEL`: so many jobs with that label at a time). Kept
+ * by the engine of one term; all of it can be told anew from the state.
  *
- * Repairs pass: to keep the guests of lost hosts where they are is not the queue's affair (docs/internals/fencing.md, "Disarming").
- * Nor are jobs limited that wait for jobs of their own, which might be counted with them.
+ * Repairs pass: to keep the guests of lost hosts where they are is not the queue's affair
+ * (docs/internals/fencing.md, "Disarming"). Nor are jobs limited that wait for jobs of their own, which might
+ * be counted with them.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -18,7 +19,10 @@ export type Passage =
   | { readonly type: 'rejected'; readonly why: string };
 
 export interface QueueRules {
-  /** Takes note of changed rules. @returns whether there were any: jobs that passed and wait for locks are to pass anew */
+  /**
+   * Takes note of changed rules.
+   * @returns whether there were any: jobs that passed and wait for locks are to pass anew
+   */
   renew(): boolean;
   /** Whether a job may ask for its locks. From then on it is counted, until it leaves. */
   pass(job: Job): Passage;
@@ -41,7 +45,10 @@ interface Rule {
 const rate_limit = /^rate-limit:(\d{1,9}):/;
 const all_projects = 'all projects';
 const passes: Passage = { type: 'passes' };
-/** In one turn of the event loop: the sizes of the filters, times the opcodes and reasons that they are tried on. */
+/**
+ * In one turn of the event loop: the sizes of the filters, times the opcodes and reasons that they are tried
+ * on.
+ */
 const work_per_turn = 20_000;
 
 /** In the order in which rules are looked at. */
@@ -49,7 +56,10 @@ export function byPriority(a: JobFilter, b: JobFilter): number {
   return a.priority - b.priority || a.watermark - b.watermark || (a.uuid < b.uuid ? -1 : 1);
 }
 
-/** A project gets a quarter of the job slots. Its reasons count for nothing, or it could fill the limits of others. */
+/**
+ * A project gets a quarter of the job slots. Its reasons count for nothing, or it could fill the limits of
+ * others.
+ */
 function ownLimits(state: StateView, { project, reason }: Job): readonly Limit[] {
   if (project !== undefined) {
     const slots = state.get('cluster', cluster_key)?.max_running_jobs ?? 1;
@@ -85,7 +95,10 @@ export function createQueueRules(
   let work = 0;
   let is_resting = false;
 
-  /** The first that says something, unless it is to go on. It is `later` if the search must continue in another turn. */
+  /**
+   * The first that says something, unless it is to go on. It is `later` if the search must continue in
+   * another turn.
+   */
   function ruleFor(job: Job, may_rest: boolean): JobFilter | 'later' | undefined {
     if (rules.length === 0) return undefined;
     for (let at = next_rule.get(job.id) ?? 0; at < rules.length && !found.has(job.id); at++) {

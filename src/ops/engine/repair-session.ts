@@ -1,9 +1,10 @@
 /**
- * The session in which failovers and restarts run. After the loss of a host there are many of them, and they all take the
- * same steps, so they advance together and share their log entries. Each remains a job of its own.
+ * The session in which failovers and restarts run. After the loss of a host there are many of them, and they
+ * all take the same steps, so they advance together and share their log entries. Each remains a job of its
+ * own.
  *
- * A command that waits here is no different from one that the log is slow to accept: a lease that was barred for it stays
- * barred until it is applied or refused.
+ * A command that waits here is no different from one that the log is slow to accept: a lease that was barred
+ * for it stays barred until it is applied or refused.
  */
 import type { Command } from '../../config/commands.ts';
 import { cluster_key } from '../../config/keys.ts';
@@ -13,11 +14,16 @@ import { createSharedEntries } from './shared-entries.ts';
 
 /** Fewer repairs than this cost too little to make them wait for each other. */
 const least_sharing_repairs = 4;
-/** How long a command waits for those of slower repairs. The cost of an entry grows with the number of nodes. */
+/**
+ * How long a command waits for those of slower repairs. The cost of an entry grows with the number of nodes.
+ */
 const wait_per_node_ms = 2;
 const longest_wait_ms = 400;
 const longest_rest_in_leases = 0.3;
-/** Placement may choose one empty node for many guests, whose starts would then slow each other into their timeouts. */
+/**
+ * Placement may choose one empty node for many guests, whose starts would then slow each other into their
+ * timeouts.
+ */
 export const most_starts_on_node = 8;
 
 function withLimitedStarts(session: Session): OpsPorts {
@@ -59,7 +65,10 @@ export function createRepairSession(session: Session, running: () => number): Se
     entries.flush();
   }
 
-  /** Lets overloaded nodes catch up. The wait is bounded, so that repair continues if the load has another cause. */
+  /**
+   * Lets overloaded nodes catch up. The wait is bounded, so that repair continues if the load has another
+   * cause.
+   */
   async function rest(): Promise<void> {
     const lease_ms = ports.state.get('cluster', cluster_key)?.ha.lease_ms ?? 0;
     await session.until(() => !ports.isOverloaded?.(), longest_rest_in_leases * lease_ms);

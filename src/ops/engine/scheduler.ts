@@ -14,17 +14,26 @@ import { createWaitingJobs, type Waiting } from './waiting-jobs.ts';
 
 /** Ganeti's default, where the cluster says nothing. */
 const default_max_running = 20;
-/** Repairs run beside the limit: work that waits for a lost node must not keep that node's guests from being saved. */
+/**
+ * Repairs run beside the limit: work that waits for a lost node must not keep that node's guests from being
+ * saved.
+ */
 export const repair_slots = 8;
 
-/** After costly job filters. A write to the Raft log needs several turns of the event loop, which must be short ones. */
+/**
+ * After costly job filters. A write to the Raft log needs several turns of the event loop, which must be
+ * short ones.
+ */
 const filter_pause_ms = 50;
 
 export interface Scheduler {
   readonly session: Session;
   /** The last progress message of each running job. */
   readonly doing: Map<number, string>;
-  /** Takes over the unfinished jobs. Those that had started get their locks back before any other job gets one. */
+  /**
+   * Takes over the unfinished jobs. Those that had started get their locks back before any other job gets
+   * one.
+   */
   resume(): void;
   /** Catches up with the state: new jobs, cancellations, freed locks. */
   update(): void;
@@ -68,7 +77,8 @@ export function createScheduler(
     const isUrgent = (id: number): boolean => waiting.jobs.get(id)!.urgent;
     for (let again = true; again; ) {
       again = false;
-      // Resyncs and migrations of repair take long, so they must not use up the slots of guests that are down.
+      // Resyncs and migrations of repair take long, so they must not use up the slots of guests that are
+      // down.
       for (const id of locks.grant(0, isUrgent, most_repairs - running.urgentRepairs()))
         if (!waiting.start(id)) again = true;
       for (const id of locks.grant(limit - running.ordinary(), apart, most_repairs - running.repairs()))

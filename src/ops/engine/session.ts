@@ -2,8 +2,8 @@
  * One term's right to act. Everything that the engine proposes or waits for goes through here, and ends with
  * {@link EngineStopped} once the term is over: after that nothing leaves, whatever was under way.
  *
- * A proposal of unknown outcome ends the session too, because neither doing it again nor going on without it would be
- * safe; what comes after reads the outcome from the state.
+ * A proposal of unknown outcome ends the session too, because neither doing it again nor going on without it
+ * would be safe; what comes after reads the outcome from the state.
  */
 import type { Command } from '../../config/commands.ts';
 import type { JobProgress, OpsPorts } from '../types.ts';
@@ -38,7 +38,10 @@ export interface Session {
   readonly live: boolean;
   /** Aborted when the session ends. */
   readonly signal: AbortSignal;
-  /** Resolves with the entry's index and apply value. Rejects with {@link CommandRefused} or {@link EngineStopped}. */
+  /**
+   * Resolves with the entry's index and apply value. Rejects with {@link CommandRefused} or
+   * {@link EngineStopped}.
+   */
   propose(command: Command): Promise<Applied>;
   /** Awaits something foreign; afterwards the session is still live, or {@link EngineStopped} is thrown. */
   wait<T>(promise: Promise<T>): Promise<T>;
@@ -51,7 +54,9 @@ export interface Session {
   until(holds: () => boolean, timeout_ms: number): Promise<boolean>;
   /** The state has changed, or what the leader knows of its nodes. */
   changed(): void;
-  /** Bars leases until the returned function is called *and* no proposal of unknown outcome may still commit. */
+  /**
+   * Bars leases until the returned function is called *and* no proposal of unknown outcome may still commit.
+   */
   barLease(node_uuid: string): () => void;
   progress(progress: JobProgress): void;
   /** Ends the session. `outcome_unknown`: bars stay until `releaseBars`. */

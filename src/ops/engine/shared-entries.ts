@@ -1,6 +1,6 @@
 /**
- * Lets independent commands share an entry of the Raft log, because every entry wakes every node and costs it a sync. The
- * entry is a `batch`, which all releases apply. Each command keeps its own result.
+ * Lets independent commands share an entry of the Raft log, because every entry wakes every node and costs it
+ * a sync. The entry is a `batch`, which all releases apply. Each command keeps its own result.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -19,7 +19,10 @@ interface Waiting extends PromiseWithResolvers<Applied> {
 }
 
 export interface SharedEntries {
-  /** Settles as a proposal of this command alone would. The command waits until `flush`, or until its entry is full. */
+  /**
+   * Settles as a proposal of this command alone would. The command waits until `flush`, or until its entry is
+   * full.
+   */
   add(command: Command): Promise<Applied>;
   flush(): void;
   readonly waiting: number;
@@ -51,7 +54,8 @@ export function createSharedEntries(
           resolve({ index, value: (value as readonly unknown[])[at] ?? null });
       },
       (error: unknown) => {
-        // A refused batch has changed nothing. After any other error it may still commit, so it must not be repeated.
+        // A refused batch has changed nothing. After any other error it may still commit, so it must not be
+        // repeated.
         if (isRefusal(error)) taken.forEach(proposeAlone);
         else for (const { reject } of taken) reject(error);
       },

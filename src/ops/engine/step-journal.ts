@@ -30,7 +30,10 @@ export interface StepJournal {
     result: unknown,
     commands: readonly Command[],
   ): Promise<unknown>;
-  /** A step that begins and ends in one entry. If `make` gives null there is nothing to do, and the number is given back. */
+  /**
+   * A step that begins and ends in one entry. If `make` gives null there is nothing to do, and the number is
+   * given back.
+   */
   record(asked: StepBegin, make: () => Promise<StepOutput | null>): Promise<Recorded | null>;
   /** The recorded step that is to be asked for next; undefined once the replay has caught up. */
   upcoming(): Step | undefined;

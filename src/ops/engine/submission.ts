@@ -1,6 +1,6 @@
 /**
- * Jobs as they are handed in. Ganeti's clients put dependencies, priority and reason into the opcodes; here they are
- * the job's, so they are gathered from wherever they are.
+ * Jobs as they are handed in. Ganeti's clients put dependencies, priority and reason into the opcodes; here
+ * they are the job's, so they are gathered from wherever they are.
  */
 import type { Command } from '../../config/commands.ts';
 import type { OpInput, OpStatus } from '../../config/model.ts';

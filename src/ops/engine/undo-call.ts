@@ -1,6 +1,6 @@
 /**
- * One call that takes something back, repeated until it succeeds, its node is lost, or it has failed too often: a job
- * must end. Which step it is for, and what is recorded of it, is the caller's.
+ * One call that takes something back, repeated until it succeeds, its node is lost, or it has failed too
+ * often: a job must end. Which step it is for, and what is recorded of it, is the caller's.
  */
 
 import { NodeCallError, type StepKey } from '../types.ts';

@@ -1,10 +1,11 @@
 /**
- * Taking back what an op has done, from the log alone: the undo of each recorded step, newest first. Resumable at any
- * point by any leader, because each one taken back is recorded (`undone`) and each undo is idempotent.
+ * Taking back what an op has done, from the log alone: the undo of each recorded step, newest first.
+ * Resumable at any point by any leader, because each one taken back is recorded (`undone`) and each undo is
+ * idempotent.
  *
- * Why it came to that is recorded first (step `rollback`), so that a new leader goes on undoing and does not run the
- * op again. What cannot be undone (its node is lost and no other can do it, or it fails again and again) is skipped with
- * a warning in the op's log: a job must end.
+ * Why it came to that is recorded first (step `rollback`), so that a new leader goes on undoing and does not
+ * run the op again. What cannot be undone (its node is lost and no other can do it, or it fails again and
+ * again) is skipped with a warning in the op's log: a job must end.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -132,7 +133,8 @@ async function undoCall(session: Session, step: Step): Promise<string | null> {
   if (outcome.status === 'failed') return `${verb} failed on ${where}: ${outcome.why}`;
   const text = `${where} is lost; ${verb} did not run there`;
   if (!canUndoElsewhere(step)) {
-    // In the same turn as the evidence: with a lease from before this entry the node would take a late call, and start a guest.
+    // In the same turn as the evidence: with a lease from before this entry the node would take a late call,
+    // and start a guest.
     const release = session.barLease(step.node);
     await giveUp(session, step, text).finally(release);
     return null;

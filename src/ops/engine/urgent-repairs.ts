@@ -1,4 +1,7 @@
-/** The jobs that repair submits, and which of them go ahead of all other work (docs/reference/repair.md). Pure. */
+/**
+ * The jobs that repair submits, and which of them go ahead of all other work (docs/reference/repair.md).
+ * Pure.
+ */
 import type { StateView } from '../../config/api.ts';
 import type { Instance, Job } from '../../config/model.ts';
 
@@ -15,7 +18,10 @@ const starts_guest: ReadonlySet<string> = new Set([
 export const isUrgentRepair = (job: Job): boolean =>
   isRepair(job) && starts_guest.has(job.ops[0]!.input.OP_ID);
 
-/** The epoch is in the request ID and not in a parameter, because leaders of earlier releases refuse unknown parameters. */
+/**
+ * The epoch is in the request ID and not in a parameter, because leaders of earlier releases refuse unknown
+ * parameters.
+ */
 export const repairRequestId = ({ uuid, owner }: Instance, attempt: string): string =>
   `repair:${uuid}:${owner.epoch}:${attempt}`;
 

@@ -16,7 +16,9 @@ export interface Waiting {
   readonly key: string;
   readonly repair: boolean;
   readonly urgent: boolean;
-  /** As it was when it was looked at last: whoever is in the queue and has not changed needs no other look. */
+  /**
+   * As it was when it was looked at last: whoever is in the queue and has not changed needs no other look.
+   */
   job: Job;
   /** `gate`: it may not ask for its locks yet. `queue`: in the lock table's queue. */
   place: 'gate' | 'queue';
@@ -26,9 +28,14 @@ export interface Waiting {
   locks: readonly LockWish[];
   /** Whether the log has, or was asked to have, its status as `waiting`. */
   shown: boolean;
-  /** The job that it was last seen to wait for. Its other dependencies need no look until that one has ended. */
+  /**
+   * The job that it was last seen to wait for. Its other dependencies need no look until that one has ended.
+   */
   awaited?: number;
-  /** Its dependencies have ended and its opcodes are readable, so only the rules of the queue can still hold it. */
+  /**
+   * Its dependencies have ended and its opcodes are readable, so only the rules of the queue can still hold
+   * it.
+   */
   is_cleared?: boolean;
 }
 
@@ -73,7 +80,10 @@ export function createWaitingJobs(
     jobs.set(id, { id, key, repair, urgent, job, place: 'gate', why: null, priority, locks: [], shown });
   }
 
-  /** The jobs at the gate, the most urgent first. Those that have ended meanwhile are forgotten, priorities are those of now. */
+  /**
+   * The jobs at the gate, the most urgent first. Those that have ended meanwhile are forgotten, priorities
+   * are those of now.
+   */
   function atGate(): readonly { readonly waiting: Waiting; readonly job: Job }[] {
     const found: { readonly waiting: Waiting; readonly job: Job }[] = [];
     for (const waiting of jobs.values()) {
@@ -220,8 +230,8 @@ export function createWaitingJobs(
 }
 
 /**
- * Ganeti has two states before a job runs: `waiting` for locks, `queued` for all else. A job that is still in the lock
- * table's queue although a slot is free lacks only locks. Repairs spend no entry on this.
+ * Ganeti has two states before a job runs: `waiting` for locks, `queued` for all else. A job that is still in
+ * the lock table's queue although a slot is free lacks only locks. Repairs spend no entry on this.
  */
 function recordStatus(session: Session, all: Iterable<Waiting>, has_slot: boolean): void {
   const { ports } = session;

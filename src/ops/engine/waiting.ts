@@ -1,4 +1,7 @@
-/** Tells those who watch a job what it waits for, once the wait has lasted some seconds. Nothing of it is recorded. */
+/**
+ * Tells those who watch a job what it waits for, once the wait has lasted some seconds. Nothing of it is
+ * recorded.
+ */
 
 import type { OpsPorts, Progress } from '../types.ts';
 import type { NodeVerbs, VerbName } from '../verbs/node-verbs.ts';

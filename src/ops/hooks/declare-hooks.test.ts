@@ -17,7 +17,9 @@ const made = {
   pnode: 'n2',
 };
 
-/** Hook, opcode, its parameters, numbers of the nodes before/afterwards (1 leads), some variables afterwards. */
+/**
+ * Hook, opcode, its parameters, numbers of the nodes before/afterwards (1 leads), some variables afterwards.
+ */
 const day = [
   ['cluster-rename', 'CLUSTER_RENAME', { name: 'geese' }, '1/1', 'NEW_NAME=geese'],
   ['cluster-modify', 'CLUSTER_SET_PARAMS', { max_running_jobs: 9 }, '1/1', 'OP_TARGET=geese'],

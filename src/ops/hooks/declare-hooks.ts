@@ -41,7 +41,9 @@ export function moveEnv(scene: Scene, { env }: Subject): Environment {
   };
 }
 
-/** The UUIDs of the groups that a group's instances, or one instance, may go to: all others if none was named. */
+/**
+ * The UUIDs of the groups that a group's instances, or one instance, may go to: all others if none was named.
+ */
 export function targetGroupsEnv({ state, input }: Scene, { uuid, nodes: [node = ''] }: Subject): Environment {
   const own = state.get('nodes', node)?.group ?? uuid;
   const refs: readonly unknown[] = Array.isArray(input['target_groups']) ? input['target_groups'] : [];

@@ -1,7 +1,7 @@
 /**
- * Addresses from a pool are drawn when an instance's entry is applied, which is too late for pre hooks. Where there are
- * any, the leader draws them with the plan, and keeps them from its other jobs. That is in its memory only: what lets no two
- * instances have one address is still the entry.
+ * Addresses from a pool are drawn when an instance's entry is applied, which is too late for pre hooks. Where
+ * there are any, the leader draws them with the plan, and keeps them from its other jobs. That is in its
+ * memory only: what lets no two instances have one address is still the entry.
  */
 
 import { jobKey } from '../../config/keys.ts';
@@ -20,7 +20,10 @@ function promisedIn({ state, promised }: RunContext): Map<string, number> {
   return promised;
 }
 
-/** Keeps what these NICs have from being drawn early while the job runs. A new leader learns of it so, in the replay. */
+/**
+ * Keeps what these NICs have from being drawn early while the job runs. A new leader learns of it so, in the
+ * replay.
+ */
 export function keepAddresses(ctx: RunContext, nics: readonly Nic[]): void {
   const promised = promisedIn(ctx);
   for (const nic of nics)

@@ -1,6 +1,7 @@
 /**
- * An opcode's context with something before its first act. Up to there an opcode learns, decides and asks, as in a dry
- * run; all that it asks for from then on waits until that something has ended, and fails as it does if it fails.
+ * An opcode's context with something before its first act. Up to there an opcode learns, decides and asks, as
+ * in a dry run; all that it asks for from then on waits until that something has ended, and fails as it does
+ * if it fails.
  */
 import type { RunContext } from '../engine/op-context.ts';
 import type { OpContext } from '../types.ts';
@@ -8,7 +9,10 @@ import { verbTraits } from '../verbs/node-verbs.ts';
 
 export interface Gate {
   readonly context: RunContext;
-  /** For the end of the opcode: an act or not, resolves when what was before it has ended. Rejects as that did. */
+  /**
+   * For the end of the opcode: an act or not, resolves when what was before it has ended. Rejects as that
+   * did.
+   */
   passed(): Promise<void>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * What Ganeti's hook scripts are told of an object, in its names and spellings (those of Python), without the prefix
- * `GANETI_` or `GANETI_POST_`. Pure functions of the configuration.
+ * What Ganeti's hook scripts are told of an object, in its names and spellings (those of Python), without the
+ * prefix `GANETI_` or `GANETI_POST_`. Pure functions of the configuration.
  */
 
 import type { StateView } from '../../config/api.ts';

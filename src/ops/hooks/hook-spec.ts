@@ -1,4 +1,7 @@
-/** How an opcode describes its hooks. `declare-hooks.ts` has the builders, and `run-hooked.ts` runs the scripts. */
+/**
+ * How an opcode describes its hooks. `declare-hooks.ts` has the builders, and `run-hooked.ts` runs the
+ * scripts.
+ */
 import type { StateView } from '../../config/api.ts';
 import type { Nic, OpInput, Params } from '../../config/model.ts';
 import type { InstanceBackup } from '../verbs/export-verbs.ts';

@@ -34,7 +34,10 @@ export function instance({ state, input, object, foretold }: Scene): Subject | n
   return { uuid: found.uuid, name: found.name, env: instanceEnvironment(state, found, disks), nodes };
 }
 
-/** As Ganeti tells of it: memory, processors and NICs as they are to be, all else (`INSTANCE_BE_*`, too) as it is. */
+/**
+ * As Ganeti tells of it: memory, processors and NICs as they are to be, all else (`INSTANCE_BE_*`, too) as it
+ * is.
+ */
 export function modifiedInstance(scene: Scene): Subject | null {
   const { state, object, foretold } = scene;
   const subject = instance(scene);

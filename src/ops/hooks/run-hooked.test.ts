@@ -1,4 +1,7 @@
-/** Hooks around operations: where they run, what they are told, what a failure does, and what they cost without scripts. */
+/**
+ * Hooks around operations: where they run, what they are told, what a failure does, and what they cost
+ * without scripts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../config/model.ts';

@@ -1,9 +1,10 @@
 /**
- * Runs an opcode with its hooks (docs/reference/hooks.md): pre hooks before its first act, where one that fails ends it; post hooks
- * after its end, where failures are only told.
+ * Runs an opcode with its hooks (docs/reference/hooks.md): pre hooks before its first act, where one that
+ * fails ends it; post hooks after its end, where failures are only told.
  *
- * Where no node has a script for it, nothing is recorded and nothing waits. A repair waits for no script, nor does what
- * leaves a host that is shut down: they have no pre hooks, and their post hooks are a job of their own.
+ * Where no node has a script for it, nothing is recorded and nothing waits. A repair waits for no script, nor
+ * does what leaves a host that is shut down: they have no pre hooks, and their post hooks are a job of their
+ * own.
  */
 import type { StateView } from '../../config/api.ts';
 import type { OpInput } from '../../config/model.ts';
@@ -98,7 +99,8 @@ async function withHooks(
     const now = scene(begun.object);
     const subject = spec.subject(now);
     const nodes = [...begun.nodes, ...(subject === null ? [] : placesOf(spec, 'post', now, subject))];
-    // Without pre hooks the plan only wishes for addresses from a pool, and scripts for DNS read them without `POST_`.
+    // Without pre hooks the plan only wishes for addresses from a pool, and scripts for DNS read them without
+    // `POST_`.
     const drawn = Object.entries(subject?.env ?? {}).filter(
       ([name]) => /_NIC\d+_IPS?$/.test(name) && begun.env[name]?.split(' ').some(isWish),
     );
@@ -172,7 +174,9 @@ function goesDown(state: StateView, { nodes: [primary = ''] }: Subject): boolean
   return state.get('nodes', primary)?.returns !== undefined;
 }
 
-/** @throws OpError when a script fails anywhere. A node that cannot run them is passed over with a warning. */
+/**
+ * @throws OpError when a script fails anywhere. A node that cannot run them is passed over with a warning.
+ */
 export async function runPre(
   ctx: RunContext,
   hook: string,

@@ -1,4 +1,7 @@
-/** Where a maintenance waits: because somebody wants it to, or because it found something that a person should see. */
+/**
+ * Where a maintenance waits: because somebody wants it to, or because it found something that a person should
+ * see.
+ */
 import { jobKey } from '../../config/keys.ts';
 import type { RunContext } from '../engine/op-context.ts';
 
@@ -29,8 +32,8 @@ export async function holdJob(ctx: RunContext, name: string, reason: string): Pr
 }
 
 /**
- * The reason is hashed with the step, and it may quote an error that an earlier release worded differently. A replay
- * therefore uses the recorded one.
+ * The reason is hashed with the step, and it may quote an error that an earlier release worded differently. A
+ * replay therefore uses the recorded one.
  */
 function recordedReason({ state, job, op }: RunContext, name: string): string | undefined {
   const step = state.list('steps').find((each) => each.job === job && each.op === op && each.name === name);

@@ -1,6 +1,6 @@
 /**
- * The nodes of a group go down and come back: those that vote one after the other, so that the cluster keeps its
- * majority, the others together.
+ * The nodes of a group go down and come back: those that vote one after the other, so that the cluster keeps
+ * its majority, the others together.
  */
 import type { Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
@@ -29,7 +29,10 @@ interface Target {
 const cycle_timeout_ms = 60_000;
 const most_named = 5;
 
-/** Before any node is drained; for use inside `learn`. @throws OpError if one of them could not be rebooted that way */
+/**
+ * Before any node is drained; for use inside `learn`.
+ * @throws OpError if one of them could not be rebooted that way
+ */
 export async function needRebootPrograms(
   ctx: RunContext,
   uuids: readonly string[],
@@ -66,8 +69,9 @@ export function rebootBatches(
 }
 
 /**
- * Resolves when all are back and well. Who was told to go down is waited for even if the job is canceled meanwhile, unless
- * it needs a person: then, and while a person's hand is waited for, cancellation ends the wait.
+ * Resolves when all are back and well. Who was told to go down is waited for even if the job is canceled
+ * meanwhile, unless it needs a person: then, and while a person's hand is waited for, cancellation ends the
+ * wait.
  * @param name unique within the op
  */
 export async function rebootAll(

@@ -1,9 +1,11 @@
 /**
- * One group of a maintenance: what runs on its nodes leaves or is stopped, they are rebooted and looked at, and all is
- * put back. Between any two steps it waits while it is held or anything in the cluster is not well.
+ * One group of a maintenance: what runs on its nodes leaves or is stopped, they are rebooted and looked at,
+ * and all is put back. Between any two steps it waits while it is held or anything in the cluster is not
+ * well.
  *
- * Whatever moves, stops or starts an instance is a job of its own, with that job's locks and checks. A step that fails
- * brakes; let go again, it is tried once more. Canceled before the reboot, it puts back what it had changed.
+ * Whatever moves, stops or starts an instance is a job of its own, with that job's locks and checks. A step
+ * that fails brakes; let go again, it is tried once more. Canceled before the reboot, it puts back what it
+ * had changed.
  */
 import type { OpInput } from '../../config/model.ts';
 import type { MaintenanceAction, MaintenanceStep } from '../../placement/maintenance/maintenance-plan.ts';
@@ -63,7 +65,10 @@ export async function runGroup(
   return stopped ? 'canceled' : 'done';
 }
 
-/** Before each step, while it is held or anything is not well. False: the job was canceled. @param name unique within the op */
+/**
+ * Before each step, while it is held or anything is not well. False: the job was canceled.
+ * @param name unique within the op
+ */
 export async function gate(ctx: RunContext, name: string): Promise<boolean> {
   for (let turn = 0; ; turn += 1) {
     await whileHeld(ctx);
@@ -102,7 +107,8 @@ class GroupWork {
     if (why !== null) await this.#ctx.log(`${described(action)}: ${why}`);
     // Before it is tried: a job that fails may have done its first half.
     this.#touched.add(subjectOf(action));
-    // The nodes of this group are drained by now, so placement takes none of them if the planned target refuses.
+    // The nodes of this group are drained by now, so placement takes none of them if the planned target
+    // refuses.
     return this.#once(name, action, op, isMove(action) ? runPlannedMove : runChild);
   }
 
@@ -167,8 +173,8 @@ class GroupWork {
     for (let attempt = 0; ; attempt += 1) {
       const again = await ctx.learn(`op-${name}-${attempt}`, () => whatIsLeft(ctx, action, op));
       if (again === null) return true;
-      // No gate is before what is put back, and a host that was down a moment ago is not up to date yet. What keeps it from
-      // that is told by the move that fails.
+      // No gate is before what is put back, and a host that was down a moment ago is not up to date yet. What
+      // keeps it from that is told by the move that fails.
       if (isMove(action)) await awaitSecondCopy(ctx, `${name}-${attempt}`, action.instance.uuid);
       const { job, problem } = await run(ctx, `${name}-${attempt}`, again, `maintenance ${ctx.job}`);
       if (problem === null) return true;
@@ -244,7 +250,9 @@ function isMove(
   return action.kind === 'migrate' || action.kind === 'failover';
 }
 
-/** There is nothing to do, and so nothing to undo: the node is drained already, the instance is not to run. */
+/**
+ * There is nothing to do, and so nothing to undo: the node is drained already, the instance is not to run.
+ */
 function isSo({ state }: RunContext, action: MaintenanceAction): boolean {
   if (action.kind === 'drain') return state.get('nodes', action.node.uuid)?.drained ?? true;
   return action.kind === 'stop' && state.get('instances', action.instance.uuid)?.admin_state !== 'up';

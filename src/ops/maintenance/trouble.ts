@@ -25,7 +25,10 @@ export function troubleOf(state: StateView, live: (uuid: string) => LiveNode | u
 /** A new leader has heard nobody yet, and a node that returns is not at once a member again. */
 const patience_ms = 60_000;
 
-/** Copies are brought up to date after each reboot, and large disks take their time. It begins anew while they advance. */
+/**
+ * Copies are brought up to date after each reboot, and large disks take their time. It begins anew while they
+ * advance.
+ */
 const copies_patience_ms = 2 * 60 * 60 * 1000;
 
 /** What the nodes have left to resync. */
@@ -37,8 +40,8 @@ function leftBytes({ state, ports }: RunContext): number {
 }
 
 /**
- * A running instance with a second copy that does not count, on a node that is there: it must not lose its own node now. null: there
- * is none.
+ * A running instance with a second copy that does not count, on a node that is there: it must not lose its
+ * own node now. null: there is none.
  * @param instance uuid of the only one that is asked for
  */
 export function copyBehind(state: StateView, instance?: string): string | null {

@@ -1,4 +1,7 @@
-/** What an administrator has allowed for one instance does not pass to the clones and restored copies that a member makes. Pure. */
+/**
+ * What an administrator has allowed for one instance does not pass to the clones and restored copies that a
+ * member makes. Pure.
+ */
 
 import type { StateView } from '../../config/api.ts';
 import type { Params } from '../../config/model.ts';
@@ -50,7 +53,8 @@ function copiedNic(nic: NicRequest, scope: Scope): NicRequest {
 
 /**
  * Leaves the settings unchanged unless this is a member's job.
- * @param is_recreation it takes the place of a removed instance, and so stays in its backup schedules and replication rules
+ * @param is_recreation it takes the place of a removed instance, and so stays in its backup schedules and
+ * replication rules
  * @throws OpError
  */
 export function memberCopy(

@@ -1,6 +1,6 @@
 /**
- * The opcodes and parameters that a role in a project allows. Everything else is refused. The same check runs when a job is
- * submitted, and again under its locks before each opcode. Pure.
+ * The opcodes and parameters that a role in a project allows. Everything else is refused. The same check runs
+ * when a job is submitted, and again under its locks before each opcode. Pure.
  */
 
 import { os_image_param } from '../../config/instances/os-parameters.ts';
@@ -56,7 +56,10 @@ const instance_settings: Rules = {
 
 const copy_settings: Rules = { disk_template: settings.diskTemplate, ...all(['default_storage']) };
 
-/** The scripts of an OS definition would mount the member's disk on the host. The stored image may be a path, or another's by now. */
+/**
+ * The scripts of an OS definition would mount the member's disk on the host. The stored image may be a path,
+ * or another's by now.
+ */
 const reinstallable: Rule = (ref, scope, what) => {
   const { uuid, os, osparams } = objects.needOwn(scope, ref);
   if (os !== '') throw reserved(`the OS definition ${os}, which reinstalls this instance`);

@@ -23,7 +23,10 @@ function isForeign(state: StateView, project: Project | undefined, word: string)
   );
 }
 
-/** The text as the job may record it. Words that the member typed stay, or their absence would show what exists. */
+/**
+ * The text as the job may record it. Words that the member typed stay, or their absence would show what
+ * exists.
+ */
 export function memberText(state: StateView, id: number, text: string): string {
   const job = state.get('jobs', jobKey(id));
   if (job?.project === undefined) return text;

@@ -1,4 +1,7 @@
-/** The rules for parameters that name an object. Where the opcode takes a UUID, they replace the name with it. Pure. */
+/**
+ * The rules for parameters that name an object. Where the opcode takes a UUID, they replace the name with it.
+ * Pure.
+ */
 
 import type { StateView } from '../../config/api.ts';
 import { parseRule } from '../../config/firewall/rule.ts';
@@ -38,7 +41,9 @@ export function needOwn(scope: Scope, ref: unknown = scope.op['instance_name']):
 
 export const ownInstance: Rule = (ref, scope) => needOwn(scope, ref ?? null).uuid;
 
-/** Any other name stands for a removed instance. The job then finds only the backups that record the project. */
+/**
+ * Any other name stands for a removed instance. The job then finds only the backups that record the project.
+ */
 export const backedUpInstance: Rule = (ref, scope) => {
   const own = findOwn(scope, ref);
   if (own !== undefined) return own.uuid;
@@ -46,7 +51,10 @@ export const backedUpInstance: Rule = (ref, scope) => {
   throw unavailable('instance', ref);
 };
 
-/** Members resolve short names within their projects, so only an instance of no project can lose one by ambiguity. */
+/**
+ * Members resolve short names within their projects, so only an instance of no project can lose one by
+ * ambiguity.
+ */
 function makesAmbiguous(state: StateView, name: string): boolean {
   return [...name.matchAll(/\./g)].some(({ index }) => {
     const short = name.slice(0, index);
@@ -61,7 +69,10 @@ const hostName = (name: string): string =>
     .replaceAll('_', '-')
     .replace(/^-+|-+$/g, '');
 
-/** The name server of a network also answers for the first label of each name, so neighbors must not share one. */
+/**
+ * The name server of a network also answers for the first label of each name, so neighbors must not share
+ * one.
+ */
 function dnsNamesakes({ state, project }: Scope, name: string): readonly Instance[] {
   return project.networks
     .filter((uuid) => state.get('networks', uuid)?.dhcp)

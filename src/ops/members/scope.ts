@@ -58,7 +58,10 @@ export const malformed = (what: string, expected: string): OpError =>
 export const projectByUuid = (state: StateView, uuid: string | undefined): Project | undefined =>
   uuid === undefined ? undefined : state.list('projects').find((project) => project.uuid === uuid);
 
-/** The project that confines a member's job; undefined for any other job. @throws OpError if it was removed */
+/**
+ * The project that confines a member's job; undefined for any other job.
+ * @throws OpError if it was removed
+ */
 export function projectOfJob({
   state,
   job,

@@ -1,4 +1,6 @@
-/** The settings of an instance that members may choose. None of them reaches a host or another guest. Pure. */
+/**
+ * The settings of an instance that members may choose. None of them reaches a host or another guest. Pure.
+ */
 
 import type { StateView } from '../../config/api.ts';
 import { isTemplateName, templateOf, usesProviders } from '../../config/disk-templates.ts';
@@ -37,7 +39,10 @@ export function isPolicyTag(state: StateView, tag: string): boolean {
   return /^(skein|ganeti|htools):/i.test(tag) || prefixes.some((prefix) => tag.startsWith(prefix));
 }
 
-/** Whether placement, repair, ballooning, replication or one of the cluster's own backup schedules acts on this tag of an instance. */
+/**
+ * Whether placement, repair, ballooning, replication or one of the cluster's own backup schedules acts on
+ * this tag of an instance.
+ */
 export function isControlTag(state: StateView, tag: string): boolean {
   const schedules = state.list('backup_schedules').filter(({ project }) => project === undefined);
   return (

@@ -1,4 +1,6 @@
-/** Keeps members from removing, changing or locking an instance that a promotion or a switch relies on. Pure. */
+/**
+ * Keeps members from removing, changing or locking an instance that a promotion or a switch relies on. Pure.
+ */
 
 import type { StateView } from '../../config/api.ts';
 import type { Instance, OpInput } from '../../config/model.ts';

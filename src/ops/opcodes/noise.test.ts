@@ -1,6 +1,6 @@
 /**
- * Opcodes with anything for parameters, as a body of the remote API or a client of the local one may have it: each is read or
- * refused in words, from the same seed every time.
+ * Opcodes with anything for parameters, as a body of the remote API or a client of the local one may have it:
+ * each is read or refused in words, from the same seed every time.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -151,7 +151,8 @@ test('whatever an opcode is given, it is read or refused in words, and nothing e
           assert.ok(error instanceof OpError, `${shown}: ${(error as Error).stack}`);
           assert.ok(error.message.length < 6_000, `${shown}: ${error.message.length} characters`);
           counts.refused += 1;
-          // What it complains about is tried with another value, so that the next complaint is about something else.
+          // What it complains about is tried with another value, so that the next complaint is about
+          // something else.
           const [, invalid, missing] =
             /(?:^invalid|parameter) (\w+)|^(\w+) is required/.exec(error.message) ?? [];
           const name = invalid ?? missing ?? pick([...names]);

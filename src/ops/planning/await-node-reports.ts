@@ -1,4 +1,6 @@
-/** A leader that has just begun, or has just let a node in, knows nothing yet of what the nodes have and can. */
+/**
+ * A leader that has just begun, or has just let a node in, knows nothing yet of what the nodes have and can.
+ */
 import type { Node } from '../../config/model.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { OpError } from '../types.ts';
@@ -6,7 +8,10 @@ import { OpError } from '../types.ts';
 /** Several times what lies between two renewals of a lease. */
 const patience_ms = 5_000;
 
-/** Waits until every node of `nodes` (uuids, asked each time) has been heard by this leader, or should have been by now. */
+/**
+ * Waits until every node of `nodes` (uuids, asked each time) has been heard by this leader, or should have
+ * been by now.
+ */
 export async function awaitNodeReports(
   ctx: Pick<RunContext, 'until' | 'ports'>,
   nodes: () => readonly string[],

@@ -1,12 +1,13 @@
 /**
- * A cluster that balances itself: the leader looks now and then, and has one move made at a time, each by a job that
- * looks again (opcodes/balance-run.ts). Off unless the cluster's parameter `balancing` is set.
+ * A cluster that balances itself: the leader looks now and then, and has one move made at a time, each by a
+ * job that looks again (opcodes/balance-run.ts). Off unless the cluster's parameter `balancing` is set.
  *
- * - Never more than so many moves an hour, whoever leads: time (the leader's wall clock) is cut into slots, the job's
- *   request id names its slot, and the state takes a request id once.
- * - It begins when all moves together would gain `start_gain`, and goes on as long as one gains `min_gain`: what is
- *   nearly balanced is left alone.
- * - It waits while anything is not well, while somebody else moves instances, and longer after each of its jobs that failed.
+ * - Never more than so many moves an hour, whoever leads: time (the leader's wall clock) is cut into slots,
+ *   the job's request id names its slot, and the state takes a request id once.
+ * - It begins when all moves together would gain `start_gain`, and goes on as long as one gains `min_gain`:
+ *   what is nearly balanced is left alone.
+ * - It waits while anything is not well, while somebody else moves instances, and longer after each of its
+ *   jobs that failed.
  */
 
 import type { StateView } from '../../config/api.ts';

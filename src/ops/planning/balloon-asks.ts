@@ -1,9 +1,14 @@
-/** Placement knows one size for each instance, but a new instance needs less memory in groups that balloon. */
+/**
+ * Placement knows one size for each instance, but a new instance needs less memory in groups that balloon.
+ */
 import type { StateView } from '../../config/api.ts';
 import type { AllocateAsk, PlacementAnswer } from '../../placement/placement-ask.ts';
 import { leastMemory, type SizedInstance } from './ballooning.ts';
 
-/** If only some nodes balloon, the search is made with `maxmem` on all nodes first, and then with `minmem` on those. */
+/**
+ * If only some nodes balloon, the search is made with `maxmem` on all nodes first, and then with `minmem` on
+ * those.
+ */
 export function asksByBallooning(
   state: StateView,
   ask: AllocateAsk,

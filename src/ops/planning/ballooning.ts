@@ -1,4 +1,7 @@
-/** What automatic ballooning may do on a node and to an instance. Placement, jobs and the nodes all decide it here. */
+/**
+ * What automatic ballooning may do on a node and to an instance. Placement, jobs and the nodes all decide it
+ * here.
+ */
 
 import type { StateView } from '../../config/api.ts';
 import { hypervisorHas } from '../../config/hypervisors/index.ts';
@@ -58,8 +61,8 @@ export function balloonPriority(tags: readonly string[]): number {
 }
 
 /**
- * The memory that placement and N+1 count for an instance on a node. A running guest counts with `maxmem` until its
- * balloon is proven to work.
+ * The memory that placement and N+1 count for an instance on a node. A running guest counts with `maxmem`
+ * until its balloon is proven to work.
  * @param guest undefined if it is not running
  */
 export function countedMemory(

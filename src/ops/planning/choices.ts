@@ -1,7 +1,8 @@
 /**
- * Nodes that were chosen and are not owned yet. Between the choice of a node and the owner's entry in the state lie a
- * few moments, in which another job must not take the same room; and an instance that is being made takes its memory
- * only when it is started, an hour later perhaps. The recorded plans of running jobs say both, to a new leader as well.
+ * Nodes that were chosen and are not owned yet. Between the choice of a node and the owner's entry in the
+ * state lie a few moments, in which another job must not take the same room; and an instance that is being
+ * made takes its memory only when it is started, an hour later perhaps. The recorded plans of running jobs
+ * say both, to a new leader as well.
  */
 import type { StateView } from '../../config/api.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
@@ -11,7 +12,10 @@ import type { Choice, ChosenInstance } from '../placement-types.ts';
 /** The step in which opcodes record what they chose. */
 export const plan_step = 'plan';
 
-/** The steps in which they record another choice, after `nth` nodes were passed over. Of several the last counts. */
+/**
+ * The steps in which they record another choice, after `nth` nodes were passed over. Of several the last
+ * counts.
+ */
 export const replanStep = (nth: number): string => `plan-target-${nth}`;
 
 export const isPlan = ({ name, verb }: Step): boolean =>
@@ -32,7 +36,10 @@ export function recordedChoices(state: StateView): readonly Choice[] {
   return choices;
 }
 
-/** What an opcode's plan says, as far as this file reads it: it comes from the log, perhaps from an older version. */
+/**
+ * What an opcode's plan says, as far as this file reads it: it comes from the log, perhaps from an older
+ * version.
+ */
 interface RecordedPlan {
   readonly instance?: ChosenInstance & { readonly primary_node: string };
   readonly disks?: readonly Pick<Disk, 'size' | 'mirror'>[];

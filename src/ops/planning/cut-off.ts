@@ -14,7 +14,10 @@ type Reports = (node_uuid: string) => LiveNode | undefined;
 export interface CutOff {
   /** A clause, such as `bridge "br1" is down`. */
   readonly reason: string;
-  /** The node has lost the primary network. Without a second network, its guests would fail over by the timeout. */
+  /**
+   * The node has lost the primary network. Without a second network, its guests would fail over by the
+   * timeout.
+   */
   readonly is_urgent: boolean;
   /** The guest is of no use where it is, so a restart is no further outage. */
   readonly justifies_restart: boolean;
@@ -92,8 +95,8 @@ function lostLinks(
 }
 
 /**
- * Returns a function that lists the nodes on which an instance would be no better off than on its own: pairs of a UUID
- * and the reason, which follows the node's name.
+ * Returns a function that lists the nodes on which an instance would be no better off than on its own: pairs
+ * of a UUID and the reason, which follows the node's name.
  */
 export function noRefugeFinder(
   state: StateView,

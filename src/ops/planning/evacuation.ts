@@ -1,6 +1,6 @@
 /**
- * What an evacuation of a node would do, for the job and for whoever asks before: which instances leave, to where, and
- * what keeps it from beginning. Placement alone chooses the nodes.
+ * What an evacuation of a node would do, for the job and for whoever asks before: which instances leave, to
+ * where, and what keeps it from beginning. Placement alone chooses the nodes.
  */
 
 import type { StateView } from '../../config/api.ts';

@@ -1,4 +1,7 @@
-/** The parameter `skein_moves`: the moves of a plan that a user has seen, which a job makes instead of choosing its own. */
+/**
+ * The parameter `skein_moves`: the moves of a plan that a user has seen, which a job makes instead of
+ * choosing its own.
+ */
 import { listOf, name, nullable, type Param } from '../params.ts';
 
 export type GivenMove = readonly [instance: string, from: string, to: string];

@@ -1,4 +1,6 @@
-/** Hosts that are about to be shut down: whoever else moves instances there, or from there, gives way. Pure. */
+/**
+ * Hosts that are about to be shut down: whoever else moves instances there, or from there, gives way. Pure.
+ */
 import type { StateView } from '../../config/api.ts';
 import type { Job, Node } from '../../config/model.ts';
 

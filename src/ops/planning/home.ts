@@ -1,6 +1,6 @@
 /**
- * Instances that are away from where they belong, because their node was drained: what is recorded of them, and the job
- * that drains a node or ends that. Shared by whatever empties a node and fills it again.
+ * Instances that are away from where they belong, because their node was drained: what is recorded of them,
+ * and the job that drains a node or ends that. Shared by whatever empties a node and fills it again.
  */
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
@@ -9,7 +9,9 @@ import { runChild } from '../engine/child-jobs.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { OpError } from '../types.ts';
 
-/** None for an instance that is gone, or that is away from another drained node already: it goes back there. */
+/**
+ * None for an instance that is gone, or that is away from another drained node already: it goes back there.
+ */
 export function rememberHome(state: StateView, uuid: string, home: string, time: number): readonly Command[] {
   const instance = state.get('instances', uuid);
   if (instance === undefined || instance.home === home) return [];

@@ -1,6 +1,6 @@
 /**
- * The job that takes an instance to another node, for whatever moves many: what runs is migrated where that is possible,
- * what is down fails over.
+ * The job that takes an instance to another node, for whatever moves many: what runs is migrated where that
+ * is possible, what is down fails over.
  */
 import { isLocal } from '../../config/disk-templates.ts';
 import type { Cluster, Instance, OpInput } from '../../config/model.ts';
@@ -47,8 +47,8 @@ export function anyMoveOp(how: HowItMoves, instance: Instance, to: Named, may_re
 }
 
 /**
- * Runs a move whose target Skein has planned. If that node turns out to lack something, placement chooses among the others.
- * Parameters as {@link runChild}.
+ * Runs a move whose target Skein has planned. If that node turns out to lack something, placement chooses
+ * among the others. Parameters as {@link runChild}.
  */
 export async function runPlannedMove(
   ctx: RunContext,

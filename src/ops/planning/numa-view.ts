@@ -14,7 +14,10 @@ export function memoryPath(
   return path ? { mem_path: String(path) } : {};
 }
 
-/** The memory of bound guests is added to what is free, because placement subtracts it again while they stay there. */
+/**
+ * The memory of bound guests is added to what is free, because placement subtracts it again while they stay
+ * there.
+ */
 export function numaRows({ numa = [], guests }: Pick<LiveNode, 'numa' | 'guests'>): readonly PlacementNuma[] {
   return numa.map(({ id, cpus, total_mib, free_mib, free_huge_mib }) => {
     const here = guests.filter(({ assignment }) => assignment?.numa_nodes.includes(id));

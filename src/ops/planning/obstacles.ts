@@ -1,4 +1,7 @@
-/** Turns what the probes of nodes have found into obstacles for single guests, which placement takes into account. Pure. */
+/**
+ * Turns what the probes of nodes have found into obstacles for single guests, which placement takes into
+ * account. Pure.
+ */
 import type { StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
 import type { Obstacle, Obstacles } from '../../placement/model/cluster.ts';

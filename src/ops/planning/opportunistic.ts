@@ -1,4 +1,7 @@
-/** Parameter `opportunistic_locking`: a job that chooses nodes waits for none, and chooses among those that it got. */
+/**
+ * Parameter `opportunistic_locking`: a job that chooses nodes waits for none, and chooses among those that it
+ * got.
+ */
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { LockWish } from '../engine/locks.ts';
@@ -13,7 +16,10 @@ export function candidateLocks(state: StateView, opportunistic: boolean): readon
     .map((node) => ({ ...nodeLock(node.uuid, false), ...(opportunistic && { if_free: true as const }) }));
 }
 
-/** uuids of the nodes that a running job has gone without. Its locks are in the log, so every leader finds the same. */
+/**
+ * uuids of the nodes that a running job has gone without. Its locks are in the log, so every leader finds the
+ * same.
+ */
 export function nodesNotHeld(state: StateView, job: number): readonly string[] {
   const held = new Set(state.get('jobs', jobKey(job))?.locks.map(({ name }) => name));
   return state

@@ -1,6 +1,6 @@
 /**
- * The opcodes' one door to placement: a node for a new instance, a target for a failover, and whether an instance may be
- * where somebody wants it.
+ * The opcodes' one door to placement: a node for a new instance, a target for a failover, and whether an
+ * instance may be where somebody wants it.
  */
 
 import { clusterParameter } from '../../config/cluster/cluster-parameters.ts';
@@ -66,7 +66,8 @@ export const admissionOf = (cluster: Cluster) => ({
  * Throws `insufficient_resources` saying of every node why it will not do.
  * @param group uuid of the only one that will do
  * @param subject what has to keep to the policy of its group; null: nothing has
- * @param locked uuids of nodes that other jobs have: where it would do only with them, `temp_insufficient_resources` is thrown
+ * @param locked uuids of nodes that other jobs have: where it would do only with them,
+ * `temp_insufficient_resources` is thrown
  */
 export async function pickNode(
   ctx: RunContext,
@@ -167,7 +168,9 @@ export async function admitGrowth(ctx: RunContext, grown: Instance): Promise<str
   return warningOf(ctx, answer);
 }
 
-/** Why the node of a running instance cannot hold it with these vCPUs and memory right now; null if it can. */
+/**
+ * Why the node of a running instance cannot hold it with these vCPUs and memory right now; null if it can.
+ */
 export async function refusalOfResize(ctx: RunContext, resized: Instance): Promise<string | null> {
   const choice = { kind: 'grow', job: ctx.job, op: ctx.op, instance: resized } as const;
   const { refused } = await admitWhereItIs(ctx, resized, { admission: 'off' }, choice);
@@ -175,9 +178,11 @@ export async function refusalOfResize(ctx: RunContext, resized: Instance): Promi
 }
 
 /**
- * An instance that is down is to run where it is. Throws when its node lacks the memory, beside all that is to run there
- * and all that is on its way there: a job that chose the node before may still wait for another host.
- * @param is_new_load whether `--admission refuse` applies; it does not to a guest that the cluster brings back
+ * An instance that is down is to run where it is. Throws when its node lacks the memory, beside all that is
+ * to run there and all that is on its way there: a job that chose the node before may still wait for another
+ * host.
+ * @param is_new_load whether `--admission refuse` applies; it does not to a guest that the cluster brings
+ * back
  */
 export async function admitStart(ctx: RunContext, instance: Instance, is_new_load = false): Promise<void> {
   const { uuid } = instance;
@@ -203,7 +208,10 @@ export async function admitStart(ctx: RunContext, instance: Instance, is_new_loa
   );
 }
 
-/** A forthcoming instance is to be made and started: N+1 has not counted it so far. Answers and throws as {@link admitGrowth}, and throws for want of memory. */
+/**
+ * A forthcoming instance is to be made and started: N+1 has not counted it so far. Answers and throws as
+ * {@link admitGrowth}, and throws for want of memory.
+ */
 export async function admitReserved(
   ctx: RunContext,
   { forthcoming: _so_far, ...instance }: Instance,
@@ -213,7 +221,10 @@ export async function admitReserved(
   return picked(ctx, await admitWhereItIs(ctx, instance, admissionOf(clusterOf(state)), choice)).warning;
 }
 
-/** A forthcoming instance as it is to be, on these nodes. @throws OpError unless they have that much unreserved room */
+/**
+ * A forthcoming instance as it is to be, on these nodes.
+ * @throws OpError unless they have that much unreserved room
+ */
 export async function admitReservation(
   ctx: RunContext,
   instance: Instance,
@@ -229,7 +240,10 @@ export async function admitReservation(
   picked(ctx, await ctx.ports.placement.choose({ ...ask, ...(second && { second }) }, () => null));
 }
 
-/** To a new leader that has no reports yet, every group would seem to lack redundancy, and so would refuse nothing. */
+/**
+ * To a new leader that has no reports yet, every group would seem to lack redundancy, and so would refuse
+ * nothing.
+ */
 export function awaitCapacity(ctx: RunContext): Promise<void> {
   return awaitNodeReports(ctx, () =>
     ctx.state.list('nodes').flatMap((node) => (whyUnusable(node).length === 0 ? node.uuid : [])),
@@ -272,7 +286,10 @@ function againstPolicy(
   });
 }
 
-/** An existing instance that is to run in its group, with the memory that the group's ballooning policy counts for it. */
+/**
+ * An existing instance that is to run in its group, with the memory that the group's ballooning policy counts
+ * for it.
+ */
 export function runningRow(
   { state, ports }: RunContext,
   instance: Instance,
@@ -338,7 +355,10 @@ export function needUsableNode(node: Node): Node {
   throw new OpError('OpPrereqError', `node ${node.name} ${against.join(' and ')}`, 'wrong_state');
 }
 
-/** Where an instance goes whose disks are its node's own, and are copied: to any node of its group that has room for all of it. */
+/**
+ * Where an instance goes whose disks are its node's own, and are copied: to any node of its group that has
+ * room for all of it.
+ */
 export async function pickTargetWithDisks(
   ctx: RunContext,
   instance: Instance,
@@ -432,7 +452,10 @@ export async function pickCopy(
   return admitOnReplica(ctx, instance, needUsableNode(needNode(state, uuid)), passed);
 }
 
-/** Whether the node of its other replica has room for the instance. It does not ask whether that node is drained. */
+/**
+ * Whether the node of its other replica has room for the instance. It does not ask whether that node is
+ * drained.
+ */
 export async function admitOnReplica(
   ctx: RunContext,
   instance: Instance,
@@ -465,7 +488,8 @@ export async function secondWarning(ctx: RunContext, instance: Instance, second:
 }
 
 /**
- * A node for the second copy of mirrored disks, in the group of the first: one that has room for the instance, too.
+ * A node for the second copy of mirrored disks, in the group of the first: one that has room for the
+ * instance, too.
  * @param taken the uuids of the nodes that have replicas, the primary node first
  */
 export async function pickSecond(

@@ -1,9 +1,10 @@
 /**
- * The one queue at which a leader's jobs are given nodes. One request at a time, each on a view that has every choice
- * made before it: those that the state records, and those of this leader that are still on their way there.
+ * The one queue at which a leader's jobs are given nodes. One request at a time, each on a view that has
+ * every choice made before it: those that the state records, and those of this leader that are still on their
+ * way there.
  *
- * Where the search itself runs is the {@link PlacementEngine}'s affair: at once in tests and simulations, on a worker
- * thread in an agent. Whether one node has the memory is no search, and is answered here.
+ * Where the search itself runs is the {@link PlacementEngine}'s affair: at once in tests and simulations, on
+ * a worker thread in an agent. Whether one node has the memory is no search, and is answered here.
  */
 import type { StateView } from '../../config/api.ts';
 import { usesNodeSpace } from '../../config/disk-templates.ts';
@@ -123,8 +124,8 @@ function templateOfAsk(state: StateView, ask: PlacementAsk): string {
 }
 
 /**
- * uuids of the only nodes that the answer depends on; null: any may count. Without N+1 and a second copy, all that is
- * asked for an instance that exists is the memory of one node; on its owner it is seen to exist.
+ * uuids of the only nodes that the answer depends on; null: any may count. Without N+1 and a second copy, all
+ * that is asked for an instance that exists is the memory of one node; on its owner it is seen to exist.
  */
 function decidingNodes(state: StateView, ask: PlacementAsk): ReadonlySet<string> | null {
   if (ask.type !== 'admit' || ask.admission !== 'off' || ask.second !== undefined) return null;

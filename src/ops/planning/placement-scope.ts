@@ -1,7 +1,7 @@
 /**
- * Whose instances a question to placement depends on: those of the groups that it names. Every group is judged by itself, and
- * only three things reach across its border: a mirror with a copy on each side, a move, and rules between instances, which go by
- * labels. Where one of them may, the whole cluster counts.
+ * Whose instances a question to placement depends on: those of the groups that it names. Every group is
+ * judged by itself, and only three things reach across its border: a mirror with a copy on each side, a move,
+ * and rules between instances, which go by labels. Where one of them may, the whole cluster counts.
  */
 import type { StateView } from '../../config/api.ts';
 import { type Kept, keep } from '../../config/memoize.ts';

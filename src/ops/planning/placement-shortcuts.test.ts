@@ -41,7 +41,10 @@ const rules = [
   'skein:within:should:rack:r1',
 ];
 
-/** Tight, with all kinds of disks, with rules, and with instances on their way; seldom from one group to another. */
+/**
+ * Tight, with all kinds of disks, with rules, and with instances on their way; seldom from one group to
+ * another.
+ */
 function drawn(seed: number, members = one_group) {
   const names = members.flat();
   const groups = members.map((_, at) => aGroup({ uuid: `g${at}`, name: `group${at}` }));

@@ -1,13 +1,15 @@
 /**
- * The cluster as placement sees it: the replicated configuration, what the nodes said of themselves in their last lease
- * renewals, and what was chosen and is not owned yet ({@link Choice}). Pure: the same inputs give the same view.
+ * The cluster as placement sees it: the replicated configuration, what the nodes said of themselves in their
+ * last lease renewals, and what was chosen and is not owned yet ({@link Choice}). Pure: the same inputs give
+ * the same view.
  *
- * Memory is reckoned as Ganeti does: what a node reports as free counts its running guests; of instances that are to run
- * there and do not yet, what they will take is taken off. Without that a burst of placements would all see the same free
- * memory and choose the same node.
+ * Memory is reckoned as Ganeti does: what a node reports as free counts its running guests; of instances that
+ * are to run there and do not yet, what they will take is taken off. Without that a burst of placements would
+ * all see the same free memory and choose the same node.
  *
- * A viewer keeps what it made, the instances node by node: as long as what that is made of has not changed it is not read
- * again, and the next view has the same object, so that whoever holds a copy need only be sent the others.
+ * A viewer keeps what it made, the instances node by node: as long as what that is made of has not changed it
+ * is not read again, and the next view has the same object, so that whoever holds a copy need only be sent
+ * the others.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -190,7 +192,9 @@ interface Chosen {
   readonly instance: Instance;
 }
 
-/** By uuid: all choices of the instances that a node owns, or that go there by one of them; in their order. */
+/**
+ * By uuid: all choices of the instances that a node owns, or that go there by one of them; in their order.
+ */
 function choicesByNode(state: StateView, choices: readonly Choice[]): ReadonlyMap<string, readonly Chosen[]> {
   const all = choices.flatMap((choice) => {
     if (choice.kind === 'new') return [];
@@ -206,7 +210,10 @@ function choicesByNode(state: StateView, choices: readonly Choice[]): ReadonlyMa
   return by_node;
 }
 
-/** Those that a node owns and that stay, and those on their way there. Of several choices of a kind the last counts. */
+/**
+ * Those that a node owns and that stay, and those on their way there. Of several choices of a kind the last
+ * counts.
+ */
 function loadOf(
   state: StateView,
   frame: Frame,
@@ -273,7 +280,10 @@ interface Where extends Pick<NewChoice, 'instance' | 'disks' | 'node' | 'starts'
 
 type Guest = LiveNode['guests'][number];
 
-/** What an instance needs beyond what its guest has. It is negative if ballooning can take memory from the guest. */
+/**
+ * What an instance needs beyond what its guest has. It is negative if ballooning can take memory from the
+ * guest.
+ */
 function promisedTo(guest: Guest | undefined, counted_mib: number): number {
   const more_mib = counted_mib - (guest?.memory_mib ?? 0);
   return guest?.balloon ? more_mib : Math.max(0, more_mib);

@@ -1,10 +1,10 @@
 /**
- * Does an instance keep to the instance policy of the group that it is in, or is to come into? Pure: says which limits
- * are broken, and what an opcode makes of that. The two ratios of a policy are no matter of one
+ * Does an instance keep to the instance policy of the group that it is in, or is to come into? Pure: says
+ * which limits are broken, and what an opcode makes of that. The two ratios of a policy are no matter of one
  * instance: placement looks at them, node by node.
  *
- * As in Ganeti: of several min-max pairs, none of which fits, the one of which least is broken is told; a diskless
- * instance has no number of disks; the memory that counts is maxmem.
+ * As in Ganeti: of several min-max pairs, none of which fits, the one of which least is broken is told; a
+ * diskless instance has no number of disks; the memory that counts is maxmem.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -45,7 +45,10 @@ export function policySubjectOf(state: StateView, cluster: Cluster, instance: In
   });
 }
 
-/** E.g. `memory-size 8192 MiB is above the maximum of 4096 MiB for group default`; empty: it keeps to the policy. */
+/**
+ * E.g. `memory-size 8192 MiB is above the maximum of 4096 MiB for group default`; empty: it keeps to the
+ * policy.
+ */
 export function policyViolations(subject: PolicySubject, policy: IPolicy, whose: string): readonly string[] {
   const { disk_template } = subject;
   const allowed = policy['disk-templates'];

@@ -14,7 +14,10 @@ export function spaceFor(report: LiveNode, template: string): DiskSpace | undefi
   return ('thin-pool' in params && report.volume_group?.thin_pool) || report.volume_group;
 }
 
-/** What disks take of the space that nodes report. A node checks a disk's own volume group or thin pool when it is asked. */
+/**
+ * What disks take of the space that nodes report. A node checks a disk's own volume group or thin pool when
+ * it is asked.
+ */
 export function reportedSizeOf(
   cluster: Pick<Cluster, 'volume_group_name'>,
   disks: readonly SizedDisk[],
@@ -33,7 +36,10 @@ export function storageOf({ storage }: Params = {}): { readonly storage?: string
   return storage === undefined ? {} : { storage: String(storage) };
 }
 
-/** Like {@link reportsFor}, for an instance that exists or is to be created, and whose template may have its disks in either of two pools. */
+/**
+ * Like {@link reportsFor}, for an instance that exists or is to be created, and whose template may have its
+ * disks in either of two pools.
+ */
 export function reportsForInstance(
   state: Pick<StateView, 'get'>,
   live: (node_uuid: string) => LiveNode | undefined,
@@ -55,12 +61,17 @@ export function reportsForInstance(
   };
 }
 
-/** The template whose pool counts where no instance is concerned; '' if no enabled one takes space on nodes. */
+/**
+ * The template whose pool counts where no instance is concerned; '' if no enabled one takes space on nodes.
+ */
 export function mainLocalTemplate(cluster: Pick<Cluster, 'enabled_disk_templates'> | undefined): string {
   return cluster?.enabled_disk_templates.find(usesNodeSpace) ?? '';
 }
 
-/** Reports whose disk space is that of the template's pool, as far as it is known. The node checks again when it allocates. */
+/**
+ * Reports whose disk space is that of the template's pool, as far as it is known. The node checks again when
+ * it allocates.
+ */
 export function reportsFor(
   live: (node_uuid: string) => LiveNode | undefined,
   template: string,

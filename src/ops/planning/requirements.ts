@@ -1,6 +1,6 @@
 /**
- * What a guest needs of a host, in parts that many guests share. Hosts check each part in the background and report the
- * keys of those that they lack, from which any node can tell which guests are affected. Pure.
+ * What a guest needs of a host, in parts that many guests share. Hosts check each part in the background and
+ * report the keys of those that they lack, from which any node can tell which guests are affected. Pure.
  */
 
 import type { StateView } from '../../config/api.ts';

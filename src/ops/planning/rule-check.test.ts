@@ -1,4 +1,7 @@
-/** Placement rules in tags: what cannot be read or kept is refused when it is set, and holds up nobody when it is there. */
+/**
+ * Placement rules in tags: what cannot be read or kept is refused when it is set, and holds up nobody when it
+ * is there.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../config/model.ts';

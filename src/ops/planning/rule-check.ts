@@ -1,4 +1,7 @@
-/** Whether placement rules in tags can still be read and kept together after a change of tags (docs/reference/placement.md). */
+/**
+ * Whether placement rules in tags can still be read and kept together after a change of tags
+ * (docs/reference/placement.md).
+ */
 
 import type { StateView } from '../../config/api.ts';
 import type { TagKind } from '../../config/commands.ts';

@@ -11,7 +11,10 @@ export interface Replicas {
   readonly disks: readonly SizedDisk[];
 }
 
-/** The nodes that cannot hold the other replica, each with the reason. Nodes report only on the cluster's volume group. */
+/**
+ * The nodes that cannot hold the other replica, each with the reason. Nodes report only on the cluster's
+ * volume group.
+ */
 export function unlikeSectors(
   { state, ports }: RunContext,
   { primary, template, disks }: Replicas,

@@ -1,4 +1,7 @@
-/** Keeps new instances off nodes that cannot reach the shared pool of their disks, or that report it as too full. */
+/**
+ * Keeps new instances off nodes that cannot reach the shared pool of their disks, or that report it as too
+ * full.
+ */
 
 import type { StateView } from '../../config/api.ts';
 import { poolOf } from '../../config/disk-templates.ts';
@@ -6,7 +9,9 @@ import type { Disk } from '../../config/model.ts';
 import type { PlacementAsk } from '../../placement/placement-ask.ts';
 import { type LiveNode, OpError } from '../types.ts';
 
-/** A node that has not measured the pool yet is not excluded. It checks the space when it creates the disks. */
+/**
+ * A node that has not measured the pool yet is not excluded. It checks the space when it creates the disks.
+ */
 export function withoutFullPools(
   state: Pick<StateView, 'list'>,
   live: (node_uuid: string) => Pick<LiveNode, 'shared_pools'> | undefined,
@@ -26,7 +31,10 @@ export function withoutFullPools(
   return { ...ask, exclude: [...ask.exclude, ...excluded] };
 }
 
-/** Refuses to grow a disk by more than its pool has free. Nothing is known about a pool other than the node's own. */
+/**
+ * Refuses to grow a disk by more than its pool has free. Nothing is known about a pool other than the node's
+ * own.
+ */
 export function checkSharedPool(
   report: Pick<LiveNode, 'shared_pools'> | undefined,
   template: string,

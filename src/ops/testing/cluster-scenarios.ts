@@ -1,4 +1,6 @@
-/** Jobs on the whole cluster, on tags and for debugging, for the test that interrupts each opcode everywhere. */
+/**
+ * Jobs on the whole cluster, on tags and for debugging, for the test that interrupts each opcode everywhere.
+ */
 import assert from 'node:assert/strict';
 import { node_uuid } from './fake-world.ts';
 import { type Scenario, web, withWeb } from './scenario.ts';

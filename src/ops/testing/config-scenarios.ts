@@ -1,4 +1,6 @@
-/** Jobs on the cluster itself, node groups and networks, for the test that interrupts each opcode everywhere. */
+/**
+ * Jobs on the cluster itself, node groups and networks, for the test that interrupts each opcode everywhere.
+ */
 import assert from 'node:assert/strict';
 import type { FakeWorld } from './fake-world.ts';
 import type { Scenario } from './scenario.ts';

@@ -1,7 +1,7 @@
 /**
- * A cluster without machines, for tests of the engine and the opcodes: proposals apply to a real state at rising
- * indices, verbs act on pretended nodes that remember their guests and disks. Acts are idempotent and recorded, and
- * faults can be put at every proposal and every call. Time passes when the test says so.
+ * A cluster without machines, for tests of the engine and the opcodes: proposals apply to a real state at
+ * rising indices, verbs act on pretended nodes that remember their guests and disks. Acts are idempotent and
+ * recorded, and faults can be put at every proposal and every call. Time passes when the test says so.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -32,7 +32,10 @@ import { guest_verbs } from './verbs/guest-verbs.ts';
 import { host_verbs } from './verbs/host-verbs.ts';
 import { replica_verbs } from './verbs/replica-verbs.ts';
 
-/** What happens to one proposal: applied and answered; lost; applied but the answer lost; as if in another's term. */
+/**
+ * What happens to one proposal: applied and answered; lost; applied but the answer lost; as if in another's
+ * term.
+ */
 export type ProposalFate = 'apply' | 'lose' | 'apply-then-lose';
 
 export interface CallSeen {
@@ -335,8 +338,8 @@ function addInstance(world: FakeWorld, name: string, options: InstanceOptions): 
 }
 
 /**
- * What no finished job may leave behind: steps, locks, bars, guests or disks that the configuration does not know, and
- * what the configuration wants and nobody has. Answers the complaints.
+ * What no finished job may leave behind: steps, locks, bars, guests or disks that the configuration does not
+ * know, and what the configuration wants and nobody has. Answers the complaints.
  */
 export function leftovers(world: FakeWorld): readonly string[] {
   const { state } = world;

@@ -18,7 +18,10 @@ export const ended = (world: FakeWorld, id: number): boolean => {
   return !job || job.end_timestamp !== null;
 };
 
-/** Runs microtasks (and due immediates) until `done`, letting time pass when nothing moves; fails after `most_ms` of fake time. */
+/**
+ * Runs microtasks (and due immediates) until `done`, letting time pass when nothing moves; fails after
+ * `most_ms` of fake time.
+ */
 export async function settle(world: FakeWorld, done: () => boolean, most_ms = 300_000): Promise<void> {
   for (let passed_ms = 0; passed_ms <= most_ms; ) {
     for (let turn = 0; turn < 20; turn++) {

@@ -1,4 +1,6 @@
-/** Jobs that create, run, change and remove instances, for the test that interrupts each opcode everywhere. */
+/**
+ * Jobs that create, run, change and remove instances, for the test that interrupts each opcode everywhere.
+ */
 import assert from 'node:assert/strict';
 import { instanceAdd } from '../../config/testing/fixtures.ts';
 import type { RunContext } from '../engine/op-context.ts';

@@ -1,6 +1,6 @@
 /**
- * For tests of the maintenance job alone: each node is a group; what is up on it and not on local disks goes to the
- * first other node, live if its hypervisor can do that, the rest is stopped.
+ * For tests of the maintenance job alone: each node is a group; what is up on it and not on local disks goes
+ * to the first other node, live if its hypervisor can do that, the rest is stopped.
  */
 import type { StateView } from '../../config/api.ts';
 import type { BalancePlan } from '../../placement/balance/balance-plan.ts';

@@ -1,4 +1,6 @@
-/** Jobs on replication rules and on the roles of sites, for the test that interrupts each opcode everywhere. */
+/**
+ * Jobs on replication rules and on the roles of sites, for the test that interrupts each opcode everywhere.
+ */
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../config/model.ts';
 import { default_site_settings } from '../../config/sites/apply-site.ts';

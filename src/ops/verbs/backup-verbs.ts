@@ -12,7 +12,10 @@ export interface SeriesRef {
   readonly target: string;
   /** Of the instance that was backed up, which may be gone. */
   readonly name: string;
-  /** The identity of the instance whose backups may be read or deleted (config/backups/backup-owner.ts). Absent: those of any. */
+  /**
+   * The identity of the instance whose backups may be read or deleted (config/backups/backup-owner.ts).
+   * Absent: those of any.
+   */
   readonly owner?: string;
   /** In a member's job: the UUID of the project. No other backups are listed or found. */
   readonly project?: string;
@@ -27,7 +30,9 @@ export interface BackupRef extends SeriesRef {
 }
 
 export type CreatedBackup = Pick<BackupEntry, 'id' | 'time' | 'kind' | 'size_bytes' | 'full_reason'> & {
-  /** Why an incremental backup compared checksums, or null if it used bitmaps. Earlier releases do not say. */
+  /**
+   * Why an incremental backup compared checksums, or null if it used bitmaps. Earlier releases do not say.
+   */
   readonly compare_reason?: string | null;
 };
 
@@ -58,8 +63,8 @@ export interface StoredBackup {
 
 export const backup_verbs = {
   /**
-   * Fails unless this node can use a new target. `create` marks the target, `check` must find the marker, and `undo` removes
-   * the marker if it was written with this `token`.
+   * Fails unless this node can use a new target. `create` marks the target, `check` must find the marker, and
+   * `undo` removes the marker if it was written with this `token`.
    */
   'backup.probe': verb<
     { target: Omit<BackupTarget, 'ctime'>; mode: 'create' | 'check' | 'undo' | 'encrypt'; token: string },
@@ -68,7 +73,10 @@ export const backup_verbs = {
   >({ lease: false }),
   /** Makes this cluster the only owner of the target. It needs feature level 4. */
   'backup.take-over': verb<{ target: string }>({ lease: false }),
-  /** Saves the cluster's configuration, reads it back, and then deletes the expired ones. It needs feature level 4. */
+  /**
+   * Saves the cluster's configuration, reads it back, and then deletes the expired ones. It needs feature
+   * level 4.
+   */
   'backup.config': verb<
     { target: string; retention: { keep: Retention; timezone: string } | null },
     { id: string; pruned: number }
@@ -81,7 +89,10 @@ export const backup_verbs = {
     abortable: true,
     attempt_minutes: 60,
   }),
-  /** Reads every file that the backup needs. A failure is always recorded in the target, and a success with `record`. */
+  /**
+   * Reads every file that the backup needs. A failure is always recorded in the target, and a success with
+   * `record`.
+   */
   'backup.verify': verb<BackupRef & { record: boolean }, Recorded>({
     lease: false,
     abortable: true,
@@ -94,7 +105,10 @@ export const backup_verbs = {
     abortable: true,
     attempt_minutes: 60,
   }),
-  /** Fails unless the guest, a restored copy of the backup, writes to a disk in time. The result is recorded in the target. */
+  /**
+   * Fails unless the guest, a restored copy of the backup, writes to a disk in time. The result is recorded
+   * in the target.
+   */
   'backup.await-boot': verb<BackupRef & { instance: string; timeout_s: number }, Recorded>({
     lease: false,
     abortable: true,

@@ -14,26 +14,35 @@ export const disk_verbs = {
   'disk.create': verb<{ disk: string }>({ lease: true, attempt_minutes: 10 }),
   'disk.remove': verb<{ template: string; disk: DiskSpec }>({ lease: false, deletes: true }),
   /**
-   * Makes a disk that no instance has yet: empty, or (`from`) with all that is on another one, which is this node's and whose
-   * guest must not run.
+   * Makes a disk that no instance has yet: empty, or (`from`) with all that is on another one, which is this
+   * node's and whose guest must not run.
    */
   'disk.make': verb<{ instance: string; disk: PlacedDisk; from: PlacedDisk | null }>({
     lease: true,
     abortable: true,
   }),
-  /** Removes those of these disks that no instance has, as far as they are here; the others are left alone. Never null: a lost node is. */
+  /**
+   * Removes those of these disks that no instance has, as far as they are here; the others are left alone.
+   * Never null: a lost node is.
+   */
   'disk.discard': verb<{ disks: readonly PlacedDisk[] }, true>({ lease: false }),
   /** Why the instance's disks cannot be converted while its guest runs; null if they can. */
   'disk.may-mirror': verb<{ instance: string }, { problem: string | null }>({
     lease: false,
     read_only: true,
   }),
-  /** Copies a running guest's disks to these new ones. Afterwards the guest writes to both, until `disk.settle`. */
+  /**
+   * Copies a running guest's disks to these new ones. Afterwards the guest writes to both, until
+   * `disk.settle`.
+   */
   'disk.mirror': verb<{ instance: string; epoch: number; disks: readonly PlacedDisk[] }>({
     lease: true,
     abortable: true,
   }),
-  /** Leaves the guest on the new disks (`volumes`, by uuid) if the configuration has them, and otherwise on its old ones. */
+  /**
+   * Leaves the guest on the new disks (`volumes`, by uuid) if the configuration has them, and otherwise on
+   * its old ones.
+   */
   'disk.settle': verb<{ instance: string; volumes: readonly string[] }, true>({ lease: false }),
   /** Fails unless the volume could be adopted. */
   'disk.inspect': verb<{ template: string; volume: LogicalId }, { size_mib: number }>({
@@ -49,7 +58,10 @@ export const disk_verbs = {
     writes: true,
     attempt_minutes: 10,
   }),
-  /** Opens the disks of an instance of this node for another use, or closes them. On any other node it does nothing. */
+  /**
+   * Opens the disks of an instance of this node for another use, or closes them. On any other node it does
+   * nothing.
+   */
   'disk.reopen': verb<{ instance: string; use: 'exclusive' | 'migration' | 'none' }>({ lease: true }),
   /** What this host has of a disk. If a replica is `outdated`, the Raft log says so too. */
   'disk.info': verb<
@@ -59,7 +71,10 @@ export const disk_verbs = {
     lease: false,
     read_only: true,
   }),
-  /** Makes what is in this host's image of a disk the same as in that of the node `from`, whose guest does not run. */
+  /**
+   * Makes what is in this host's image of a disk the same as in that of the node `from`, whose guest does not
+   * run.
+   */
   'disk.copy': verb<{ disk: string; from: string; compress?: boolean }, { copied_bytes: number }>({
     lease: true,
     writes: true,
@@ -76,9 +91,14 @@ export const disk_verbs = {
       restless_bytes: number;
     }
   >({ lease: false, abortable: true }),
-  /** This host's copy becomes as large as the configuration says, and its guest, if that runs here, is told. */
+  /**
+   * This host's copy becomes as large as the configuration says, and its guest, if that runs here, is told.
+   */
   'disk.grow': verb<{ disk: string }>({ lease: true }),
-  /** The sizes that disks of one template would have once they are created or grown here, or why they do not fit. */
+  /**
+   * The sizes that disks of one template would have once they are created or grown here, or why they do not
+   * fit.
+   */
   'disk.fit': verb<{ disks: readonly PlacedDisk[] }, { sizes_mib: readonly number[] } | { problem: string }>({
     lease: false,
     read_only: true,

@@ -1,10 +1,14 @@
-/** The verbs on exports, and on transfers between clusters. They are implemented in src/node/local/exports. */
+/**
+ * The verbs on exports, and on transfers between clusters. They are implemented in src/node/local/exports.
+ */
 
 import type { DiskRole } from '../../config/disks/state-disks.ts';
 import type { Params } from '../../config/model.ts';
 import { verb } from './verb.ts';
 
-/** What a cluster tells of an instance that is to leave it, each part signed with the secret that both have. */
+/**
+ * What a cluster tells of an instance that is to leave it, each part signed with the secret that both have.
+ */
 export interface ExportOffer {
   readonly handshake: readonly unknown[];
   readonly x509_key_name: readonly unknown[];
@@ -75,7 +79,10 @@ export const export_verbs = {
   }),
   /** Removes what an unfinished export has left on this node. */
   'export.discard': verb<{ name: string }>({ lease: false }),
-  /** Sends the disks of an instance of this node, whether it is running or not, to an unfinished export on the node `to`. */
+  /**
+   * Sends the disks of an instance of this node, whether it is running or not, to an unfinished export on the
+   * node `to`.
+   */
   'export.send': verb<
     {
       instance: string;
@@ -83,7 +90,10 @@ export const export_verbs = {
       name: string;
       by_script: boolean;
       compress: boolean;
-      /** Its guest was started paused under this epoch, and runs as soon as the instant of the export is fixed. */
+      /**
+       * Its guest was started paused under this epoch, and runs as soon as the instant of the export is
+       * fixed.
+       */
       paused_epoch: number | null;
     },
     {
@@ -98,7 +108,10 @@ export const export_verbs = {
     { instance: string; name: string; time: number; by_script: boolean; dump_bytes: readonly number[] },
     { dir: string }
   >({ lease: false }),
-  /** Fills a new disk of this node from a dump on the node `from`. `os` has the import script; it is null for a raw image. */
+  /**
+   * Fills a new disk of this node from a dump on the node `from`. `os` has the import script; it is null for
+   * a raw image.
+   */
   'export.restore': verb<{
     disk: string;
     from: string;
@@ -107,12 +120,18 @@ export const export_verbs = {
     os: string | null;
     compress: boolean;
   }>({ lease: true, writes: true, abortable: true }),
-  /** What an export on this node says of its instance; null if there is none. The directory `path` is tried first. */
+  /**
+   * What an export on this node says of its instance; null if there is none. The directory `path` is tried
+   * first.
+   */
   'backup.describe': verb<{ name: string; path?: string }, InstanceBackup | null>({
     lease: false,
     read_only: true,
   }),
-  /** Fills a disk of this node from an image, `image`, of the backup `name` that the node `from` has. `image_mib`: where the disk is larger. */
+  /**
+   * Fills a disk of this node from an image, `image`, of the backup `name` that the node `from` has.
+   * `image_mib`: where the disk is larger.
+   */
   'backup.restore': verb<
     { disk: string; from: string; name: string; image: string; image_mib?: number; compress?: boolean },
     { copied_bytes: number }
@@ -141,7 +160,10 @@ export const export_verbs = {
     },
     ImportOffer
   >({ lease: false }),
-  /** Fills the instance's new disks with what comes there. They may be larger then than the configuration says. */
+  /**
+   * Fills the instance's new disks with what comes there. They may be larger then than the configuration
+   * says.
+   */
   'transfer.receive': verb<{ instance: string; compress: boolean }, { sizes_mib: readonly number[] }>({
     lease: true,
     writes: true,

@@ -32,16 +32,23 @@ export const guest_verbs = {
     read_only: true,
   }),
   /**
-   * Why disks and NICs cannot come to its guest, or go from it, while that runs; null: they can. `able`: what not every version
-   * can: to plug a mirrored disk, and to put a NIC on another bridge while the guest keeps it.
+   * Why disks and NICs cannot come to its guest, or go from it, while that runs; null: they can. `able`: what
+   * not every version can: to plug a mirrored disk, and to put a NIC on another bridge while the guest keeps
+   * it.
    */
   'instance.may-plug': verb<
     { instance: string; name: string; hypervisor: string; change: PlugChange },
     { problem: string | null; able?: readonly ('mirrored' | 'reconnect')[] }
   >({ lease: false, read_only: true }),
-  /** Gives its guest, if that runs here under `epoch`, those of `devices` (uuids) that the configuration has and it lacks. */
+  /**
+   * Gives its guest, if that runs here under `epoch`, those of `devices` (uuids) that the configuration has
+   * and it lacks.
+   */
   'instance.plug': verb<{ instance: string; epoch: number; devices: readonly string[] }>({ lease: false }),
-  /** Takes disks and NICs from its guest. Fails when that does not let go of them in time: `instance.plug` then gives back what it did. */
+  /**
+   * Takes disks and NICs from its guest. Fails when that does not let go of them in time: `instance.plug`
+   * then gives back what it did.
+   */
   'instance.unplug': verb<{
     instance: string;
     epoch: number;
@@ -50,8 +57,8 @@ export const guest_verbs = {
     cables?: readonly string[];
   }>({ lease: false, abortable: true }),
   /**
-   * Sets the total vCPUs and MiB of its guest as far as possible. With a `refusal`, nothing of that kind is added. The result
-   * is null if the guest does not run here under `epoch`.
+   * Sets the total vCPUs and MiB of its guest as far as possible. With a `refusal`, nothing of that kind is
+   * added. The result is null if the guest does not run here under `epoch`.
    */
   'instance.resize': verb<
     { instance: string; epoch: number } & {
@@ -61,7 +68,10 @@ export const guest_verbs = {
   >({ lease: false }),
   /** Asks its guest to do with so much memory; answers what it has a little later. */
   'instance.balloon': verb<
-    /** `for_migration`: the size is an upper bound and is not manual, and the step fails unless the guest follows. */
+    /**
+     * `for_migration`: the size is an upper bound and is not manual, and the step fails unless the guest
+     * follows.
+     */
     { instance: string; epoch: number; memory_mib: number; for_migration?: true },
     { memory_mib: number }
   >({ lease: false }),
@@ -80,7 +90,9 @@ export const guest_verbs = {
     abortable: true,
     attempt_minutes: 60,
   }),
-  /** As `instance.start`, from another image; over when that has ended, or was shut down after `timeout_ms`. */
+  /**
+   * As `instance.start`, from another image; over when that has ended, or was shut down after `timeout_ms`.
+   */
   'helper.run': verb<
     {
       instance: string;
@@ -88,7 +100,10 @@ export const guest_verbs = {
       helper: Helper;
       timeout_ms: number;
       shutdown_ms: number;
-      /** It has its NICs, and is served its OS definition on `nic`. It fails unless it fetches that in `startup_ms`, and then powers off in time. */
+      /**
+       * It has its NICs, and is served its OS definition on `nic`. It fails unless it fetches that in
+       * `startup_ms`, and then powers off in time.
+       */
       install?: {
         nic: string;
         startup_ms: number;
@@ -110,8 +125,8 @@ export const guest_verbs = {
       /** Keeps the dirty bitmaps for the `replica.send` of the same job. */
       stop_token?: string;
       /**
-       * The guest is to restart on its secondary node `to`, so its process may stay `stuck` in the kernel. With `if_hung`, it
-       * is stopped only if its storage still hangs.
+       * The guest is to restart on its secondary node `to`, so its process may stay `stuck` in the kernel.
+       * With `if_hung`, it is stopped only if its storage still hangs.
        */
       failover?: { to: string; if_hung: boolean };
     },

@@ -24,7 +24,10 @@ export interface NodeCopy {
   readonly machine_id: string;
 }
 
-/** What a node's remote API proves itself by: the cluster's `current` or a `former` choice, or a file `given` to this node. Earlier releases do not report `starts`. */
+/**
+ * What a node's remote API proves itself by: the cluster's `current` or a `former` choice, or a file `given`
+ * to this node. Earlier releases do not report `starts`.
+ */
 export type CertificateReport =
   | { readonly state: 'none' }
   | { readonly state: 'current' | 'former'; readonly starts?: number; readonly ends: number }
@@ -121,7 +124,10 @@ export const host_verbs = {
       /** Disks that are to be made here, and so must not be here yet. */
       new_disks?: readonly PlacedDisk[];
     },
-    /** `os_problem`: why the OS definition cannot be installed there. Absent: it can; `os_untrusted`: by a helper guest only. */
+    /**
+     * `os_problem`: why the OS definition cannot be installed there. Absent: it can; `os_untrusted`: by a
+     * helper guest only.
+     */
     { problems: string[]; os_problem?: string; os_untrusted?: true; free_memory_mib: number }
   >({ lease: false, read_only: true }),
   /** Why the node cannot have this Open vSwitch bridge; null if it can. */
@@ -143,32 +149,47 @@ export const host_verbs = {
   >({ lease: false, read_only: true }),
   /** Everything `cluster verify` wants to know of a node. */
   'node.verify': verb<Record<string, never>, NodeVerifyReport>({ lease: false, read_only: true }),
-  /** Done when its remote API shows no certificate of a former authority any more. `given`: the operator's file that it shows; '': none. */
+  /**
+   * Done when its remote API shows no certificate of a former authority any more. `given`: the operator's
+   * file that it shows; '': none.
+   */
   'node.certificate': verb<Record<string, never>, { given: string }>({ lease: false }),
   /** Why no server could show this certificate with its key; '': it could. */
   'node.check-certificate': verb<{ sealed: string }, { problem: string }>({ lease: false, read_only: true }),
   /**
-   * Prepares for an older version. It saves the applied state, so that a start reads no earlier entry of the log, and
-   * names the guests that forward their flushes or pause at disk errors. Older releases answer `true`.
+   * Prepares for an older version. It saves the applied state, so that a start reads no earlier entry of the
+   * log, and names the guests that forward their flushes or pause at disk errors. Older releases answer
+   * `true`.
    */
   'node.flush': verb<
     Record<string, never>,
     true | { forwarding: readonly string[]; pausing?: readonly string[] }
   >({ lease: false }),
-  /** Reboots this host by the operator's program, unless it has left the boot `boot` already. Done when that has ended; the host may go down before it answers. `hard`: at once, in no order. */
+  /**
+   * Reboots this host by the operator's program, unless it has left the boot `boot` already. Done when that
+   * has ended; the host may go down before it answers. `hard`: at once, in no order.
+   */
   'node.reboot': verb<{ boot: number; hard?: true }, { rebooted: boolean }>({ lease: false }),
-  /** Runs Ganeti's out-of-band program for *another* host, unless that has left the boot `boot` already; null: whatever its boot. */
+  /**
+   * Runs Ganeti's out-of-band program for *another* host, unless that has left the boot `boot` already; null:
+   * whatever its boot.
+   */
   'node.oob': verb<
     { program: string; command: OobCommand; node: string; boot: number | null; timeout_ms: number },
     { ran: boolean; payload: OobPayload }
   >({ lease: false }),
-  /** Has the watchdog reset this host, unless it has left the boot `boot` already. Fails when the host lives on. */
+  /**
+   * Has the watchdog reset this host, unless it has left the boot `boot` already. Fails when the host lives
+   * on.
+   */
   'node.fence-test': verb<{ boot: number }>({ lease: false }),
   /** Says where this host stores the backups of a burn-in. With `remove`, it deletes that directory. */
   'burnin.directory': verb<{ run: string; remove: boolean }, { location: string }>({ lease: false }),
   /** Leaves the mesh after the delay, unless another guest or the quorum depends on this node by then. */
   'burnin.disconnect': verb<{ run: string; delay_ms: number; duration_ms: number }>({ lease: false }),
-  /** Runs this host's scripts for an operation, one after the other. `problem` is '' for one that succeeded. */
+  /**
+   * Runs this host's scripts for an operation, one after the other. `problem` is '' for one that succeeded.
+   */
   'node.hooks': verb<
     { hook: string; phase: 'pre' | 'post'; env: Readonly<Record<string, string>> },
     { scripts: readonly HookReport[] }

@@ -7,7 +7,10 @@ import { verb } from './verb.ts';
 export const image_verbs = {
   /** Empties the first CD-ROM drive of its guest, if that runs here. */
   'instance.eject': verb<{ instance: string; name: string; hypervisor: string }>({ lease: false }),
-  /** Reads a path or URL into this node's cache, as the image with this uuid. With `upload_of`, only an upload of that project is read. */
+  /**
+   * Reads a path or URL into this node's cache, as the image with this uuid. With `upload_of`, only an upload
+   * of that project is read.
+   */
   'image.fetch': verb<
     { image: string; source: string; checksum: string | null; upload_of?: string },
     ImageFacts

@@ -11,14 +11,21 @@ export const migration_verbs = {
     /** `platform` is absent from older agents and from hypervisors that have none. */
     { guest: GuestSpec; platform?: GuestPlatform }
   >({ lease: false, read_only: true }),
-  /** Starts a copy that is to be sent the state of `guest`, if the node's applied state has this migration; `with_disks`: and what is on its disks, which are made here; `postcopy`: it may go on before all of its memory is there, or the result says why not. */
+  /**
+   * Starts a copy that is to be sent the state of `guest`, if the node's applied state has this migration;
+   * `with_disks`: and what is on its disks, which are made here; `postcopy`: it may go on before all of its
+   * memory is there, or the result says why not.
+   */
   'instance.receive': verb<
     {
       guest: GuestSpec;
       with_disks: boolean;
       port: number;
       postcopy?: true;
-      /** The guest's balloon works, so it can be shrunk as far as this. The result has the size that it may have here. */
+      /**
+       * The guest's balloon works, so it can be shrunk as far as this. The result has the size that it may
+       * have here.
+       */
       least_mib?: number;
     },
     { no_postcopy?: string; memory_mib?: number } | null
@@ -27,7 +34,9 @@ export const migration_verbs = {
   'instance.unreceive': verb<{ instance: string; name: string; epoch: number; disks: readonly PlacedDisk[] }>(
     { lease: false, deletes: true },
   ),
-  /** Sends the state of a guest of this node to its migration target. If this succeeds, the guest is paused. */
+  /**
+   * Sends the state of a guest of this node to its migration target. If this succeeds, the guest is paused.
+   */
   'instance.send': verb<
     { instance: string; epoch: number; limits: MigrationLimits },
     {
@@ -44,14 +53,20 @@ export const migration_verbs = {
   'instance.send-rest': verb<{ instance: string; epoch: number }>({ lease: false }),
   /** Whether a guest of this node has all of its memory here, or soon has. */
   'instance.is-whole': verb<{ instance: string; epoch: number }, { whole: boolean }>({ lease: false }),
-  /** A guest that was to be sent goes on here, if it is still this node's, under this epoch, and no migration is recorded. */
+  /**
+   * A guest that was to be sent goes on here, if it is still this node's, under this epoch, and no migration
+   * is recorded.
+   */
   'instance.stay': verb<{
     instance: string;
     epoch: number;
     /** Its node's own, which are of no use here once it is another's. */
     disks: readonly PlacedDisk[];
   }>({ lease: false }),
-  /** A copy that has its state goes on, if the instance was given to it. `disks_ms`: for how long it waited for its disks. */
+  /**
+   * A copy that has its state goes on, if the instance was given to it. `disks_ms`: for how long it waited
+   * for its disks.
+   */
   'instance.arrive': verb<
     { instance: string; epoch: number },
     { disks_ms: number; warnings?: readonly string[] }

@@ -1,4 +1,7 @@
-/** The verbs that move the data of instances between sites. They are implemented in src/node/local/sites/transfer and points. */
+/**
+ * The verbs that move the data of instances between sites. They are implemented in
+ * src/node/local/sites/transfer and points.
+ */
 
 import type { InstanceBackup } from './export-verbs.ts';
 import { verb } from './verb.ts';
@@ -45,8 +48,9 @@ const without_disks = { lease: false, abortable: true, attempt_minutes: 60 } as 
 
 export const replica_verbs = {
   /**
-   * Sends a new point to the other site. `wait` says why that site was still not ready after `wait_s`.
-   * With `urgent`, that site postpones its compaction, because a switch may follow. With `patient`, it outlasts short outages.
+   * Sends a new point to the other site. `wait` says why that site was still not ready after `wait_s`. With
+   * `urgent`, that site postpones its compaction, because a switch may follow. With `patient`, it outlasts
+   * short outages.
    */
   'replica.send': verb<
     { instance: string; wait_s: number; urgent: boolean; patient: boolean; stop_token?: string },
@@ -54,22 +58,28 @@ export const replica_verbs = {
   >(on_disks),
   /** Waits until the other site's standby has the point, and fails with that site's error. */
   'replica.confirm': verb<PointRef>(without_disks),
-  /** Checks the files of the complete incoming point, and makes it a backup. It runs on a node that has the target's directory. */
+  /**
+   * Checks the files of the complete incoming point, and makes it a backup. It runs on a node that has the
+   * target's directory.
+   */
   'replica.accept': verb<PointRef, AcceptedPoint>(without_disks),
   /**
-   * Writes a point to the instance's disks, which must be in the point's order and at least as large.
-   * `from` is the point that the same disks had before this load, or before an interrupted load of the same point.
+   * Writes a point to the instance's disks, which must be in the point's order and at least as large. `from`
+   * is the point that the same disks had before this load, or before an interrupted load of the same point.
    */
   'replica.load': verb<PointRef & { from: string | null }>(on_disks),
-  /** Shortens the chains of the applied point. If the disks turn out to differ from it, nothing changes and `intact` is false. */
+  /**
+   * Shortens the chains of the applied point. If the disks turn out to differ from it, nothing changes and
+   * `intact` is false.
+   */
   'replica.compact': verb<PointRef, { intact: boolean }>(on_disks),
   /** Compares a part of the node's own replica with the checksums of the applied point. */
   'replica.verify': verb<PointRef & DiskPart, { differing_bytes: number }>(on_disks),
   /** Saves the disks of a standby as a new point. */
   'replica.seed': verb<{ instance: string }, StoredPoint>(on_disks),
   /**
-   * Deletes these points, and the files of abandoned transfers. It refuses the applied and the newest point. With
-   * `removed`, they have expired because their instance was removed, and that must still hold.
+   * Deletes these points, and the files of abandoned transfers. It refuses the applied and the newest point.
+   * With `removed`, they have expired because their instance was removed, and that must still hold.
    */
   'replica.prune': verb<{ instance: string; ids: readonly string[]; removed?: true }>({
     lease: false,

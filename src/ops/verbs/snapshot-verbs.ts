@@ -5,12 +5,17 @@ import type { SnapshotVolume } from '../../config/snapshots/snapshot-schemas.ts'
 import { verb } from './verb.ts';
 
 export const snapshot_verbs = {
-  /** Whether the storage can take its own snapshots of all of these disks at one instant. It changes nothing. */
+  /**
+   * Whether the storage can take its own snapshots of all of these disks at one instant. It changes nothing.
+   */
   'snapshot.method': verb<
     { instance: string; volumes: readonly SnapshotVolume[] },
     { method: Snapshot['method'] }
   >({ lease: false }),
-  /** Writes the volumes on the primary node. A repeated call starts again, so that all disks are from one instant. */
+  /**
+   * Writes the volumes on the primary node. A repeated call starts again, so that all disks are from one
+   * instant.
+   */
   'snapshot.take': verb<
     { snapshot: string; freeze: boolean },
     Required<Pick<Snapshot, 'consistency' | 'paused_ms'>>
@@ -22,7 +27,10 @@ export const snapshot_verbs = {
     lease: false,
     abortable: true,
   }),
-  /** Writes each volume to the disk at the same position in `disks`, unless that is ''. The node `from` reads the volumes. */
+  /**
+   * Writes each volume to the disk at the same position in `disks`, unless that is ''. The node `from` reads
+   * the volumes.
+   */
   'snapshot.restore': verb<{ snapshot: string; from: string; instance: string; disks: readonly string[] }>({
     lease: true,
     writes: true,

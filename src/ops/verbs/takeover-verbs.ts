@@ -1,4 +1,7 @@
-/** The verbs that take an instance over from Ganeti, or give it back. They are implemented in src/node/local/disks. */
+/**
+ * The verbs that take an instance over from Ganeti, or give it back. They are implemented in
+ * src/node/local/disks.
+ */
 
 import type { Command } from '../../config/commands.ts';
 import type { FoundVolume } from '../../drivers/storage/takeover/types.ts';
@@ -19,7 +22,10 @@ export const takeover_verbs = {
       } | null;
     }
   >({ lease: false, read_only: true }),
-  /** Whether this host could start an instance that the configuration does not have. It touches no disk or guest. */
+  /**
+   * Whether this host could start an instance that the configuration does not have. It touches no disk or
+   * guest.
+   */
   'takeover.dry-start': verb<
     Pick<Extract<Command, { type: 'instance-add' }>, 'instance' | 'disks'>,
     { problem: string | null; unchecked: readonly string[] }

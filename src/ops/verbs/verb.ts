@@ -7,13 +7,21 @@ export interface VerbTraits {
   readonly writes?: true;
   /** A cancellation interrupts it. Other verbs are short, and end by themselves before the op is undone. */
   readonly abortable?: true;
-  /** It changes nothing, so it runs in a dry run and before the pre hooks. Changing this reorders the steps of jobs. */
+  /**
+   * It changes nothing, so it runs in a dry run and before the pre hooks. Changing this reorders the steps of
+   * jobs.
+   */
   readonly read_only?: true;
-  /** It deletes disks that the configuration has. Even as an undo it ends with its job, because the next job may need them. */
+  /**
+   * It deletes disks that the configuration has. Even as an undo it ends with its job, because the next job
+   * may need them.
+   */
   readonly deletes?: true;
   /** It checks the lease again as it goes, and can be repeated after any of those checks. */
   readonly repeatable?: true;
-  /** How long one call may stay unanswered, if not for the default time. The next call joins the same work. */
+  /**
+   * How long one call may stay unanswered, if not for the default time. The next call joins the same work.
+   */
   readonly attempt_minutes?: number;
 }
 

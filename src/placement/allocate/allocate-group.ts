@@ -1,7 +1,7 @@
 /**
- * Which group a new instance goes to: of those that have a place for it and are not unallocable, a preferred one before
- * one of last resort, then the one whose best place leaves the least score; of equals the last. Groups that are not
- * connected to a network that the instance needs are left out.
+ * Which group a new instance goes to: of those that have a place for it and are not unallocable, a preferred
+ * one before one of last resort, then the one whose best place leaves the least score; of equals the last.
+ * Groups that are not connected to a network that the instance needs are left out.
  *
  * What each group had to say is told in the htools' words.
  */

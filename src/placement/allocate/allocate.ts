@@ -1,9 +1,10 @@
 /**
- * Where a new instance goes: the node, or pair of nodes, that leaves the cluster with the least score, of those that
- * have the room, keep to the policy of their group, and leave the cluster so that any one node may die.
+ * Where a new instance goes: the node, or pair of nodes, that leaves the cluster with the least score, of
+ * those that have the room, keep to the policy of their group, and leave the cluster so that any one node may
+ * die.
  *
- * All candidates are tried, and those that will not do are counted by reason, because the htools say so. Of equally good
- * ones the last wins, as there.
+ * All candidates are tried, and those that will not do are counted by reason, because the htools say so. Of
+ * equally good ones the last wins, as there.
  */
 
 import type { PlacementFailure, PlacementInstance } from '../model/cluster.ts';
@@ -336,7 +337,9 @@ function bestSecondary(
   };
 }
 
-/** The best of those that are good, as {@link ascending} has them; `dropped`: how many better ones are not. */
+/**
+ * The best of those that are good, as {@link ascending} has them; `dropped`: how many better ones are not.
+ */
 function firstGood(
   scores: ArrayLike<number>,
   exactAt: (index: number) => number,

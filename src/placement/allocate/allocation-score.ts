@@ -1,10 +1,11 @@
 /**
- * The score of a set of nodes as it would be with one more instance, for every node or pair of nodes that it could go
- * to, without putting it there.
+ * The score of a set of nodes as it would be with one more instance, for every node or pair of nodes that it
+ * could go to, without putting it there.
  *
- * What an instance changes on a node does not depend on what it changes on the other, but for the memory that the
- * secondary keeps for the primary. So the changes of each node are worked out once, as primary and as secondary, and a
- * pair costs a few additions and square roots. Nodes that are alike get scores that are equal to the last bit.
+ * What an instance changes on a node does not depend on what it changes on the other, but for the memory that
+ * the secondary keeps for the primary. So the changes of each node are worked out once, as primary and as
+ * secondary, and a pair costs a few additions and square roots. Nodes that are alike get scores that are
+ * equal to the last bit.
  */
 import { metrics, metricValues, nodeValue, weightedSum } from '../model/score.ts';
 import {
@@ -326,8 +327,8 @@ function reservedOfPair(pairs: PairScores, p: Change, primary: number, secondary
 }
 
 /**
- * Works out the score with an instance on a node from nothing, in the order of additions of {@link clusterScore} and so
- * of the htools. Values that the instance does not change are worked out once.
+ * Works out the score with an instance on a node from nothing, in the order of additions of
+ * {@link clusterScore} and so of the htools. Values that the instance does not change are worked out once.
  */
 export function exactSingleScores(base: AllocationBase, demand: Demand): (node: number) => number {
   const { table, nodes } = base;

@@ -1,4 +1,6 @@
-/** A request of the IAllocator protocol about the cluster as it is: the message, or what hail answers to it. */
+/**
+ * A request of the IAllocator protocol about the cluster as it is: the message, or what hail answers to it.
+ */
 
 import { toGanetiTemplate } from '../../config/disk-templates.ts';
 import { formatAnswer } from '../formats/iallocator-answer.ts';

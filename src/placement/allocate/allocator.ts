@@ -1,8 +1,8 @@
 /**
  * Fulfils IAllocator requests, as hail does: the same choices, the same words.
  *
- * The table that comes with the answer has the instances where the answer says they go; the cluster that was handed in is
- * not changed.
+ * The table that comes with the answer has the instances where the answer says they go; the cluster that was
+ * handed in is not changed.
  */
 
 import { fixed } from '../formats/decimal.ts';
@@ -129,8 +129,8 @@ function wantedOf(request: AllocatorRequest): readonly WantedInstance[] {
 }
 
 /**
- * Is it about new instances where all storage is exclusive? Several count as asked for one group if all that name one
- * name the same.
+ * Is it about new instances where all storage is exclusive? Several count as asked for one group if all that
+ * name one name the same.
  */
 export function goesByLostAllocations({ cluster, request }: AllocatorInput): boolean {
   const wanted = wantedOf(request);
@@ -189,8 +189,8 @@ function answerAllocate(
 }
 
 /**
- * Each sees where the ones before it went. One that fits nowhere in the cluster fails the whole request; one that does
- * not fit in the group that was asked for is only told of.
+ * Each sees where the ones before it went. One that fits nowhere in the cluster fails the whole request; one
+ * that does not fit in the group that was asked for is only told of.
  */
 function answerMultiAllocate(
   run: Run,

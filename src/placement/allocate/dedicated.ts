@@ -1,10 +1,11 @@
 /**
- * Where a new instance goes when all storage is exclusive (hail's dedicated allocation): where the fewest future
- * instances are lost.
+ * Where a new instance goes when all storage is exclusive (hail's dedicated allocation): where the fewest
+ * future instances are lost.
  *
- * For each min-max pair of the policy, the largest disk first, a node still has room for so many of the pair's smallest
- * instances. What an allocation takes off these numbers is compared pair by pair; then the disk that is left, less being
- * better, so that nodes are filled up. Skein's own soft rules come before all that: what breaks fewer of them is better.
+ * For each min-max pair of the policy, the largest disk first, a node still has room for so many of the
+ * pair's smallest instances. What an allocation takes off these numbers is compared pair by pair; then the
+ * disk that is left, less being better, so that nodes are filled up. Skein's own soft rules come before all
+ * that: what breaks fewer of them is better.
  */
 
 import {
@@ -50,7 +51,10 @@ interface Offer extends LostAllocations {
   readonly penalty: number;
 }
 
-/** Is storage exclusive on every node that an allocation could use? @param group by name; null: any allocable one */
+/**
+ * Is storage exclusive on every node that an allocation could use?
+ * @param group by name; null: any allocable one
+ */
 export function isDedicated(cluster: PlacementCluster, group: string | null): boolean {
   return cluster.nodes.every((node) => {
     if (node.exclusive_storage) return true;

@@ -1,13 +1,13 @@
 /**
  * Where instances go that have to leave their nodes, and in which steps.
  *
- * One after the other, each one's new place chosen for the least score of the group that it goes to, of equally good
- * nodes the last; the next one sees where the ones before it went. An instance that cannot go is told with its reason
- * and stays where it is; the others go all the same.
+ * One after the other, each one's new place chosen for the least score of the group that it goes to, of
+ * equally good nodes the last; the next one sees where the ones before it went. An instance that cannot go is
+ * told with its reason and stays where it is; the others go all the same.
  *
- * With a copy: `primary-only` swaps roles, `secondary-only` makes a new copy elsewhere, `all` makes a copy on the new
- * primary, swaps roles and makes the other copy. Disks that every node reaches: the instance starts on another node.
- * Others cannot go.
+ * With a copy: `primary-only` swaps roles, `secondary-only` makes a new copy elsewhere, `all` makes a copy on
+ * the new primary, swaps roles and makes the other copy. Disks that every node reaches: the instance starts
+ * on another node. Others cannot go.
  */
 
 import type { MoveStep } from '../formats/iallocator-answer.ts';
@@ -97,8 +97,8 @@ function companyOf(table: Table, instance: number, instances: readonly number[])
 }
 
 /**
- * The first one goes to its best place where the others fit, too. If there is none, none of them goes: each is told
- * what kept it, or whom it would not leave.
+ * The first one goes to its best place where the others fit, too. If there is none, none of them goes: each
+ * is told what kept it, or whom it would not leave.
  */
 function leaveTogether(
   table: Table,
@@ -167,7 +167,8 @@ function nodesToLeave(table: Table, instances: readonly number[], mode: Evacuati
 }
 
 /**
- * Moves one instance to nodes of `targets`, which are in `group`; to one that is `allowed` if its primary moves. The steps; or why it cannot go, and then it has not.
+ * Moves one instance to nodes of `targets`, which are in `group`; to one that is `allowed` if its primary
+ * moves. The steps; or why it cannot go, and then it has not.
  */
 export function evacuateOne(
   table: Table,

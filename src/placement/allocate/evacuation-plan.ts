@@ -1,9 +1,10 @@
 /**
- * Where everything goes that has its primary on one node of a cluster that lives. Pure; the input is not changed.
+ * Where everything goes that has its primary on one node of a cluster that lives. Pure; the input is not
+ * changed.
  *
- * Each instance is placed as a failover of it alone would be (answer-ask.ts), and sees where those before it went; those
- * that hard rules bind to each other's node go together. The largest are placed first, while there is room. The node
- * itself takes none of them, whether it is drained or not.
+ * Each instance is placed as a failover of it alone would be (answer-ask.ts), and sees where those before it
+ * went; those that hard rules bind to each other's node go together. The largest are placed first, while
+ * there is room. The node itself takes none of them, whether it is drained or not.
  */
 
 import { placeElsewhere, withoutPolicies } from '../answer-ask.ts';
@@ -42,11 +43,20 @@ export interface EvacuationRequest {
   readonly node: string;
   /** uuid of the only node that will do; null: any of its group. */
   readonly to: string | null;
-  /** Instances that are there, second copies, or both. Of a mirrored instance both leave in the end, one after the other. */
+  /**
+   * Instances that are there, second copies, or both. Of a mirrored instance both leave in the end, one after
+   * the other.
+   */
   readonly mode: EvacuationMode;
-  /** uuids of the only instances that leave, in the order in which they are placed. Absent: all, the largest first. */
+  /**
+   * uuids of the only instances that leave, in the order in which they are placed. Absent: all, the largest
+   * first.
+   */
   readonly only?: readonly string[];
-  /** UUIDs of instances that go to their secondary node even if that is drained, degraded or has only just returned. */
+  /**
+   * UUIDs of instances that go to their secondary node even if that is drained, degraded or has only just
+   * returned.
+   */
   readonly last_resorts?: readonly string[];
   /** The node is down, so its guests are tried on nodes whose checks have failed if no other is left. */
   readonly try_unable?: boolean;
@@ -191,7 +201,10 @@ function takeOver(
 
 type LeavingCopy = CopyMove | { readonly instance: Named; readonly reason: string };
 
-/** Second copies that are on the node by now, each to where it leaves the group with the least score, the largest first. */
+/**
+ * Second copies that are on the node by now, each to where it leaves the group with the least score, the
+ * largest first.
+ */
 function copiesLeaving(
   { cluster, refusals }: PlacementView,
   table: Table,

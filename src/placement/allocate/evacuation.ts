@@ -1,7 +1,7 @@
 /**
- * Clearing nodes on trial: instances go to the first node that holds them, step by step, and back again when one does
- * not fit. What the limits are is `table`'s, and, for what Skein's own rules say, `rules`'. Soft limits do not count:
- * nodes are cleared for a while only.
+ * Clearing nodes on trial: instances go to the first node that holds them, step by step, and back again when
+ * one does not fit. What the limits are is `table`'s, and, for what Skein's own rules say, `rules`'. Soft
+ * limits do not count: nodes are cleared for a while only.
  */
 
 import {
@@ -53,7 +53,10 @@ export interface Targets {
   readonly away: Uint8Array;
 }
 
-/** @param rules are changed by the trial, and as they were once everything is {@link undo}ne; the table never is */
+/**
+ * @param rules are changed by the trial, and as they were once everything is {@link undo}ne; the table never
+ * is
+ */
 export function openTrial(table: Table, rules: PlacementRules | null): Trial {
   const own = cloneTable(table);
   const own_rules = rules === null || rules.empty ? null : rules;
@@ -173,7 +176,8 @@ function change(trial: Trial, instance: number, primary: number, secondary: numb
   const breaks =
     rules !== null && !swaps && breaksMore(rules, trial.broken_before, instance, primary, secondary);
   if (breaks) return false;
-  // Only the node that is new to a role has to have room for it; most do not, and are found out without any change.
+  // Only the node that is new to a role has to have room for it; most do not, and are found out without any
+  // change.
   if (!swaps && primary !== old_primary && primaryFailure(table, primary, demand, true) !== FITS)
     return false;
   if (!swaps && secondary !== old_secondary) {

@@ -1,8 +1,8 @@
 /**
  * What placement would do with the guests of each of some nodes, if that node alone failed. Pure.
  *
- * The guests are placed one by one, as their failovers would place them. That takes too long for every node of a large
- * cluster, so there the sums of N+1 answer for the nodes that give no cause for doubt.
+ * The guests are placed one by one, as their failovers would place them. That takes too long for every node
+ * of a large cluster, so there the sums of N+1 answer for the nodes that give no cause for doubt.
  */
 import { hasClaims } from '../model/claims.ts';
 import type { PlacementInstance } from '../model/cluster.ts';

@@ -1,11 +1,11 @@
 /**
- * A search that also takes steps back (simulated annealing): moves are drawn at random; one that lowers the score is
- * made, one that raises it is made sometimes, at first often and then hardly ever. So it leaves places from which no
- * single move is better, where the greedy search ends.
+ * A search that also takes steps back (simulated annealing): moves are drawn at random; one that lowers the
+ * score is made, one that raises it is made sometimes, at first often and then hardly ever. So it leaves
+ * places from which no single move is better, where the greedy search ends.
  *
- * Every move is checked as the greedy search checks its own, so the table is at all times a state that the rules allow
- * (as far as it was one at the beginning). The clock and the numbers drawn are the caller's. Ends with the table in the
- * best state that was seen, which may be the first one.
+ * Every move is checked as the greedy search checks its own, so the table is at all times a state that the
+ * rules allow (as far as it was one at the beginning). The clock and the numbers drawn are the caller's. Ends
+ * with the table in the best state that was seen, which may be the first one.
  */
 
 import {
@@ -48,7 +48,10 @@ export interface Placement {
 const moves_between_looks = 256;
 /** Of sums of differences, digits are lost; they are taken anew from the table now and then. */
 const looks_between_sums = 64;
-/** How warm it is at first, as a share of what a move in the wrong direction costs, and at the end as a share of that. */
+/**
+ * How warm it is at first, as a share of what a move in the wrong direction costs, and at the end as a share
+ * of that.
+ */
 const first_warmth = 0.6;
 const last_warmth = 0.01;
 /** How often it is warmed up. */
@@ -137,7 +140,10 @@ function placementOf(table: Table): Placement {
   return { primary: table.primary.slice(), secondary: table.secondary.slice() };
 }
 
-/** Makes one, or two instances change places; to what that adds to the score. null: not allowed, nothing has changed. */
+/**
+ * Makes one, or two instances change places; to what that adds to the score. null: not allowed, nothing has
+ * changed.
+ */
 function tryRandomMove(run: Run): number | null {
   const { table, options, score, nodes, drawn } = run;
   const { random, rules } = options;
@@ -185,7 +191,9 @@ function awayFromHome({ table, options }: Run, instance: number): number {
   return away;
 }
 
-/** Of the draws, those that are for two instances to change places: what balances numbers already needs them. */
+/**
+ * Of the draws, those that are for two instances to change places: what balances numbers already needs them.
+ */
 const exchanges = 0.5;
 const mirrored_kinds: readonly MoveKind[] = [
   FAILOVER,
@@ -245,7 +253,10 @@ function takeBack({ table, score, saved, nodes, start }: Run): void {
   score.squares.set(saved.squares);
 }
 
-/** What a move in the wrong direction adds, one of the less bad ones: what breaks N+1 or tags says nothing of balance. */
+/**
+ * What a move in the wrong direction adds, one of the less bad ones: what breaks N+1 or tags says nothing of
+ * balance.
+ */
 function usualLoss(run: Run): number {
   const losses: number[] = [];
   for (let drawn = 0; drawn < 2000 && losses.length < 200; drawn++) {

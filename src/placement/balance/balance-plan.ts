@@ -1,8 +1,9 @@
 /**
- * Which moves would balance a cluster that lives, and whether each is worth what it costs. Pure; the input is not changed.
+ * Which moves would balance a cluster that lives, and whether each is worth what it costs. Pure; the input is
+ * not changed.
  *
- * Each move is the best that greedy balancing (balance.ts) finds; one that gains less than it costs is passed over, and
- * the best of the other instances is looked for.
+ * Each move is the best that greedy balancing (balance.ts) finds; one that gains less than it costs is passed
+ * over, and the best of the other instances is looked for.
  */
 
 import { counted } from '../../text/quantities.ts';
@@ -22,7 +23,10 @@ export interface BalancePlanRequest {
   readonly max_moves: number;
   /** What any move must gain in score. */
   readonly min_gain: number;
-  /** What a move must gain beyond that for each GiB that it copies, and for each second that its instance stands still. */
+  /**
+   * What a move must gain beyond that for each GiB that it copies, and for each second that its instance
+   * stands still.
+   */
   readonly gain_per_gib: number;
   readonly gain_per_down_s: number;
   /** false: only what need not be stopped for it, being down or migrated. */
@@ -93,7 +97,8 @@ function balanceGroup(
   const nodes = nodesOfGroup(table, at).filter((node) => !isLeftOut(node));
   const before = clusterScore(table, nodes);
   const moves: PlannedMove[] = [];
-  // What has a copy of its own elsewhere changes roles with that, and does so while it runs: only then is the copy kept up.
+  // What has a copy of its own elsewhere changes roles with that, and does so while it runs: only then is the
+  // copy kept up.
   const fixed = new Set(
     cluster.instances.flatMap((instance, index) => {
       if (isLeftOut(table.primary[index]!) || isLeftOut(table.secondary[index]!)) return [index];

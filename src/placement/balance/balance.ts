@@ -1,6 +1,6 @@
 /**
- * Balancing a group of nodes: the best move, again and again, as long as it is worth it. Greedy, and stable: started
- * again from the middle of its own solution it goes on with the rest of it.
+ * Balancing a group of nodes: the best move, again and again, as long as it is worth it. Greedy, and stable:
+ * started again from the middle of its own solution it goes on with the rest of it.
  */
 import { hasDisks } from '../../config/disk-templates.ts';
 import { type DiskTemplate, mirrorKind } from '../model/cluster.ts';
@@ -51,7 +51,10 @@ export interface Step {
   readonly score: number;
 }
 
-/** Whether balancing may move an instance with this template. Like `hbal`, it leaves those without disks alone. */
+/**
+ * Whether balancing may move an instance with this template. Like `hbal`, it leaves those without disks
+ * alone.
+ */
 const isMovable = (template: DiskTemplate): boolean => mirrorKind[template] !== 'none' && hasDisks(template);
 
 /** Nodes of a group, ascending. */

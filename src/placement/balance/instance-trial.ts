@@ -1,9 +1,10 @@
 /**
- * Every move of one instance, scored without applying it. Part of `move-search.ts`, which says what it is for.
+ * Every move of one instance, scored without applying it. Part of `move-search.ts`, which says what it is
+ * for.
  *
- * The instance is taken off its nodes while its moves are looked at, so that each limit is asked about the state that
- * the steps of the move would find (`moves.ts` has the steps). A move's score is then made of what all nodes have without
- * the instance, and of what its nodes gain from it.
+ * The instance is taken off its nodes while its moves are looked at, so that each limit is asked about the
+ * state that the steps of the move would find (`moves.ts` has the steps). A move's score is then made of what
+ * all nodes have without the instance, and of what its nodes gain from it.
  */
 
 import {
@@ -141,7 +142,9 @@ function tryExternal(search: MoveSearch, instance: number, demand: Demand, ruled
   }
 }
 
-/** A mirrored instance that is taken off its nodes: `first` was its primary node, and `second` its secondary. */
+/**
+ * A mirrored instance that is taken off its nodes: `first` was its primary node, and `second` its secondary.
+ */
 type Removal = Readonly<ReturnType<typeof removeMirrored>>;
 
 /** With a copy on its secondary node: five kinds of move. */
@@ -211,7 +214,10 @@ function removeMirrored(search: MoveSearch, instance: number, demand: Demand, ru
   };
 }
 
-/** Returns the part of the score that all moves to the secondary node share, or null if the instance cannot run there. */
+/**
+ * Returns the part of the score that all moves to the secondary node share, or null if the instance cannot
+ * run there.
+ */
 function tryFailover(
   search: MoveSearch,
   demand: Demand,
@@ -256,7 +262,10 @@ function tryFailover(
   return over;
 }
 
-/** The four kinds of move that put a copy on a third node. They share one loop, because they share costly terms. */
+/**
+ * The four kinds of move that put a copy on a third node. They share one loop, because they share costly
+ * terms.
+ */
 function tryThirdNodes(
   search: MoveSearch,
   demand: Demand,
@@ -458,8 +467,8 @@ const vanishing = 1e-6;
 /** How far off its root may be, for a whole of 1. */
 const lost_digits = 1e-7;
 /**
- * Has a move scored the long way in any case: a node with exclusive storage that gets an instance of which nobody knows
- * how many spindles it needs counts as having -1 left, as in the htools.
+ * Has a move scored the long way in any case: a node with exclusive storage that gets an instance of which
+ * nobody knows how many spindles it needs counts as having -1 left, as in the htools.
  */
 const unforeseeable = 1e12;
 
@@ -493,7 +502,10 @@ function tagsOf(table: Table, node: number): number {
   return tag_weight * table.state[at + TAG_CONFLICTS]! + table.state[at + LOCATION_SCORE]!;
 }
 
-/** What an online node's share of the score for tags gains from a primary; but for locations common to both nodes. */
+/**
+ * What an online node's share of the score for tags gains from a primary; but for locations common to both
+ * nodes.
+ */
 function roleGain(search: MoveSearch, node: number, demand: Demand): number {
   const { table } = search;
   let gain = demand.forthcoming ? 0 : missedLocations(table, node, demand);
@@ -507,7 +519,9 @@ function roleGain(search: MoveSearch, node: number, demand: Demand): number {
   return gain;
 }
 
-/** By how much the metric of pairs grows if the instance, now on no node, gets its primary on an online one. */
+/**
+ * By how much the metric of pairs grows if the instance, now on no node, gets its primary on an online one.
+ */
 function pairsAdded(search: MoveSearch, node: number, demand: Demand): number {
   const { pairs, table } = search;
   if (pairs.length === 0 || demand.exclusion.length === 0) return 0;

@@ -1,6 +1,6 @@
 /**
- * A plan as Ganeti carries it out: moves that touch no common node form a jobset, and a jobset waits for the one before.
- * Each move is one job, and each job is one to three commands.
+ * A plan as Ganeti carries it out: moves that touch no common node form a jobset, and a jobset waits for the
+ * one before. Each move is one job, and each job is one to three commands.
  */
 
 import { isRunning, type RunStatus } from '../model/cluster.ts';
@@ -16,9 +16,9 @@ import { hardPairRules, type PlacementRules } from '../rules/rules.ts';
 import type { Step } from './balance.ts';
 
 /**
- * Consecutive steps that share no node, nor a hard rule between instances: of two in one set nobody knows which comes
- * first. As in the htools they are gathered from the last one backwards, which decides
- * where a set is cut.
+ * Consecutive steps that share no node, nor a hard rule between instances: of two in one set nobody knows
+ * which comes first. As in the htools they are gathered from the last one backwards, which decides where a
+ * set is cut.
  */
 export function splitJobsets(
   steps: readonly Step[],

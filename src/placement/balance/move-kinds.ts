@@ -14,7 +14,10 @@ import {
 import { FITS, type Table } from '../model/table.ts';
 import type { MoveRules } from './search-state.ts';
 
-/** From where it is now, whatever the limits of nodes. All kinds but a failover go to a target, which must be online. */
+/**
+ * From where it is now, whatever the limits of nodes. All kinds but a failover go to a target, which must be
+ * online.
+ */
 export function kindAllowed(table: Table, instance: number, kind: MoveKind, rules: MoveRules): boolean {
   const secondary = table.secondary[instance]!;
   if (!table.demands[instance]!.mirrored) return kind === FAILOVER_TO_ANY && rules.instance_moves;

@@ -1,14 +1,14 @@
 /**
- * The best single move: of all moves of all instances of a group, the one after which the score is least; the first of
- * several, in the order instances, nodes, kinds. This is where balancing spends its time.
+ * The best single move: of all moves of all instances of a group, the one after which the score is least; the
+ * first of several, in the order instances, nodes, kinds. This is where balancing spends its time.
  *
- * A move changes at most three nodes, so every metric after it follows from the sums over all nodes and from what those
- * three add and take away (`instance-trial.ts`). Nothing is applied to find that out, and nothing is allocated. Limits
- * are asked only about moves that would be as good as the best one so far.
+ * A move changes at most three nodes, so every metric after it follows from the sums over all nodes and from
+ * what those three add and take away (`instance-trial.ts`). Nothing is applied to find that out, and nothing
+ * is allocated. Limits are asked only about moves that would be as good as the best one so far.
  *
- * Sums and squares know a score to about 1e-12. The htools choose by the last bit. So the moves that come within
- * `near` of the best are scored again the long way, in the order of additions of the htools, and of those the least is
- * taken.
+ * Sums and squares know a score to about 1e-12. The htools choose by the last bit. So the moves that come
+ * within `near` of the best are scored again the long way, in the order of additions of the htools, and of
+ * those the least is taken.
  */
 
 import {
@@ -37,7 +37,10 @@ import { type Candidates, dropBeaten, isCandidate } from './search-candidates.ts
 import { buildColumns, type Columns, fillColumns } from './search-columns.ts';
 import type { MoveRules, MoveSearch } from './search-state.ts';
 
-/** How near to each other two scores can be so that sums and squares cannot say which is less, relative to 1 + score. */
+/**
+ * How near to each other two scores can be so that sums and squares cannot say which is less, relative to 1 +
+ * score.
+ */
 const near = 1e-10;
 
 export interface FoundMove {
@@ -111,7 +114,9 @@ export function findMove(
   return leastCandidate(search, current_score);
 }
 
-/** Looks at the moves of all instances that can have the best one, beginning with the one that promises most. */
+/**
+ * Looks at the moves of all instances that can have the best one, beginning with the one that promises most.
+ */
 function tryPromising(search: MoveSearch, instances: readonly number[]): void {
   const { candidates, scratch } = search;
   let first = -1;

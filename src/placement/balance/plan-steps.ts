@@ -1,7 +1,8 @@
 /**
- * From one placement of a cluster to another, step by step, so that no step breaks a rule in the state that those before
- * it left. An instance takes one step, or two where both of its nodes change; none if it ends where it began. Where
- * instances wait for each other's places, one of them makes a step more, out of the way.
+ * From one placement of a cluster to another, step by step, so that no step breaks a rule in the state that
+ * those before it left. An instance takes one step, or two where both of its nodes change; none if it ends
+ * where it began. Where instances wait for each other's places, one of them makes a step more, out of the
+ * way.
  *
  * What cannot be reached all the same stays where it is: the end is then another than was asked for.
  */
@@ -57,7 +58,10 @@ interface Plan {
 /** Looking for room ends there: what is not there by then stays behind. */
 const most_tries = 100_000;
 
-/** Moves one of those that are stuck out of the way, so that another of them gets on. False: no such move was found. */
+/**
+ * Moves one of those that are stuck out of the way, so that another of them gets on. False: no such move was
+ * found.
+ */
 function makeRoom(plan: Plan, stuck: readonly number[]): boolean {
   const { table, nodes, rules } = plan;
   const online = nodes.filter((node) => table.offline[node] === 0);

@@ -62,8 +62,9 @@ function carriedOut(cluster: PlacementCluster, before: Table, after: Table): Pla
 }
 
 /**
- * A node with exactly as much free as is reserved on it, or with more promised than it has, fails N+1 once it is changed,
- * and not always as it is reported: the htools count so. Scores are compared without that difference.
+ * A node with exactly as much free as is reserved on it, or with more promised than it has, fails N+1 once it
+ * is changed, and not always as it is reported: the htools count so. Scores are compared without that
+ * difference.
  */
 function sameAtTheBorder(reported: Table, changed: Table, nodes: readonly number[]): void {
   for (const node of nodes) {

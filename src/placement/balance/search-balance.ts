@@ -1,8 +1,10 @@
 /**
- * Balancing with time to think: the greedy plan, then a search for a better placement that goes on from its end, and a
- * plan that leads there from the beginning. The better of the two plans is the answer: never a worse one than greedy's.
+ * Balancing with time to think: the greedy plan, then a search for a better placement that goes on from its
+ * end, and a plan that leads there from the beginning. The better of the two plans is the answer: never a
+ * worse one than greedy's.
  *
- * Pure: the clock is handed in, and what is drawn depends on the seed alone. The same clock readings give the same plan.
+ * Pure: the clock is handed in, and what is drawn depends on the seed alone. The same clock readings give the
+ * same plan.
  */
 
 import { type Move, tryMove } from '../model/moves.ts';
@@ -32,7 +34,9 @@ export interface SearchedPlan {
 
 /** Less than that is no better. */
 const least_gain = 1e-9;
-/** What a copy on another node must gain, as a share of greedy's score: disks are not sent about for nothing. */
+/**
+ * What a copy on another node must gain, as a share of greedy's score: disks are not sent about for nothing.
+ */
 const copy_gain = 0.002;
 /** Share of the time that is spent going downhill. */
 const descent_share = 0.15;

@@ -1,13 +1,14 @@
 /**
  * What the best move of an instance can be at most, without looking at its moves. Part of `move-search.ts`.
  *
- * The score is a sum of roots of variances. A root lies above the chord between the least and the greatest value that a
- * single move can give, and on the chord the shares of the node that an instance leaves and of the node that it goes to
- * simply add up. So the least that any target can add is worked out once for all instances that take the same, and for
- * each instance it remains to add what it leaves behind. Most instances are ruled out by that.
+ * The score is a sum of roots of variances. A root lies above the chord between the least and the greatest
+ * value that a single move can give, and on the chord the shares of the node that an instance leaves and of
+ * the node that it goes to simply add up. So the least that any target can add is worked out once for all
+ * instances that take the same, and for each instance it remains to add what it leaves behind. Most instances
+ * are ruled out by that.
  *
- * What a node adds is counted as no more than a node at the mean would add: that keeps chords short, and a bound that is
- * too low is still a bound.
+ * What a node adds is counted as no more than a node at the mean would add: that keeps chords short, and a
+ * bound that is too low is still a bound.
  */
 
 import {
@@ -178,8 +179,8 @@ function drawChords(search: MoveSearch, chords: Chords, columns: Columns): void 
       least_change = Math.min(least_change, change);
       most_change = Math.max(most_change, change);
     }
-    // Off an offline node nothing is left behind; and where some nodes count disk and others spindles, an instance may
-    // take much of the one and little of the other.
+    // Off an offline node nothing is left behind; and where some nodes count disk and others spindles, an
+    // instance may take much of the one and little of the other.
     if (spindle_unit !== null || online.length < search.nodes.length) {
       least_change = Math.min(least_change, 0);
       most_change = Math.max(most_change, 0);
@@ -196,7 +197,10 @@ function drawChords(search: MoveSearch, chords: Chords, columns: Columns): void 
   }
 }
 
-/** The least that one node adds to a sum of squares: a change c where the value is v adds c(2v + c), least at c = -v. */
+/**
+ * The least that one node adds to a sum of squares: a change c where the value is v adds c(2v + c), least at
+ * c = -v.
+ */
 function leastSquares(most_value: number, most_change: number): number {
   return most_value <= most_change ? -most_value * most_value : most_change * (most_change - 2 * most_value);
 }

@@ -1,4 +1,6 @@
-/** The moves that a search has kept so far, because their score is too close to the best to tell them apart. */
+/**
+ * The moves that a search has kept so far, because their score is too close to the best to tell them apart.
+ */
 import type { MoveKind } from '../model/moves.ts';
 
 /** Moves that may be the best one. */

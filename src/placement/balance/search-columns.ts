@@ -1,10 +1,10 @@
 /**
- * The spread of what each node has, as the search for moves needs it: one column for each metric that is a standard
- * deviation, with what one unit of an instance's demand changes on each node.
+ * The spread of what each node has, as the search for moves needs it: one column for each metric that is a
+ * standard deviation, with what one unit of an instance's demand changes on each node.
  *
- * Metrics that cannot differ (in a cluster without reservations, most `…_forth` are their plain ones; with all loads at
- * 1 those of CPU, memory and network are one) share a column. Values are scaled by weight / √nodes and taken from their
- * mean, so that a column's share of the score is √(squares - sums² / nodes).
+ * Metrics that cannot differ (in a cluster without reservations, most `…_forth` are their plain ones; with
+ * all loads at 1 those of CPU, memory and network are one) share a column. Values are scaled by weight /
+ * √nodes and taken from their mean, so that a column's share of the score is √(squares - sums² / nodes).
  */
 import { metrics, nodeValue } from '../model/score.ts';
 import type { Demand, Table } from '../model/table.ts';

@@ -63,7 +63,10 @@ export interface Scratch {
   readonly first_squares: Float64Array;
   readonly second_sums: Float64Array;
   readonly second_squares: Float64Array;
-  /** How far off the scores of the moves to one target may be: where a spread nearly vanishes, digits are lost. */
+  /**
+   * How far off the scores of the moves to one target may be: where a spread nearly vanishes, digits are
+   * lost.
+   */
   slack: number;
 }
 
@@ -71,7 +74,9 @@ export interface Bounds {
   readonly roles: Chords;
   readonly copies: Chords;
   readonly reserved: Chord & { cap: number };
-  /** Instances that take the same are of one class, and classes that take about the same are in one bucket. */
+  /**
+   * Instances that take the same are of one class, and classes that take about the same are in one bucket.
+   */
   readonly class_of: readonly (Taker | undefined)[];
   readonly bucket_of: readonly (Taker | undefined)[];
   readonly buckets: readonly Taker[];

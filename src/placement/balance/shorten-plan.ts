@@ -1,6 +1,7 @@
 /**
- * A plan without its detours: where an instance moves more than once, a stop on its way is left out if all that comes
- * after can still be done, so that no rule is broken in between. Where the plan ends stays the same.
+ * A plan without its detours: where an instance moves more than once, a stop on its way is left out if all
+ * that comes after can still be done, so that no rule is broken in between. Where the plan ends stays the
+ * same.
  */
 
 import { clusterScore } from '../model/score.ts';

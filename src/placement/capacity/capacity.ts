@@ -1,9 +1,10 @@
 /**
- * How many more instances a cluster holds (hspace): of one size, or of the largest size that fits, made smaller step by
- * step. Each is placed as a new instance would be, until none fits any more.
+ * How many more instances a cluster holds (hspace): of one size, or of the largest size that fits, made
+ * smaller step by step. Each is placed as a new instance would be, until none fits any more.
  *
- * The smaller sizes: what most candidates failed for is made one step less. Where that leads nowhere, down to the least
- * step, the smallest cut of any one resource that makes room is looked for, of what most failed for first.
+ * The smaller sizes: what most candidates failed for is made one step less. Where that leads nowhere, down to
+ * the least step, the smallest cut of any one resource that makes room is looked for, of what most failed for
+ * first.
  */
 import {
   type Allocation,
@@ -149,11 +150,11 @@ const short_run = 10;
 const least_long_run = 20;
 
 /**
- * Whether any node may die is not looked at for each instance: as long as the cluster can bear it after a run of them,
- * it could all the way. Runs are long at first, as long as the memory promises; then short; and from the last run that
- * was borne on, each instance is placed with that check. (The same runs as hspace's: where placing more changes how the
- * homeless would be packed, they decide what is found.) Instances with a copy are placed without it, as in hspace: the
- * memory kept for each copy answers for them.
+ * Whether any node may die is not looked at for each instance: as long as the cluster can bear it after a run
+ * of them, it could all the way. Runs are long at first, as long as the memory promises; then short; and from
+ * the last run that was borne on, each instance is placed with that check. (The same runs as hspace's: where
+ * placing more changes how the homeless would be packed, they decide what is found.) Instances with a copy
+ * are placed without it, as in hspace: the memory kept for each copy answers for them.
  */
 function fillUp(placing: Placing, wanted: Wanted, options: CapacityOptions, most: number | null): Filling {
   const trail = openTrail(placing, wanted);
@@ -262,7 +263,8 @@ function fillFrom(
   first_limit: number | null,
   placed: PlacedSize[],
 ): FailureCounts {
-  // Levels since something was last placed, the largest size first. What failed there is what is told in the end.
+  // Levels since something was last placed, the largest size first. What failed there is what is told in the
+  // end.
   let levels: Level[] = [];
   let tried = new Map<string, Allocation>();
   let size: InstanceSize | null = first;

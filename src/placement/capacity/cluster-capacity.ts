@@ -1,7 +1,7 @@
 /**
- * The whole of what hspace finds out of a cluster: how it is, what more it holds in the largest sizes that fit, and how
- * many of the standard size. A cluster on which some node fails N+1 already holds nothing more, unless its groups are
- * looked at one by one or what is wrong is accepted.
+ * The whole of what hspace finds out of a cluster: how it is, what more it holds in the largest sizes that
+ * fit, and how many of the standard size. A cluster on which some node fails N+1 already holds nothing more,
+ * unless its groups are looked at one by one or what is wrong is accepted.
  */
 import { openPlacing } from '../allocate/allocate.ts';
 import { type DiskTemplate, hasSecondaryInHtools } from '../model/cluster.ts';

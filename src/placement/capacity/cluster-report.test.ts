@@ -34,7 +34,8 @@ test('what fits is counted group by group, so that any one node of it may still 
     losses: [one_node],
     losses_only: false,
   });
-  // Each of the two nodes keeps room for the other's: of 16 GiB three of 4 fit, since all of it is never given away.
+  // Each of the two nodes keeps room for the other's: of 16 GiB three of 4 fit, since all of it is never
+  // given away.
   assert.deepEqual(
     groups.map(({ name, usable, standard, stopped }) => [name, usable, standard.count, stopped]),
     [

@@ -1,6 +1,7 @@
 /**
- * What a cluster still holds and what it can bear: of each group, how many more instances fit in the standard size and
- * in ever smaller ones from the largest on; of each node, which instances would find no place if it were lost.
+ * What a cluster still holds and what it can bear: of each group, how many more instances fit in the standard
+ * size and in ever smaller ones from the largest on; of each node, which instances would find no place if it
+ * were lost.
  */
 
 import type { AllocPolicy, DiskTemplate, PlacementCluster } from '../model/cluster.ts';

@@ -1,6 +1,6 @@
 /**
- * Numbers in decimal as the htools print them: the shortest digits that stand for the number are rounded, a half to the
- * even digit, where JavaScript's `toFixed` rounds the binary value.
+ * Numbers in decimal as the htools print them: the shortest digits that stand for the number are rounded, a
+ * half to the even digit, where JavaScript's `toFixed` rounds the binary value.
  */
 
 /** With so many digits after the point (`%.8f`). */
@@ -17,7 +17,10 @@ export function fixed(value: number, digits: number): string {
   return `${sign}${rounded.slice(0, cut).replace(/^0+(?=\d)/, '')}${after}`;
 }
 
-/** As many digits as it takes, at least one after the point; with an exponent below 0.1 and from 10,000,000 on. */
+/**
+ * As many digits as it takes, at least one after the point; with an exponent below 0.1 and from 10,000,000
+ * on.
+ */
 export function shortestDecimal(value: number): string {
   if (!Number.isFinite(value)) return fixed(value, 0);
   if (value === 0) return Object.is(value, -0) ? '-0.0' : '0.0';

@@ -1,6 +1,6 @@
 /**
- * Answers of the IAllocator protocol, byte for byte as hail gives them: one object, its keys in hail's order, and the
- * opcodes of evacuations with the parameters that hail gives.
+ * Answers of the IAllocator protocol, byte for byte as hail gives them: one object, its keys in hail's order,
+ * and the opcodes of evacuations with the parameters that hail gives.
  */
 import type { PlacementCluster } from '../model/cluster.ts';
 

@@ -1,6 +1,7 @@
 /**
- * An IAllocator message from a cluster and a request: what an external allocator is given. Only what placement knows is
- * in it; names of hypervisors and of the cluster are handed in. `iallocator-format.ts` reads it back.
+ * An IAllocator message from a cluster and a request: what an external allocator is given. Only what
+ * placement knows is in it; names of hypervisors and of the cluster are handed in. `iallocator-format.ts`
+ * reads it back.
  */
 import type {
   InstancePolicy,

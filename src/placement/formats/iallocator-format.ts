@@ -1,10 +1,11 @@
 /**
  * The request of Ganeti's IAllocator protocol, version 2: a cluster and what is asked of it.
  *
- * Groups, nodes and instances keep the order of the message, which decides between placements that are equally good.
- * Of policies only the groups' are read: they are complete, and the cluster's decides nothing.
- * What a node that is offline or not vm_capable says of its resources is ignored, as it was not asked for them. Every
- * refusal is an {@link InputError} with the field, the value and what was expected. Answers: `iallocator-answer.ts`.
+ * Groups, nodes and instances keep the order of the message, which decides between placements that are
+ * equally good. Of policies only the groups' are read: they are complete, and the cluster's decides nothing.
+ * What a node that is offline or not vm_capable says of its resources is ignored, as it was not asked for
+ * them. Every refusal is an {@link InputError} with the field, the value and what was expected. Answers:
+ * `iallocator-answer.ts`.
  */
 
 import { parseJson } from '../../text/decode.ts';

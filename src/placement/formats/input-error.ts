@@ -3,7 +3,9 @@ export class InputError extends Error {
   /** E.g. `line 12`, `instance 'web1'`. */
   readonly where: string;
   readonly expected: string;
-  /** @param problem names the value that was found, quoted; worded as the htools do where they say anything. */
+  /**
+   * @param problem names the value that was found, quoted; worded as the htools do where they say anything.
+   */
   constructor(where: string, problem: string, expected: string) {
     super(`${where}: ${problem}: expected ${expected}`);
     this.name = 'InputError';

@@ -1,6 +1,6 @@
 /**
- * Fields of JSON objects, checked as they are read. What is wrong is told as the htools tell it (`key 'x' not found`,
- * `Unable to read String`), then with the value that was found and what was expected.
+ * Fields of JSON objects, checked as they are read. What is wrong is told as the htools tell it
+ * (`key 'x' not found`, `Unable to read String`), then with the value that was found and what was expected.
  */
 import { InputError, quoted } from './input-error.ts';
 import { known } from './names.ts';

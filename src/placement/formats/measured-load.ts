@@ -1,7 +1,8 @@
 /**
- * The CPU load that Ganeti's monitoring daemons (MonD) report, put into a cluster: the one kind that is known of whole
- * nodes (`cpu-avg-load`: divided among a node's instances by their virtual CPUs), and the one that Xen knows of each
- * instance (`xen-cpu-avg-load`). Either all nodes have reported, or nothing is changed. Asking is the caller's.
+ * The CPU load that Ganeti's monitoring daemons (MonD) report, put into a cluster: the one kind that is known
+ * of whole nodes (`cpu-avg-load`: divided among a node's instances by their virtual CPUs), and the one that
+ * Xen knows of each instance (`xen-cpu-avg-load`). Either all nodes have reported, or nothing is changed.
+ * Asking is the caller's.
  */
 
 import { parseJson } from '../../text/decode.ts';

@@ -1,9 +1,11 @@
 /**
- * A cluster from what its remote API answers: `/2/info`, and `/2/groups`, `/2/nodes`, `/2/instances` with `bulk=1`.
+ * A cluster from what its remote API answers: `/2/info`, and `/2/groups`, `/2/nodes`, `/2/instances` with
+ * `bulk=1`.
  *
- * What a node says of its resources counts only while it is online and may hold instances. Groups, nodes and instances
- * keep the order of the answers. The networks of a group are known if `/2/networks` was asked as well. Every refusal is
- * an {@link InputError} that names the object, the field, the value and what was expected.
+ * What a node says of its resources counts only while it is online and may hold instances. Groups, nodes and
+ * instances keep the order of the answers. The networks of a group are known if `/2/networks` was asked as
+ * well. Every refusal is an {@link InputError} that names the object, the field, the value and what was
+ * expected.
  */
 import type {
   InstancePolicy,
@@ -44,7 +46,10 @@ export interface RapiAnswers {
 }
 
 export interface RapiOptions {
-  /** Where guests run in KVM, what a node itself takes cannot be told from its memory: so much is assumed; 0: what it says. */
+  /**
+   * Where guests run in KVM, what a node itself takes cannot be told from its memory: so much is assumed; 0:
+   * what it says.
+   */
   readonly static_kvm_node_memory_mib: number;
 }
 

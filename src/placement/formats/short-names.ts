@@ -1,5 +1,6 @@
 /**
- * Names without the domain that all of a cluster's nodes and instances share, as the htools show and accept them.
+ * Names without the domain that all of a cluster's nodes and instances share, as the htools show and accept
+ * them.
  */
 import type { PlacementCluster } from '../model/cluster.ts';
 

@@ -1,6 +1,7 @@
 /**
- * An empty cluster from a few figures for each group (`--simulate`): `policy,nodes,disk,memory,cpus[,spindles]`. The
- * policy may be shortened: p, l (or a, as the htools have it), u.
+ * An empty cluster from a few figures for each group (`--simulate`):
+ * `policy,nodes,disk,memory,cpus[,spindles]`. The policy may be shortened: p, l (or a, as the htools have
+ * it), u.
  */
 import type { AllocPolicy, PlacementCluster, PlacementNode } from '../model/cluster.ts';
 import { default_policy } from '../model/default-policy.ts';

@@ -1,11 +1,12 @@
 /**
- * Ganeti's text format (htools(1), `-t`): lines of fields separated by `|`, in sections separated by single empty lines:
- * groups, nodes, instances, cluster tags, policies.
+ * Ganeti's text format (htools(1), `-t`): lines of fields separated by `|`, in sections separated by single
+ * empty lines: groups, nodes, instances, cluster tags, policies.
  *
- * As tolerant as the original: every section's later columns may be missing (older releases did not write them) or be
- * followed by unknown ones, the policies may be missing altogether, and what follows them is ignored. Not as tolerant
- * where the original would go on with nonsense: sizes and counts must not be negative. Every refusal is an
- * {@link InputError} with the number of the line, the value, and what was expected.
+ * As tolerant as the original: every section's later columns may be missing (older releases did not write
+ * them) or be followed by unknown ones, the policies may be missing altogether, and what follows them is
+ * ignored. Not as tolerant where the original would go on with nonsense: sizes and counts must not be
+ * negative. Every refusal is an {@link InputError} with the number of the line, the value, and what was
+ * expected.
  */
 import {
   type AllocPolicy,
@@ -90,7 +91,9 @@ function sectionByForm({ fields }: Row): number {
   return fields[1]?.includes(',') ? 4 : -1;
 }
 
-/** One blank line too many would turn instances into cluster tags. It is dropped if the rows leave no doubt. */
+/**
+ * One blank line too many would turn instances into cluster tags. It is dropped if the rows leave no doubt.
+ */
 function withoutExtraBreaks(sections: readonly (readonly Row[])[]): readonly (readonly Row[])[] {
   const regrouped: Row[][] = [[], [], [], [], []];
   let last = 0;

@@ -1,6 +1,6 @@
 /**
- * What instances were measured to use: lines `instance cpu memory disk net` (hbal's `-U`). Instances that are not named
- * keep what they have, names that no instance has are passed over.
+ * What instances were measured to use: lines `instance cpu memory disk net` (hbal's `-U`). Instances that are
+ * not named keep what they have, names that no instance has are passed over.
  */
 
 import { filledLines } from '../../text/decode.ts';

@@ -1,4 +1,6 @@
-/** Proper colourings, with the ties that hroller's groups depend on, and never more colours after a reduction. */
+/**
+ * Proper colourings, with the ties that hroller's groups depend on, and never more colours after a reduction.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -83,7 +85,8 @@ describe('graph colouring', () => {
   }
 
   it('ties go to the last vertex', () => {
-    // A path of four: greedy orders differ only by ties. As hroller has it: 1 and 2 have degree 2, 2 is the last.
+    // A path of four: greedy orders differ only by ties. As hroller has it: 1 and 2 have degree 2, 2 is the
+    // last.
     const path = undirected(4, [
       [0, 1],
       [1, 2],

@@ -1,14 +1,16 @@
 /**
- * Colouring of small undirected graphs: which vertices may be treated alike because no edge joins two of them.
+ * Colouring of small undirected graphs: which vertices may be treated alike because no edge joins two of
+ * them.
  *
- * Three greedy orders that Ganeti's hroller tries, with its rule for ties, so that equal input gives equal groups; and
- * one of our own that starts from a colouring and often needs fewer colours, never more. Deterministic; input is never
- * changed.
+ * Three greedy orders that Ganeti's hroller tries, with its rule for ties, so that equal input gives equal
+ * groups; and one of our own that starts from a colouring and often needs fewer colours, never more.
+ * Deterministic; input is never changed.
  */
 
 /**
- * An undirected graph: each edge is listed at both its ends. Edges may repeat and a vertex may be its own neighbour:
- * neither affects what is a proper colouring, but both count in the degree, which decides the order.
+ * An undirected graph: each edge is listed at both its ends. Edges may repeat and a vertex may be its own
+ * neighbour: neither affects what is a proper colouring, but both count in the degree, which decides the
+ * order.
  */
 export interface Graph {
   readonly size: number;
@@ -66,7 +68,9 @@ export function colourLargestFirst(graph: Graph): Colouring {
   );
 }
 
-/** Next comes the vertex whose neighbours have most colours between them, then by degree, then the last one. */
+/**
+ * Next comes the vertex whose neighbours have most colours between them, then by degree, then the last one.
+ */
 export function colourDsatur(graph: Graph): Colouring {
   return colourDynamically(graph, true);
 }
@@ -77,9 +81,9 @@ export function colourDcolor(graph: Graph): Colouring {
 }
 
 /**
- * Reduces the colours of a proper colouring: colours the graph anew, class by class in changing orders. Vertices of one
- * class are not adjacent, so no pass needs more colours than the one before, and some need fewer. Ends after `passes`,
- * or at once when a clique shows that it cannot be done with fewer.
+ * Reduces the colours of a proper colouring: colours the graph anew, class by class in changing orders.
+ * Vertices of one class are not adjacent, so no pass needs more colours than the one before, and some need
+ * fewer. Ends after `passes`, or at once when a clique shows that it cannot be done with fewer.
  */
 export function reduceColours(graph: Graph, colours: Colouring, passes: number): Colouring {
   let best = colours;
@@ -171,8 +175,8 @@ function colourDynamically(graph: Graph, by_saturation: boolean): Colouring {
 }
 
 /**
- * The classes in another order: reversed, smallest first and largest first in turn, which lets a few vertices slip into
- * other classes each time; every fourth pass rotated, so that passes do not repeat.
+ * The classes in another order: reversed, smallest first and largest first in turn, which lets a few vertices
+ * slip into other classes each time; every fourth pass rotated, so that passes do not repeat.
  */
 export function reordered(
   classes: readonly (readonly number[])[],

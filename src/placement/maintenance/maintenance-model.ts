@@ -1,6 +1,6 @@
 /**
- * A cluster in the course of a maintenance: who is where by now, what that does to its balance, and where an instance
- * would best go next. Changes only its own copy of the table; the rules given to it become its own.
+ * A cluster in the course of a maintenance: who is where by now, what that does to its balance, and where an
+ * instance would best go next. Changes only its own copy of the table; the rules given to it become its own.
  */
 
 import { failureName } from '../model/cluster.ts';
@@ -142,8 +142,8 @@ function startRefusal(table: Table, instance: number, node: number): Refusal {
 }
 
 /**
- * The node where an instance without a secondary adds least to the score, among those of its own group that have room;
- * one that keeps all soft limits, too, if there is any.
+ * The node where an instance without a secondary adds least to the score, among those of its own group that
+ * have room; one that keeps all soft limits, too, if there is any.
  * @param away nodes that will not do
  */
 export function bestNode(

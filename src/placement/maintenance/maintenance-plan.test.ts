@@ -527,7 +527,8 @@ describe('for any cluster', () => {
             assert.equal(runs[i], one.status === 'running' && !one.forthcoming);
           });
           const last = steps.at(-1)!.load.score;
-          // As in Ganeti, a node that has no more free than it reserves may be called sound until anything on it changes.
+          // As in Ganeti, a node that has no more free than it reserves may be called sound until anything on
+          // it changes.
           const on_the_edge = cluster.nodes.some(
             (_, node) =>
               table.state[node * STRIDE + FAILS_N1] === 0 &&

@@ -1,12 +1,12 @@
 /**
- * A rolling maintenance as a list of steps, group after group: what each instance does while its node is rebooted, how
- * long each step takes, and how the rest of the cluster fares meanwhile. Plain data, to be printed or to be carried out
- * step by step; nothing in it refers to the run that made it.
+ * A rolling maintenance as a list of steps, group after group: what each instance does while its node is
+ * rebooted, how long each step takes, and how the rest of the cluster fares meanwhile. Plain data, to be
+ * printed or to be carried out step by step; nothing in it refers to the run that made it.
  *
- * What an instance does depends on what its disks allow: one with a second copy, or with disks that every node reaches,
- * goes elsewhere, running where that is possible and stopped for a moment where it is not; one whose disks are on its
- * node only is stopped, or copied if that was asked for. Instances that are down stay where they are. Each step that is
- * less than one would wish for says why.
+ * What an instance does depends on what its disks allow: one with a second copy, or with disks that every
+ * node reaches, goes elsewhere, running where that is possible and stopped for a moment where it is not; one
+ * whose disks are on its node only is stopped, or copied if that was asked for. Instances that are down stay
+ * where they are. Each step that is less than one would wish for says why.
  */
 
 import { type DiskTemplate, mirrorKind } from '../model/cluster.ts';
@@ -63,7 +63,10 @@ export type MaintenanceAction =
   | { readonly kind: 'drain' | 'undrain'; readonly node: Named }
   /** The node acts as master: another one is to. */
   | { readonly kind: 'hand-over'; readonly node: Named }
-  /** migrate: it goes on running. failover: it is stopped, and started there. copy: its disks are copied in between. */
+  /**
+   * migrate: it goes on running. failover: it is stopped, and started there. copy: its disks are copied in
+   * between.
+   */
   | {
       readonly kind: 'migrate' | 'failover' | 'copy';
       readonly instance: Named;
@@ -218,7 +221,10 @@ function planGroup(
   };
 }
 
-/** What a running instance does while its node is rebooted. @param wanted the node to go to; null: the best one */
+/**
+ * What a running instance does while its node is rebooted.
+ * @param wanted the node to go to; null: the best one
+ */
 function leaveNode(making: Making, instance: number, wanted: number | null): void {
   const { model, options, away } = making;
   const { table } = model;

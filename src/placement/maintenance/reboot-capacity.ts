@@ -1,5 +1,6 @@
 /**
- * Groups of nodes by the room that there is elsewhere for what has to leave them: found by moving it there on trial.
+ * Groups of nodes by the room that there is elsewhere for what has to leave them: found by moving it there on
+ * trial.
  */
 import {
   clearNonRedundant,
@@ -18,7 +19,10 @@ import type { Graph } from './graph-colour.ts';
 export interface ClearingOptions {
   /** Secondaries leave, too. */
   readonly full_evacuation: boolean;
-  /** What to do with instances that have no secondary: find room for them, leave out their nodes, or let them be. */
+  /**
+   * What to do with instances that have no secondary: find room for them, leave out their nodes, or let them
+   * be.
+   */
   readonly non_redundant: 'move' | 'skip' | 'ignore';
   /** Skein's own rules, for where instances may go; null: none. */
   readonly rules: PlacementRules | null;
@@ -72,7 +76,10 @@ function onlineByGroup(table: Table): readonly (readonly number[])[] {
 
 type Clear = (trial: Trial, node: number, targets: Targets) => boolean;
 
-/** Clears what can be cleared at the same time, the first first. @returns which nodes; the trial is left as it is then */
+/**
+ * Clears what can be cleared at the same time, the first first.
+ * @returns which nodes; the trial is left as it is then
+ */
 function clearGreedily(
   { trial, targets }: Clearing,
   nodes: readonly number[],
@@ -88,8 +95,8 @@ function clearGreedily(
 }
 
 /**
- * As hroller does it: each class is split by the room there is for one kind of instance, then for the next. The order
- * of failures is hroller's too: first of all classes the one kind, then the next.
+ * As hroller does it: each class is split by the room there is for one kind of instance, then for the next.
+ * The order of failures is hroller's too: first of all classes the one kind, then the next.
  */
 export function splitByRoom(clearing: Clearing, classes: readonly (readonly number[])[]): FoundGroups {
   const { trial, options } = clearing;
@@ -191,8 +198,8 @@ export function adjacency({ size, start, neighbours }: Graph, first: number): Jo
 }
 
 /**
- * What is elsewhere now, but for roles that have changed. Where a group was split for want of room for secondaries, that
- * is also what was on the others of that group: the room that it left may be taken by now.
+ * What is elsewhere now, but for roles that have changed. Where a group was split for want of room for
+ * secondaries, that is also what was on the others of that group: the room that it left may be taken by now.
  */
 function movesOf({ table }: Trial): readonly EvacuationMove[] {
   const moves: EvacuationMove[] = [];

@@ -1,7 +1,7 @@
 /**
- * Which nodes cannot be down at the same time: a graph with an edge between any two of them. Two nodes are joined that
- * hold the two copies of an instance; and, while instances are to go on running, two whose instances would meet on a
- * third node when they are moved to their secondaries.
+ * Which nodes cannot be down at the same time: a graph with an edge between any two of them. Two nodes are
+ * joined that hold the two copies of an instance; and, while instances are to go on running, two whose
+ * instances would meet on a third node when they are moved to their secondaries.
  */
 
 import type { Table } from '../model/table.ts';
@@ -9,7 +9,10 @@ import { type Graph, graphOf } from './graph-colour.ts';
 
 export interface RebootGraph {
   readonly graph: Graph;
-  /** The node that vertex 0 stands for; the others follow by index, those that were not asked for without edges. */
+  /**
+   * The node that vertex 0 stands for; the others follow by index, those that were not asked for without
+   * edges.
+   */
   readonly first: number;
 }
 
@@ -26,8 +29,8 @@ export function rebootGraph(table: Table, selected: readonly number[], online: b
   const add = (a: number, b: number): void => {
     if (is_selected[a] === 1 && is_selected[b] === 1) edges.push(a - first, b - first);
   };
-  // Copies of one instance: every pair as often as it occurs. The degree of a node, which the colouring goes by, counts
-  // them all, as hroller's does.
+  // Copies of one instance: every pair as often as it occurs. The degree of a node, which the colouring goes
+  // by, counts them all, as hroller's does.
   const seen = new Uint8Array(table.node_count * table.node_count);
   for (let i = 0; i < table.primary.length; i++) {
     const [primary, secondary] = [table.primary[i]!, table.secondary[i]!];
@@ -51,7 +54,10 @@ export function rebootGraph(table: Table, selected: readonly number[], online: b
   return { graph: graphOf(last - first + 1, edges), first };
 }
 
-/** For each node the primaries of those whose secondary it is, the last instance first. Reservations have none. */
+/**
+ * For each node the primaries of those whose secondary it is, the last instance first. Reservations have
+ * none.
+ */
 function primariesBySecondary(table: Table): readonly (readonly number[])[] {
   const primaries: number[][] = Array.from({ length: table.node_count }, () => []);
   for (let i = table.primary.length - 1; i >= 0; i--) {

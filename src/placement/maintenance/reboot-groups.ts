@@ -1,10 +1,10 @@
 /**
- * Groups of nodes that can be rebooted together, in as few groups as can be found, with where their instances go
- * meanwhile. After each group everything is taken to be back where it was.
+ * Groups of nodes that can be rebooted together, in as few groups as can be found, with where their instances
+ * go meanwhile. After each group everything is taken to be back where it was.
  *
- * What hroller does is done first, with its ties, so that where it is as good as anything its groups come out; only
- * where fewer groups are found in another way are these taken. No group holds two nodes that the graph joins, and for
- * each group there is room elsewhere for all that has to leave it.
+ * What hroller does is done first, with its ties, so that where it is as good as anything its groups come
+ * out; only where fewer groups are found in another way are these taken. No group holds two nodes that the
+ * graph joins, and for each group there is room elsewhere for all that has to leave it.
  */
 
 import type { Table } from '../model/table.ts';
@@ -48,7 +48,9 @@ export interface NamedColouring {
   readonly colours: Colouring;
 }
 
-/** With the graph, and hroller's colourings of it, for whoever wants to see them; null: there are no nodes. */
+/**
+ * With the graph, and hroller's colourings of it, for whoever wants to see them; null: there are no nodes.
+ */
 export type RebootResult =
   /** The largest group first; but the one with the master comes last. */
   | {
@@ -139,7 +141,10 @@ function fewest(first: FoundGroups, second: FoundGroups): FoundGroups {
   return 'failure' in first || second.groups.length < first.groups.length ? second : first;
 }
 
-/** The largest first, of equal ones those found first; the master last of its group, and its group last of all. */
+/**
+ * The largest first, of equal ones those found first; the master last of its group, and its group last of
+ * all.
+ */
 function inOrder(table: Table, groups: readonly RebootGroup[]): readonly RebootGroup[] {
   const isMaster = (node: number): boolean => table.cluster.nodes[node]!.master;
   const by_size = groups.toSorted((a, b) => b.nodes.length - a.nodes.length);

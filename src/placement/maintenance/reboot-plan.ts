@@ -1,6 +1,6 @@
 /**
- * A rolling maintenance of a cluster that lives: which nodes go together, and what each group does, as far as this
- * version can carry it out. Pure; the input is not changed.
+ * A rolling maintenance of a cluster that lives: which nodes go together, and what each group does, as far as
+ * this version can carry it out. Pure; the input is not changed.
  */
 import { isLocal, templatesWhere } from '../../config/disk-templates.ts';
 import { mirrorKind, type PlacementCluster } from '../model/cluster.ts';

@@ -1,4 +1,7 @@
-/** What a start takes on its node besides memory and CPUs: huge pages, and devices and ports that guests cannot share. Pure. */
+/**
+ * What a start takes on its node besides memory and CPUs: huge pages, and devices and ports that guests
+ * cannot share. Pure.
+ */
 import type { HugePool, PlacementInstance, PlacementNode } from './cluster.ts';
 import type { Table } from './table.ts';
 
@@ -11,8 +14,8 @@ export const hasClaims = ({ claims, mem_path, status }: PlacementInstance): bool
   status === 'running' && (claims !== undefined || mem_path !== undefined);
 
 /**
- * Why a node cannot give the guest what it claims, beside the guests that the table has there. The text follows the name
- * of the node. Null if it can.
+ * Why a node cannot give the guest what it claims, beside the guests that the table has there. The text
+ * follows the name of the node. Null if it can.
  */
 export function whyNoClaim(table: Table, index: number, node: number): string | null {
   const { instances, nodes } = table.cluster;

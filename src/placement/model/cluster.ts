@@ -1,8 +1,10 @@
 /**
- * A cluster as placement sees it: plain data, whatever it was read from (a live state, Ganeti's text format, a RAPI, an
- * IAllocator request). All sizes in MiB. Nothing here refers to a running cluster; nothing of it is ever changed.
+ * A cluster as placement sees it: plain data, whatever it was read from (a live state, Ganeti's text format,
+ * a RAPI, an IAllocator request). All sizes in MiB. Nothing here refers to a running cluster; nothing of it
+ * is ever changed.
  *
- * Nodes, groups and instances are known by their place in these arrays, so that the engine can work on typed arrays.
+ * Nodes, groups and instances are known by their place in these arrays, so that the engine can work on typed
+ * arrays.
  */
 
 /** Ganeti's disk templates, by name. */
@@ -106,7 +108,10 @@ export interface PlacementNode {
   readonly tags: readonly string[];
   /** The CPU load that was measured of the whole node; absent: the sum of its instances'. */
   readonly cpu_load?: number;
-  /** Where it is, beside what its tags say: `rack:r7`, `room:a`; a level and a domain. Skein's own; empty: not known. */
+  /**
+   * Where it is, beside what its tags say: `rack:r7`, `room:a`; a level and a domain. Skein's own; empty: not
+   * known.
+   */
   readonly failure_domains: readonly string[];
 }
 
@@ -182,7 +187,10 @@ export interface PlacementInstance {
   /** uuids of the networks that its NICs are in. */
   readonly networks: readonly string[];
   readonly utilisation: Utilisation;
-  /** Its disks are on its node although its template does not say so (files, in Skein); absent: as the template says. */
+  /**
+   * Its disks are on its node although its template does not say so (files, in Skein); absent: as the
+   * template says.
+   */
   readonly local_disk?: boolean;
   /** Its hypervisor can send it to another node while it runs; absent: as far as is known. */
   readonly migratable?: boolean;
@@ -199,7 +207,9 @@ export interface PlacementInstance {
   readonly claims?: readonly string[];
 }
 
-/** What a move does to an instance: it goes on running, is stopped and started there, or does not run anyway. */
+/**
+ * What a move does to an instance: it goes on running, is stopped and started there, or does not run anyway.
+ */
 export type HowItMoves = 'migrates' | 'restarts' | 'stays-down';
 
 /** Of one whose disks are reached from every node. */
@@ -261,7 +271,10 @@ export const mirrorKind: { readonly [template in DiskTemplate]: MirrorKind } = {
 /** The templates that the htools assume where a request names none. */
 export const assumed_template = { one_node: 'plain', two_nodes: 'drbd' } as const;
 
-/** Whether the htools give it a secondary node. They do not know `mirror`, so this differs from {@link mirrorKind}. */
+/**
+ * Whether the htools give it a secondary node. They do not know `mirror`, so this differs from
+ * {@link mirrorKind}.
+ */
 export const hasSecondaryInHtools = (template: DiskTemplate): boolean => template === 'drbd';
 
 /** The name by which Ganeti's own htools know a template. */

@@ -3,8 +3,8 @@ import type { PlacementCluster } from './cluster.ts';
 import { FREE_DISK, FREE_SPINDLES, STRIDE, type Table } from './table.ts';
 
 /**
- * What a set of nodes and the instances on them are like now. Free memory stays as reported, as in the htools: what an
- * instance takes away when it leaves is known only once it has left.
+ * What a set of nodes and the instances on them are like now. Free memory stays as reported, as in the
+ * htools: what an instance takes away when it leaves is known only once it has left.
  * @param nodes ascending
  */
 export function currentCluster(

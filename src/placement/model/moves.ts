@@ -1,6 +1,6 @@
 /**
- * The ways in which an instance can change its nodes, applied to a {@link Table} step by step: each step is checked
- * against the state that the steps before it left, as it will be when the move is carried out.
+ * The ways in which an instance can change its nodes, applied to a {@link Table} step by step: each step is
+ * checked against the state that the steps before it left, as it will be when the move is carried out.
  */
 
 import { refuses } from '../rules/table-rules.ts';

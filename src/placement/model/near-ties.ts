@@ -1,9 +1,10 @@
 /**
  * Choosing the least of many scores that were worked out in a hurry.
  *
- * Scores nearer to each other than rounding can tell are compared by values worked out the long way, as the htools work
- * them out, so that where nodes are equally good the same one is chosen as there: of equal ones the last. Those that are
- * equal to the last bit stand for nodes that are alike, and one of them may answer for all.
+ * Scores nearer to each other than rounding can tell are compared by values worked out the long way, as the
+ * htools work them out, so that where nodes are equally good the same one is chosen as there: of equal ones
+ * the last. Those that are equal to the last bit stand for nodes that are alike, and one of them may answer
+ * for all.
  */
 
 const tolerance = 1e-10;

@@ -10,14 +10,17 @@ export function obstacleText({ prevents_start, reason }: Obstacle): string {
   return `${prevents_start ? 'cannot start it' : 'would cut it off from its network'}: ${reason}`;
 }
 
-/** Why the guest would not start on the node, after the node's name; null if nothing is known against that. */
+/**
+ * Why the guest would not start on the node, after the node's name; null if nothing is known against that.
+ */
 export function whyNoStart(cluster: PlacementCluster, instance: number, node: number): string | null {
   const obstacle = obstacleOn(cluster, instance, node);
   return obstacle?.prevents_start ? obstacleText(obstacle) : null;
 }
 
 /**
- * The nodes that a move avoids while another will do. Each set includes the next, which has the worse problems.
+ * The nodes that a move avoids while another will do. Each set includes the next, which has the worse
+ * problems.
  * @param isTaken whether other guests have what this one claims on a node
  */
 export function troubledNodes(

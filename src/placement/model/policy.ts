@@ -1,9 +1,9 @@
 /**
  * Does an instance, or what a node carries, keep to an instance policy? If not: which limit, and by how much.
  *
- * The order in which limits are looked at is Ganeti's, so that the failure named for an instance is the one that its
- * tools name: memory, each disk, virtual CPUs, spindles, number of disks; least values before greatest ones; and of
- * several min-max pairs, none of which fits, the first.
+ * The order in which limits are looked at is Ganeti's, so that the failure named for an instance is the one
+ * that its tools name: memory, each disk, virtual CPUs, spindles, number of disks; least values before
+ * greatest ones; and of several min-max pairs, none of which fits, the first.
  */
 import { hasDisks } from '../../config/disk-templates.ts';
 import type {
@@ -34,7 +34,8 @@ export interface PolicyBreach {
 
 /**
  * The first breach, or null.
- * @param exclusive storage is exclusive where it is to go: the spindles of its disks count, not its spindle use
+ * @param exclusive storage is exclusive where it is to go: the spindles of its disks count, not its spindle
+ * use
  */
 export function instanceBreach(
   subject: PolicySubject,

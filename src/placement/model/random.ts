@@ -1,4 +1,7 @@
-/** Numbers that look drawn and are not: the same for one seed everywhere, so that what is found with them is too. */
+/**
+ * Numbers that look drawn and are not: the same for one seed everywhere, so that what is found with them is
+ * too.
+ */
 
 /** mulberry32: numbers in 0 … 1. */
 export function randomFrom(seed: number): () => number {

@@ -1,9 +1,11 @@
 /**
- * How well a set of nodes is balanced: one number, lower is better, the weighted sum of 20 metrics (Ganeti's).
+ * How well a set of nodes is balanced: one number, lower is better, the weighted sum of 20 metrics
+ * (Ganeti's).
  *
- * Two ways to the same number. {@link metricValues} computes all from the table, in the order in which the htools do, so
- * that ties are broken the same way. {@link RunningScore} keeps for each metric the sum and the sum of squares over the
- * nodes and is told which nodes change: its cost does not depend on how many nodes there are.
+ * Two ways to the same number. {@link metricValues} computes all from the table, in the order in which the
+ * htools do, so that ties are broken the same way. {@link RunningScore} keeps for each metric the sum and the
+ * sum of squares over the nodes and is told which nodes change: its cost does not depend on how many nodes
+ * there are.
  */
 import {
   CPU_LOAD,
@@ -33,7 +35,10 @@ import {
 export interface Metric {
   readonly name: string;
   readonly weight: number;
-  /** cv: the population standard deviation; sum: the sum; pairs: of location and exclusion tag, beyond one of each. */
+  /**
+   * cv: the population standard deviation; sum: the sum; pairs: of location and exclusion tag, beyond one of
+   * each.
+   */
   readonly kind: 'cv' | 'sum' | 'pairs';
   /** Of which nodes. */
   readonly of: 'online' | 'offline';
@@ -117,7 +122,10 @@ function diskShare(table: Table, node: number, free_disk: number, free_spindles:
   return total === 0 ? 1 : (exclusive ? free_spindles : free_disk) / total;
 }
 
-/** All metrics of a set of nodes, unweighted, in the order of {@link metrics}; none at all if no node is online. */
+/**
+ * All metrics of a set of nodes, unweighted, in the order of {@link metrics}; none at all if no node is
+ * online.
+ */
 export function metricValues(table: Table, nodes: readonly number[]): Float64Array {
   const online = nodes.filter((node) => table.offline[node] === 0);
   if (online.length === 0) return new Float64Array(0);
@@ -147,7 +155,10 @@ export function deviation(table: Table, metric: number, nodes: readonly number[]
   return Math.sqrt(squares / nodes.length);
 }
 
-/** [location × tags + tag]: real primaries with an exclusion tag in a location. Empty if there are no such tags. */
+/**
+ * [location × tags + tag]: real primaries with an exclusion tag in a location. Empty if there are no such
+ * tags.
+ */
 export function countPairs(table: Table, nodes: readonly number[]): Int32Array {
   const { location_count, exclusion_names } = table.tags;
   const pairs = new Int32Array(location_count * exclusion_names.length);
@@ -184,14 +195,17 @@ export function rulePenalty({ rules }: Table): number {
   return rules === null ? 0 : rules.penalty;
 }
 
-/** The score of a set of nodes (by index, in ascending order); of the nodes themselves 0 if none of them is online. */
+/**
+ * The score of a set of nodes (by index, in ascending order); of the nodes themselves 0 if none of them is
+ * online.
+ */
 export function clusterScore(table: Table, nodes: readonly number[]): number {
   return weightedSum(metricValues(table, nodes)) + rulePenalty(table);
 }
 
 /**
- * The least score that any placement of these instances could have: what is reserved for N+1 is never nothing. 0 for
- * fewer than two nodes.
+ * The least score that any placement of these instances could have: what is reserved for N+1 is never
+ * nothing. 0 for fewer than two nodes.
  */
 export function leastScore(table: Table, nodes: readonly number[]): number {
   if (nodes.length < 2) return 0;
@@ -212,9 +226,9 @@ export function leastScore(table: Table, nodes: readonly number[]): number {
 /**
  * A score that follows a table: {@link leave} a node, change it, {@link enter} it again.
  *
- * Values are kept relative to the mean that they had when it was opened, so that squares of small differences are not
- * lost in squares of large values. It agrees with {@link clusterScore} to about 1e-12; of two scores nearer to each
- * other than that it cannot tell which is less.
+ * Values are kept relative to the mean that they had when it was opened, so that squares of small differences
+ * are not lost in squares of large values. It agrees with {@link clusterScore} to about 1e-12; of two scores
+ * nearer to each other than that it cannot tell which is less.
  */
 export interface RunningScore {
   readonly nodes: readonly number[];

@@ -1,14 +1,15 @@
 /**
- * A cluster in typed arrays: what each node has, what its instances take, and the four ways to change that (a primary or
- * a secondary is added or removed), each of which can be undone.
+ * A cluster in typed arrays: what each node has, what its instances take, and the four ways to change that (a
+ * primary or a secondary is added or removed), each of which can be undone.
  *
- * The rules are Ganeti's. Hard limits (memory, disk, spindles) always hold; soft ones (N+1, ratios, exclusion tags, low
- * disk) are waived with `force`. Forthcoming instances, reservations, count in figures of their own (`FORTH_…`) and not
- * in the real ones.
+ * The rules are Ganeti's. Hard limits (memory, disk, spindles) always hold; soft ones (N+1, ratios, exclusion
+ * tags, low disk) are waived with `force`. Forthcoming instances, reservations, count in figures of their own
+ * (`FORTH_…`) and not in the real ones.
  *
- * A check never changes anything, and a change never checks: {@link primaryFailure} then {@link addPrimary}. Every
- * change is noted in a journal: {@link mark}, {@link undoTo}, {@link forget}. Nothing here allocates once the journal
- * has grown to the longest sequence. The {@link PlacementCluster} that a table was made of is never changed.
+ * A check never changes anything, and a change never checks: {@link primaryFailure} then {@link addPrimary}.
+ * Every change is noted in a journal: {@link mark}, {@link undoTo}, {@link forget}. Nothing here allocates
+ * once the journal has grown to the longest sequence. The {@link PlacementCluster} that a table was made of
+ * is never changed.
  */
 
 import type { PlacementRules } from '../rules/rules.ts';
@@ -208,7 +209,10 @@ export function buildTable(cluster: PlacementCluster, options: TableOptions = {}
   return table;
 }
 
-/** A table of its own: changes of either are not seen in the other. What was done before cannot be undone in it. */
+/**
+ * A table of its own: changes of either are not seen in the other. What was done before cannot be undone in
+ * it.
+ */
 export function cloneTable(table: Table): Table {
   return {
     ...table,
@@ -223,7 +227,9 @@ export function cloneTable(table: Table): Table {
   };
 }
 
-/** Makes the one like the other, which was cloned from it or the other way round. Marks of the first are void. */
+/**
+ * Makes the one like the other, which was cloned from it or the other way round. Marks of the first are void.
+ */
 export function copyTable(from: Table, to: Table): void {
   to.state.set(from.state);
   to.peers.set(from.peers);
@@ -239,7 +245,10 @@ export function copyTable(from: Table, to: Table): void {
 
 const none: readonly number[] = [];
 
-/** Of instances without such tags. Whoever asks again and again about a cluster that lives has mostly the same objects. */
+/**
+ * Of instances without such tags. Whoever asks again and again about a cluster that lives has mostly the same
+ * objects.
+ */
 const known_demands = new WeakMap<PlacementInstance, Demand>();
 
 /** What an instance takes, with the numbers of its tags as {@link readTags} gave them. */
@@ -323,7 +332,8 @@ function fill(table: Table, policyOf: (group: number) => InstancePolicy): void {
     table.usable_memory[node] = recorded - Math.max(0, missing) + over;
     state[at + FORTH_FREE_MEMORY]! += over;
     state[at + RESERVED_MEMORY] = mostReserved(table, node);
-    // As reported, and only if less is free: every later change asks whether as much is free, and of what is recorded.
+    // As reported, and only if less is free: every later change asks whether as much is free, and of what is
+    // recorded.
     state[at + FAILS_N1] = figures.free_memory_mib + over < state[at + RESERVED_MEMORY]! ? 1 : 0;
   }
 }
@@ -652,7 +662,10 @@ export function place(table: Table, instance: number, primary: number, secondary
   if (table.rules !== null) moveInRules(table.rules, journal, entry, instance, primary, secondary);
 }
 
-/** The rules take an instance for being nowhere until it is placed: one of several that can only leave together. */
+/**
+ * The rules take an instance for being nowhere until it is placed: one of several that can only leave
+ * together.
+ */
 export function lift(table: Table, instance: number): void {
   if (table.rules === null) return;
   const entry = nextEntry(table.journal);
@@ -661,7 +674,10 @@ export function lift(table: Table, instance: number): void {
   moveInRules(table.rules, table.journal, entry, instance, -1, -1);
 }
 
-/** What an instance that is not among the table's takes in the eyes of the rules; the figures are another matter. */
+/**
+ * What an instance that is not among the table's takes in the eyes of the rules; the figures are another
+ * matter.
+ */
 export function addSized(table: Table, node: number, size: PlacementInstance): void {
   if (table.rules === null) return;
   table.journal.kinds[nextEntry(table.journal)] = SIZED;
@@ -697,7 +713,10 @@ interface Journal {
   readonly nodes: number[];
   readonly primaries: number[];
   readonly demands: Demand[];
-  /** Of each change: the node's figures before it, then what it kept for the primary; or where an instance was. */
+  /**
+   * Of each change: the node's figures before it, then what it kept for the primary; or where an instance
+   * was.
+   */
   figures: Float64Array;
 }
 

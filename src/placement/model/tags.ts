@@ -1,19 +1,25 @@
 /**
  * What the tags of a cluster mean to placement (`htools:…`), with names replaced by numbers.
  *
- * Exclusion: of two instances with one such tag, only one may be primary on a node. Locations: domains that fail
- * together; two copies, or two instances with one exclusion tag, should not share one. Desired locations: where an
- * instance would like its primary. Migration: a node's tags that the target of a live migration must accept.
+ * Exclusion: of two instances with one such tag, only one may be primary on a node. Locations: domains that
+ * fail together; two copies, or two instances with one exclusion tag, should not share one. Desired
+ * locations: where an instance would like its primary. Migration: a node's tags that the target of a live
+ * migration must accept.
  */
 import type { PlacementCluster, PlacementInstance } from './cluster.ts';
 
 export interface ClusterTags {
-  /** Of each instance, then of each that waits: its exclusion tags, as numbers below `exclusion_names.length`. */
+  /**
+   * Of each instance, then of each that waits: its exclusion tags, as numbers below `exclusion_names.length`.
+   */
   readonly exclusion: readonly (readonly number[])[];
   readonly exclusion_names: readonly string[];
   /** Of each node: its locations, as numbers below `location_count`. */
   readonly locations: readonly (readonly number[])[];
-  /** Of each instance: the locations that it desires; those that no node has are numbers from `location_count` on. */
+  /**
+   * Of each instance: the locations that it desires; those that no node has are numbers from `location_count`
+   * on.
+   */
   readonly desired: readonly (readonly number[])[];
   readonly location_count: number;
   /** [source × nodes + target]: 1 where a live migration may go; null where it may go everywhere. */

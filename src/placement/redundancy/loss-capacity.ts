@@ -1,9 +1,10 @@
 /**
- * Sums that tell without placing anything that all instances of lost nodes find places, in whatever order they are placed.
+ * Sums that tell without placing anything that all instances of lost nodes find places, in whatever order
+ * they are placed.
  *
- * A node refuses an instance only when it has not more left than that takes. So one that had `free` and refuses what takes
- * `largest` at most was given `free - largest` or more before. Where the others could not have been given that much by all
- * that has to be placed, one of them does not refuse.
+ * A node refuses an instance only when it has not more left than that takes. So one that had `free` and
+ * refuses what takes `largest` at most was given `free - largest` or more before. Where the others could not
+ * have been given that much by all that has to be placed, one of them does not refuse.
  */
 
 import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
@@ -11,7 +12,10 @@ import { mayRestart } from '../rules/table-rules.ts';
 import type { Redundancy } from './redundancy-model.ts';
 import { allowedOn, RECREATED, type Resident, TAKES_OVER } from './residents.ts';
 
-/** Of the group of a node: those that may take what has to leave it. @param gone nodes that are lost with it, itself among them */
+/**
+ * Of the group of a node: those that may take what has to leave it.
+ * @param gone nodes that are lost with it, itself among them
+ */
 export function takersOf(redundancy: Redundancy, node: number, gone: readonly number[]): readonly number[] {
   const { table, group_nodes } = redundancy;
   return group_nodes[table.cluster.nodes[node]!.group]!.filter((other) => takes(redundancy, other, gone));

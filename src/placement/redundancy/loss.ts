@@ -1,6 +1,6 @@
 /**
- * What a cluster is to bear: the loss of any one node, of several nodes of a group at once, or of a whole failure domain.
- * Instances stay in their groups, so each group is judged by itself.
+ * What a cluster is to bear: the loss of any one node, of several nodes of a group at once, or of a whole
+ * failure domain. Instances stay in their groups, so each group is judged by itself.
  */
 
 import type { PlacementCluster } from '../model/cluster.ts';
@@ -33,8 +33,9 @@ export interface LostTogether {
 }
 
 /**
- * The losses to be judged. Of several nodes at once not all there are, in a large group, but those among the nodes whose
- * loss weighs most. Left out is what would leave a group without any node: nothing could be kept for that.
+ * The losses to be judged. Of several nodes at once not all there are, in a large group, but those among the
+ * nodes whose loss weighs most. Left out is what would leave a group without any node: nothing could be kept
+ * for that.
  */
 export function lossesOf(redundancy: Redundancy): readonly LostTogether[] {
   return everyLoss(redundancy).filter(({ nodes }) => takersOf(redundancy, nodes[0]!, nodes).length > 0);
@@ -97,8 +98,8 @@ function byNumber(redundancy: Redundancy, count: number): readonly Together[] {
 }
 
 /**
- * Of each node: what has to find a place if it is lost, and the room for others that is lost with it; as shares of what
- * all of them have, memory and disk together.
+ * Of each node: what has to find a place if it is lost, and the room for others that is lost with it; as
+ * shares of what all of them have, memory and disk together.
  */
 function weightsOf({ table, residents }: Redundancy, nodes: readonly number[]): readonly number[] {
   const loads = nodes.map((node) => {

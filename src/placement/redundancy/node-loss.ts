@@ -1,4 +1,7 @@
-/** What the loss of a node, or of several at once, would do: which of its instances would find no place, and by how much. */
+/**
+ * What the loss of a node, or of several at once, would do: which of its instances would find no place, and
+ * by how much.
+ */
 import type { PlacementInstance } from '../model/cluster.ts';
 import { FREE_DISK, mayMigrate, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
 import { lossesOf } from './loss.ts';
@@ -35,8 +38,8 @@ export function lossOf(redundancy: Redundancy, gone: readonly number[]): NodeLos
 }
 
 /**
- * The first loss of those judged, by name, that leaves an instance without a place, in words; null: none does.
- * `if node n1 were lost, web2 needs …`
+ * The first loss of those judged, by name, that leaves an instance without a place, in words; null: none
+ * does. `if node n1 were lost, web2 needs …`
  */
 export function firstUnsurvivableLoss(redundancy: Redundancy): string | null {
   for (const { nodes, name } of lossesOf(redundancy).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {

@@ -2,7 +2,10 @@
 import type { Table } from '../model/table.ts';
 import type { Residents } from './residents.ts';
 
-/** `level`: one of the failure domains (docs/reference/placement.md); a node in none that is known is alone in its own. */
+/**
+ * `level`: one of the failure domains (docs/reference/placement.md); a node in none that is known is alone in
+ * its own.
+ */
 export type Loss = { readonly nodes: number } | { readonly level: string };
 
 export interface Redundancy {

@@ -1,13 +1,13 @@
 /**
  * Could every instance be restarted at once if any one node died? (Ganeti's global N+1, `FailN1`.)
  *
- * Those with a copy start on their secondary; those whose disks every node reaches start where the group's score is then
- * least, one after the other; the others are made anew, the largest first. Only hard limits count. Nodes are judged one
- * by one, each against the cluster as it is.
+ * Those with a copy start on their secondary; those whose disks every node reaches start where the group's
+ * score is then least, one after the other; the others are made anew, the largest first. Only hard limits
+ * count. Nodes are judged one by one, each against the cluster as it is.
  *
- * {@link survives} plays this through. {@link staysRedundant} asks it only where simple sums cannot tell: as long as
- * there are at least as many places of the largest size as there are instances to restart, no order of placing them can
- * fail, whatever the scores are.
+ * {@link survives} plays this through. {@link staysRedundant} asks it only where simple sums cannot tell: as
+ * long as there are at least as many places of the largest size as there are instances to restart, no order
+ * of placing them can fail, whatever the scores are.
  */
 
 import { currentScore, enter, leave, openScore, type RunningScore } from '../model/score.ts';
@@ -49,9 +49,14 @@ import {
 export interface RedundancyOptions {
   /** Nodes that are offline already are not judged. */
   readonly skip_offline?: boolean;
-  /** Nodes that are offline (or drained) take nothing that has to go elsewhere. The htools have them take it. */
+  /**
+   * Nodes that are offline (or drained) take nothing that has to go elsewhere. The htools have them take it.
+   */
   readonly only_online?: boolean;
-  /** What is made anew goes by the score of its group, so that other groups have no say. The htools take that of all nodes. */
+  /**
+   * What is made anew goes by the score of its group, so that other groups have no say. The htools take that
+   * of all nodes.
+   */
   readonly by_group?: boolean;
   /** Groups that are not judged, by index. */
   readonly ignored_groups?: ReadonlySet<number>;
@@ -100,8 +105,8 @@ export function isRedundant(redundancy: Redundancy): boolean {
 }
 
 /**
- * Told of each instance that finds no place, with the nodes that were tried, as the cluster then is. Answers whether to
- * go on with the others.
+ * Told of each instance that finds no place, with the nodes that were tried, as the cluster then is. Answers
+ * whether to go on with the others.
  */
 export type FoundHomeless = (resident: Resident, targets: readonly number[]) => boolean;
 
@@ -122,9 +127,9 @@ export function bears(redundancy: Redundancy, gone: readonly number[]): boolean 
 }
 
 /**
- * Restarts all primaries of nodes that are lost at once elsewhere, as far as `homeless` says to go on. Changes nothing.
- * An instance that loses both of its copies is homeless where the loss is a failure domain's; with any few nodes there is
- * always some instance that has its copies on just those.
+ * Restarts all primaries of nodes that are lost at once elsewhere, as far as `homeless` says to go on.
+ * Changes nothing. An instance that loses both of its copies is homeless where the loss is a failure
+ * domain's; with any few nodes there is always some instance that has its copies on just those.
  */
 export function playLoss(redundancy: Redundancy, gone: readonly number[], homeless: FoundHomeless): boolean {
   const start = mark(redundancy.table);
@@ -188,7 +193,10 @@ export function liftHomeless({ table }: Redundancy, here: readonly Resident[]): 
   for (const { rescue, index } of here) if (rescue !== TAKES_OVER && index >= 0) lift(table, index);
 }
 
-/** The nodes that its rules allow and that have no obstacle for it. If there is none, capacity is not what it lacks. */
+/**
+ * The nodes that its rules allow and that have no obstacle for it. If there is none, capacity is not what it
+ * lacks.
+ */
 export function allowedTargets(
   { rules, cluster }: Table,
   targets: readonly number[],
@@ -412,7 +420,9 @@ export interface Outlook {
   readonly redundancy: Redundancy;
   /** Some node is lost already; whatever is added cannot help. */
   readonly hopeless: boolean;
-  /** Of each node: the most memory that it may have to take over from one judged node; -1: it has no copies. */
+  /**
+   * Of each node: the most memory that it may have to take over from one judged node; -1: it has no copies.
+   */
   readonly most_taken_over: Float64Array;
   /** Judged nodes with homeless instances, and how many places the others have for those. */
   readonly homeless: readonly (Homeless & { readonly node: number; readonly places: number })[];

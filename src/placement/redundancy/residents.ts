@@ -1,6 +1,6 @@
 /**
- * Who has its primary on which node, and what becomes of it when that node dies. Follows a {@link Table} whose primaries
- * and secondaries change; reservations are not in it, there is nothing of them to restart.
+ * Who has its primary on which node, and what becomes of it when that node dies. Follows a {@link Table}
+ * whose primaries and secondaries change; reservations are not in it, there is nothing of them to restart.
  */
 import { type DiskTemplate, mirrorKind, type PlacementInstance, startsAnywhere } from '../model/cluster.ts';
 import { instanceBreach, policyAt } from '../model/policy.ts';

@@ -1,4 +1,7 @@
-/** N+1 as `cluster verify` asks it: which guests that run could not go on, with their data, if their node were lost. */
+/**
+ * N+1 as `cluster verify` asks it: which guests that run could not go on, with their data, if their node were
+ * lost.
+ */
 
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import { obstacleOn, obstacleText } from '../model/obstacles.ts';
@@ -57,8 +60,10 @@ function barredOn(redundancy: Redundancy, node: number): readonly Shortfall[] {
 }
 
 /**
- * Instances without `auto_balance`, and those whose disks are on their node alone, take their room where they are and need none
- * elsewhere, as in Ganeti. @param judged uuids of nodes @returns by the uuid of each of them
+ * Instances without `auto_balance`, and those whose disks are on their node alone, take their room where they
+ * are and need none elsewhere, as in Ganeti.
+ * @param judged uuids of nodes
+ * @returns by the uuid of each of them
  */
 export function shortfallsOf(
   cluster: PlacementCluster,

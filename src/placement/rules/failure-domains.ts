@@ -1,7 +1,8 @@
 /**
- * Failure domains: what fails together. A node is in the domains that its tags name and in all those that these are in,
- * to any depth and by more than one way (a rack is in a room and on a power feed). At each level a node is in one domain
- * or in none that is known; the level `node`, each node alone, is always there and is the first.
+ * Failure domains: what fails together. A node is in the domains that its tags name and in all those that
+ * these are in, to any depth and by more than one way (a rack is in a room and on a power feed). At each
+ * level a node is in one domain or in none that is known; the level `node`, each node alone, is always there
+ * and is the first.
  */
 import type { PlacementNode } from '../model/cluster.ts';
 import { type DomainName, domainName, readRuleTag } from './rule-tags.ts';
@@ -9,7 +10,9 @@ import { type DomainName, domainName, readRuleTag } from './rule-tags.ts';
 export interface FailureDomains {
   /** `node` first, then in the order in which they were met. */
   readonly levels: readonly string[];
-  /** At `level * nodes + node`: the domain's place in `names[level]`; -1: the node is in none that is known. */
+  /**
+   * At `level * nodes + node`: the domain's place in `names[level]`; -1: the node is in none that is known.
+   */
   readonly of: Int32Array;
   readonly names: readonly (readonly string[])[];
 }

@@ -1,7 +1,7 @@
 /**
- * Whether each instance with exclusive CPUs on a node finds its cores and memory on one NUMA node. The host makes the real
- * choice when the guest starts (`cpu-plan.ts` of the KVM driver), and this follows the same steps. The answer does not
- * depend on the order of the instances.
+ * Whether each instance with exclusive CPUs on a node finds its cores and memory on one NUMA node. The host
+ * makes the real choice when the guest starts (`cpu-plan.ts` of the KVM driver), and this follows the same
+ * steps. The answer does not depend on the order of the instances.
  */
 import { counted } from '../../text/quantities.ts';
 import type { PlacementInstance, PlacementNuma } from '../model/cluster.ts';

@@ -1,6 +1,6 @@
 /**
- * Rules by tags in all that moves and places instances: no step breaks a hard one that was not broken before, the score
- * that follows is the one worked out from nothing, and the cluster is never written to.
+ * Rules by tags in all that moves and places instances: no step breaks a hard one that was not broken before,
+ * the score that follows is the one worked out from nothing, and the cluster is never written to.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';

@@ -1,6 +1,6 @@
 /**
- * Which hard rules are broken, one by one, so that a move can be judged by whether it breaks anything that was not
- * broken before. Where nothing is broken, which is nearly always, only counts are looked at.
+ * Which hard rules are broken, one by one, so that a move can be judged by whether it breaks anything that
+ * was not broken before. Where nothing is broken, which is nearly always, only counts are looked at.
  */
 import { capacityFailures } from './rule-capacity.ts';
 import { othersInTheWay } from './rule-failures.ts';

@@ -1,7 +1,7 @@
 /**
- * CPUs and memory that are given to one instance alone, in whole cores or whole NUMA nodes, and memory that is promised
- * more than once. This checks the sums of each node. For a node that reports several NUMA nodes, `numa-fit.ts` also checks
- * that each instance fits on one of them.
+ * CPUs and memory that are given to one instance alone, in whole cores or whole NUMA nodes, and memory that
+ * is promised more than once. This checks the sums of each node. For a node that reports several NUMA nodes,
+ * `numa-fit.ts` also checks that each instance fits on one of them.
  */
 import { counted } from '../../text/quantities.ts';
 import type { PlacementInstance } from '../model/cluster.ts';

@@ -1,7 +1,7 @@
 /**
- * Rules that no placement at all can keep: found before anything is placed, so that an operator is told of the two tags
- * and not of the node that refuses for the hundredth time. What only does not fit today (more instances to keep apart
- * than there are racks) is no contradiction: the cluster may grow.
+ * Rules that no placement at all can keep: found before anything is placed, so that an operator is told of
+ * the two tags and not of the node that refuses for the hundredth time. What only does not fit today (more
+ * instances to keep apart than there are racks) is no contradiction: the cluster may grow.
  */
 import { mirrorKind } from '../model/cluster.ts';
 import { impliesLevel, type RuleError } from './failure-domains.ts';
@@ -71,8 +71,9 @@ function ownNodes(model: RuleModel): readonly RuleError[] {
 }
 
 /**
- * Two instances that must be together and must be apart: together within something that is wholly inside of what they
- * are to be apart in. Being together goes on from one to the next (a with b, b with c), being apart does not.
+ * Two instances that must be together and must be apart: together within something that is wholly inside of
+ * what they are to be apart in. Being together goes on from one to the next (a with b, b with c), being apart
+ * does not.
  */
 function apartAndTogether(model: RuleModel, togetherWithin: TogetherWithin): readonly RuleError[] {
   const errors: RuleError[] = [];

@@ -1,6 +1,6 @@
 /**
- * Why an instance may not be on a node, in words: the instance, the node, the rule, and who or what is in the way. For
- * people; the loops of the engine only count (`rules`).
+ * Why an instance may not be on a node, in words: the instance, the node, the rule, and who or what is in the
+ * way. For people; the loops of the engine only count (`rules`).
  */
 import { capacityFailures } from './rule-capacity.ts';
 import type { PairRule } from './rule-model.ts';

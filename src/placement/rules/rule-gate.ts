@@ -1,6 +1,6 @@
 /**
- * What Skein's rules say of the nodes that a new instance could go to: one of the table's, by its tags; or a mere size,
- * of which only the cluster's and the groups' rules speak, and what a node has to give.
+ * What Skein's rules say of the nodes that a new instance could go to: one of the table's, by its tags; or a
+ * mere size, of which only the cluster's and the groups' rules speak, and what a node has to give.
  */
 import type { PlacementFailure, PlacementInstance } from '../model/cluster.ts';
 import type { Table } from '../model/table.ts';

@@ -1,7 +1,7 @@
 /**
- * What the tags of a cluster ask for, with every name in them looked up: instances, nodes, levels and domains by their
- * place. Tags that cannot be read or that name what is not there are errors; whether rules contradict each other is
- * looked at in `rule-conflicts`.
+ * What the tags of a cluster ask for, with every name in them looked up: instances, nodes, levels and domains
+ * by their place. Tags that cannot be read or that name what is not there are errors; whether rules
+ * contradict each other is looked at in `rule-conflicts`.
  */
 import type { PlacementCluster } from '../model/cluster.ts';
 import { type FailureDomains, failureDomains, type RuleError } from './failure-domains.ts';
@@ -21,7 +21,10 @@ export interface PairRule {
   readonly members: readonly number[];
 }
 
-/** Nodes that will do for an instance, or that it would rather have; several tags of one kind name alternatives. */
+/**
+ * Nodes that will do for an instance, or that it would rather have; several tags of one kind name
+ * alternatives.
+ */
 export interface NodeRule {
   readonly instance: number;
   readonly strength: Strength;

@@ -1,6 +1,7 @@
 /**
- * The rules of a cluster as typed arrays, so that the loops of the engine can ask them: which pair rules concern an
- * instance, how many of each rule's instances are in each domain, and which nodes an instance is limited to.
+ * The rules of a cluster as typed arrays, so that the loops of the engine can ask them: which pair rules
+ * concern an instance, how many of each rule's instances are in each domain, and which nodes an instance is
+ * limited to.
  */
 import type { PairRule, RuleModel } from './rule-model.ts';
 
@@ -16,7 +17,10 @@ export interface PairTable {
   readonly members: Int32Array;
   readonly placed_carriers: Int32Array;
   readonly placed_members: Int32Array;
-  /** The rules of instance i are `concerns[start[i]]` to `concerns[start[i + 1] - 1]`: rule * 2, + 1 as a carrier. */
+  /**
+   * The rules of instance i are `concerns[start[i]]` to `concerns[start[i + 1] - 1]`: rule * 2, + 1 as a
+   * carrier.
+   */
   readonly start: Int32Array;
   readonly concerns: Int32Array;
 }

@@ -1,7 +1,7 @@
 /**
- * The grammar of Skein's placement rules: tags that begin with `skein:`, in the style of Ganeti's `htools:` ones. What
- * they mean is in docs/reference/placement.md. A tag is read on its own here; whether the things that it names exist,
- * and whether tags contradict each other, is for `rule-model` and `rule-conflicts`.
+ * The grammar of Skein's placement rules: tags that begin with `skein:`, in the style of Ganeti's `htools:`
+ * ones. What they mean is in docs/reference/placement.md. A tag is read on its own here; whether the things
+ * that it names exist, and whether tags contradict each other, is for `rule-model` and `rule-conflicts`.
  */
 
 export type TaggedObject = 'cluster' | 'group' | 'node' | 'instance';
@@ -193,7 +193,10 @@ export function exclusiveCpus(tags: readonly string[]): 'cpu' | 'numa' | null {
   return (['numa', 'cpu'] as const).find((what) => tags.includes(`skein:${what}:exclusive`)) ?? null;
 }
 
-/** Whether an instance's memory is never overcommitted or ballooned. @param tags its own, and those of its node's group */
+/**
+ * Whether an instance's memory is never overcommitted or ballooned.
+ * @param tags its own, and those of its node's group
+ */
 export function hasExclusiveMemory(tags: readonly string[]): boolean {
   return tags.includes('skein:memory:exclusive') || tags.includes('skein:numa:exclusive');
 }

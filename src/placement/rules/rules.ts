@@ -1,11 +1,12 @@
 /**
- * Skein's own placement rules, as the engine asks for them: may this instance be on this node, what would it cost, and
- * what may not be, in words. One engine for allocation, evacuation, repair, balancing and maintenance.
+ * Skein's own placement rules, as the engine asks for them: may this instance be on this node, what would it
+ * cost, and what may not be, in words. One engine for allocation, evacuation, repair, balancing and
+ * maintenance.
  *
- * Built once from a cluster; then each question is answered in time that depends on the rules of the one instance
- * asked about, not on the size of the cluster. Whoever moves an instance says so with {@link placed} and
- * {@link removed}. A question about an instance that is placed is answered as if it were not there: nobody is in its
- * own way. docs/reference/placement.md says what each rule means.
+ * Built once from a cluster; then each question is answered in time that depends on the rules of the one
+ * instance asked about, not on the size of the cluster. Whoever moves an instance says so with {@link placed}
+ * and {@link removed}. A question about an instance that is placed is answered as if it were not there:
+ * nobody is in its own way. docs/reference/placement.md says what each rule means.
  */
 import type { PlacementCluster } from '../model/cluster.ts';
 import type { RuleError } from './failure-domains.ts';
@@ -44,7 +45,9 @@ export type CompiledRules =
   /** Rules that cannot be read, or that contradict each other. */
   | { readonly errors: readonly RuleError[] };
 
-/** Every instance of the cluster is placed where the cluster has it; one whose primary is negative, nowhere. */
+/**
+ * Every instance of the cluster is placed where the cluster has it; one whose primary is negative, nowhere.
+ */
 export function compileRules(cluster: PlacementCluster): CompiledRules {
   const model = ruleModel(cluster);
   const errors = [...model.errors, ...ruleConflicts(model)];
@@ -124,8 +127,8 @@ export function allows(rules: PlacementRules, instance: number, primary: number,
 }
 
 /**
- * Whether a placed instance may go there: nothing is broken there, or less than where it is. So a cluster whose rules
- * were broken when its tags were set can be mended step by step.
+ * Whether a placed instance may go there: nothing is broken there, or less than where it is. So a cluster
+ * whose rules were broken when its tags were set can be mended step by step.
  */
 export function allowsMove(
   rules: PlacementRules,
@@ -140,7 +143,9 @@ export function allowsMove(
   return from >= 0 && there < violations(rules, instance, from, rules.secondary[instance]!);
 }
 
-/** How many `must` rules are broken with the instance there; each other instance that is in the way counts. */
+/**
+ * How many `must` rules are broken with the instance there; each other instance that is in the way counts.
+ */
 export function violations(
   rules: PlacementRules,
   instance: number,
@@ -194,8 +199,8 @@ export function totalPenalty(rules: PlacementRules): number {
 }
 
 /**
- * The instances that a `must` affinity binds to this one's node, itself among them, ascending: none of them can leave
- * alone. Remove them all, place the first, and the others are allowed where it is.
+ * The instances that a `must` affinity binds to this one's node, itself among them, ascending: none of them
+ * can leave alone. Remove them all, place the first, and the others are allowed where it is.
  */
 export function boundTo(rules: PlacementRules, instance: number): readonly number[] {
   const bound = new Set([instance]);

@@ -1,9 +1,11 @@
 /**
- * Skein's own rules beside a table: they follow where its instances are, and what is broken is part of its score.
+ * Skein's own rules beside a table: they follow where its instances are, and what is broken is part of its
+ * score.
  *
- * A table of a cluster without rules has none of this, and nothing is asked. What broken rules add is kept as a running
- * sum; it is made of whole numbers, so it is always that of {@link totalPenalty}, to the bit. It is of the whole
- * cluster, whichever group's score it is added to: a rule may hold between instances of two groups.
+ * A table of a cluster without rules has none of this, and nothing is asked. What broken rules add is kept as
+ * a running sum; it is made of whole numbers, so it is always that of {@link totalPenalty}, to the bit. It is
+ * of the whole cluster, whichever group's score it is added to: a rule may hold between instances of two
+ * groups.
  */
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import type { RuleError } from './failure-domains.ts';
@@ -61,8 +63,8 @@ export function readRules(cluster: PlacementCluster): ReadRules {
 }
 
 /**
- * The rules of a cluster that lives, without those tags that cannot be read or kept: one that names a node which has left
- * must not hold up the others. null: nobody asks for anything.
+ * The rules of a cluster that lives, without those tags that cannot be read or kept: one that names a node
+ * which has left must not hold up the others. null: nobody asks for anything.
  */
 export function soundRules(cluster: PlacementCluster): PlacementRules | null {
   let sound = cluster;
@@ -119,7 +121,10 @@ export function isConcerned({ rules }: TableRules, instance: number): boolean {
   return rules.asks[instance] === 1 || rules.spread.any || rules.capacity.any;
 }
 
-/** The instance is there from now on. @param primary -1: nowhere, so that others are asked about as if it were not */
+/**
+ * The instance is there from now on.
+ * @param primary -1: nowhere, so that others are asked about as if it were not
+ */
 export function moveTo(own: TableRules, instance: number, primary: number, secondary: number): void {
   const { rules } = own;
   if (rules.primary[instance]! >= 0) {
@@ -149,8 +154,8 @@ function capacityPenalty(rules: PlacementRules, node: number): number {
 }
 
 /**
- * Whether a hard rule forbids the instance to be there. One that is on nodes may take with it what is broken where it
- * is; a new one may break nothing.
+ * Whether a hard rule forbids the instance to be there. One that is on nodes may take with it what is broken
+ * where it is; a new one may break nothing.
  * @param from where it is now; -1: nowhere
  */
 export function refuses(
@@ -197,7 +202,9 @@ function changeSize(own: TableRules, size: PlacementInstance, node: number, by: 
   own.penalty += capacityPenalty(rules, node);
 }
 
-/** Whether the group's and the cluster's rules forbid such an instance there; what is free is another matter. */
+/**
+ * Whether the group's and the cluster's rules forbid such an instance there; what is free is another matter.
+ */
 export function spreadRefusesSize({ rules }: TableRules, primary: number, secondary: number): boolean {
   if (secondary < 0 || !rules.spread.any) return false;
   return spreadBroken(rules, primary, secondary, 1) > 0;

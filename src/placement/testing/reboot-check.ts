@@ -1,6 +1,7 @@
 /**
- * Judges reboot groups from the cluster alone, by plain sums: that they are a partition of what was to be rebooted, that
- * none has two nodes whose instances are in each other's way, and that there is room for what leaves.
+ * Judges reboot groups from the cluster alone, by plain sums: that they are a partition of what was to be
+ * rebooted, that none has two nodes whose instances are in each other's way, and that there is room for what
+ * leaves.
  */
 import assert from 'node:assert/strict';
 import type { RebootGroup, RebootOptions } from '../maintenance/reboot-groups.ts';

@@ -1,4 +1,6 @@
-/** Requests for generated clusters, for property tests: every feature, small enough for thousands of moves. */
+/**
+ * Requests for generated clusters, for property tests: every feature, small enough for thousands of moves.
+ */
 import fc from 'fast-check';
 import type { ClusterRequest } from '../../../bench/placement/generate.ts';
 

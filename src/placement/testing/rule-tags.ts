@@ -1,4 +1,6 @@
-/** Rules by tags for generated clusters, and a judge of what is broken that shares nothing with the searches. */
+/**
+ * Rules by tags for generated clusters, and a judge of what is broken that shares nothing with the searches.
+ */
 import fc from 'fast-check';
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import { randomFrom } from '../model/random.ts';

@@ -56,7 +56,9 @@ const small_instance: Omit<PlacementInstance, 'name' | 'uuid' | 'primary' | 'sec
   utilisation: { cpu: 1, memory: 1, disk: 1, net: 1 },
 };
 
-/** Free memory and disk are what the instances leave, unless a node says otherwise. Two nodes: drbd, one: rbd. */
+/**
+ * Free memory and disk are what the instances leave, unless a node says otherwise. Two nodes: drbd, one: rbd.
+ */
 export function smallCluster({
   nodes,
   instances = [],

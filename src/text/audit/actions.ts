@@ -48,7 +48,10 @@ function joinJob(records: readonly Action[]): readonly Action[] {
   return [...ends.values(), ...open.values()];
 }
 
-/** A job has the time and the result of its end, and the client of its submission. The newest action comes first. */
+/**
+ * A job has the time and the result of its end, and the client of its submission. The newest action comes
+ * first.
+ */
 export function actionsOf(records: readonly Action[]): readonly Action[] {
   const groups = Map.groupBy(records, ({ kind, job }) => (kind === 'job' ? job : null));
   return [...groups]

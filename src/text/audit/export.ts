@@ -28,7 +28,10 @@ export async function readTrail(
   return { records, cursor, warnings: [...warnings] };
 }
 
-/** A spreadsheet that expects another separator ignores the quotes, so a cell may also begin after any separator. */
+/**
+ * A spreadsheet that expects another separator ignores the quotes, so a cell may also begin after any
+ * separator.
+ */
 const formula_start = /(^|[;,|])(?=[\s"\p{Cf}]*[-=+@－＝＋＠])/gu;
 
 export const csvCell = (text: string): string =>

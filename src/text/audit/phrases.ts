@@ -1,8 +1,10 @@
 /**
- * What each action of the audit trail does, as the words that follow "tried to". A test checks that none is missing.
+ * What each action of the audit trail does, as the words that follow "tried to". A test checks that none is
+ * missing.
  *
- * `{node:target}` becomes "node n1", or "a node" if the parameter `target` has no value. A part in square brackets is left out
- * without its value. Each value is stored, so it must never be a secret. It counts as an object unless it is marked with `#`.
+ * `{node:target}` becomes "node n1", or "a node" if the parameter `target` has no value. A part in square
+ * brackets is left out without its value. Each value is stored, so it must never be a secret. It counts as an
+ * object unless it is marked with `#`.
  */
 
 const opcodes = {

@@ -1,4 +1,6 @@
-/** The dry runs with which a plan finds missing rights, missing capacity and invalid settings of an instance. */
+/**
+ * The dry runs with which a plan finds missing rights, missing capacity and invalid settings of an instance.
+ */
 
 import { namesAllowed } from '../../../src/config/access/api-token.ts';
 import type { OpInput } from '../../../src/config/model.ts';
@@ -45,7 +47,10 @@ function withoutPending(session: Session, wanted: Instance, present?: Instance):
   };
 }
 
-/** The present instance is destroyed first, so a mistake must show now. It still has its name, addresses and capacity. */
+/**
+ * The present instance is destroyed first, so a mistake must show now. It still has its name, addresses and
+ * capacity.
+ */
 async function checkSuccessor(context: Context, wanted: Instance): Promise<void> {
   const { session } = context;
   // This job fails because the name is taken, but the cluster accepts it only with the necessary rights.

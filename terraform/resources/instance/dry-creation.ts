@@ -1,4 +1,7 @@
-/** Terraform plans each instance by itself. This checks the new instances of a plan in rounds, and also that all fit together. */
+/**
+ * Terraform plans each instance by itself. This checks the new instances of a plan in rounds, and also that
+ * all fit together.
+ */
 
 import type { OpInput } from '../../../src/config/model.ts';
 import { awaitDryRun, dryRun, JobFailed, type Outcome } from '../../cluster/jobs.ts';
@@ -20,7 +23,10 @@ const max_instances = 200;
 const passed: Outcome = { warnings: [], failure: null };
 const planned_in = new WeakMap<Session, Planned>();
 
-/** Instances that differ only in their name share a dry run, unless it fails. The first of them gets its warnings. */
+/**
+ * Instances that differ only in their name share a dry run, unless it fails. The first of them gets its
+ * warnings.
+ */
 async function checkAlone(context: Context, { samples }: Planned, op: OpInput): Promise<Outcome> {
   const settings = JSON.stringify({ ...op, instance_name: null });
   const sample = samples.get(settings);

@@ -86,7 +86,10 @@ export function creation(wanted: Instance): OpInput {
   };
 }
 
-/** None of the opcodes reinstalls or restarts the guest. @throws Error if the change is impossible or would lose data */
+/**
+ * None of the opcodes reinstalls or restarts the guest.
+ * @throws Error if the change is impossible or would lose data
+ */
 export function changes(present: Instance, wanted: Instance): OpInput[] {
   validate(wanted);
   const differs = (key: keyof Instance): boolean => wanted[key] !== present[key];

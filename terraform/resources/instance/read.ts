@@ -74,7 +74,10 @@ function systemOf({ os, custom_osparams: own }: Row): Values {
   };
 }
 
-/** A member cannot remove the tags that an administrator has added, so they stay out of the state unless it has them. */
+/**
+ * A member cannot remove the tags that an administrator has added, so they stay out of the state unless it
+ * has them.
+ */
 function foreignTags(session: Session, row: Row, state: Values = {}): readonly string[] {
   if (!ownProject(session)) return [];
   const { tags = [], placement_rules = [] } = state as Partial<Instance>;

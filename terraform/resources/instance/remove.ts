@@ -1,4 +1,7 @@
-/** Destroys an instance, also while the host of its secondary replica is dead. From feature level 5, the cluster does that itself. */
+/**
+ * Destroys an instance, also while the host of its secondary replica is dead. From feature level 5, the
+ * cluster does that itself.
+ */
 
 import { JobFailed, runJob } from '../../cluster/jobs.ts';
 import { type Context, mayAll } from '../../cluster/session.ts';

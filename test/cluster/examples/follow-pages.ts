@@ -1,6 +1,6 @@
 /**
- * Follows pages of the manual, each in a lab of its own that has a real cluster's defaults. Every command of a page's
- * shell blocks must succeed, in the page's order, unless a rule of rules.ts excludes it.
+ * Follows pages of the manual, each in a lab of its own that has a real cluster's defaults. Every command of
+ * a page's shell blocks must succeed, in the page's order, unless a rule of rules.ts excludes it.
  */
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
@@ -37,7 +37,10 @@ async function withLatestIds(lab: Lab, args: Words): Promise<Words> {
   return args.with(at, backups.at(-1)!.id);
 }
 
-/** A page ends with this check when its reader has switched the hosts on again, and has waited for the resyncs. */
+/**
+ * A page ends with this check when its reader has switched the hosts on again, and has waited for the
+ * resyncs.
+ */
 async function verifyWhenSettled(lab: Lab): Promise<CliResult> {
   const nodes = (await rows(lab, 'n1', 'node')).map(({ name }) => String(name));
   const revived = nodes.filter((name) => loadState(lab.node(name)).power === 'off');
@@ -78,7 +81,9 @@ async function follow(lab: Lab, example: Words): Promise<CliResult> {
 const isAnnounced = (page: string, { stderr }: CliResult): boolean =>
   [...read(page).matchAll(/its error [^`]*`([^`]+)`/g)].some(([, quoted]) => stderr.includes(quoted!));
 
-/** Runs a subtest for each page that has something to run, and reports how many commands each rule excludes. */
+/**
+ * Runs a subtest for each page that has something to run, and reports how many commands each rule excludes.
+ */
 export async function followPages(
   t: TestContext,
   pages: readonly string[],

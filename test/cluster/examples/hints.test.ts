@@ -1,4 +1,7 @@
-/** Provokes common errors and alerts under a real cluster's defaults, and runs the commands that they recommend. */
+/**
+ * Provokes common errors and alerts under a real cluster's defaults, and runs the commands that they
+ * recommend.
+ */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { labPowerOff } from '../../../cli/lab/faults.ts';

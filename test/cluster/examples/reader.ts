@@ -23,7 +23,10 @@ export const skip =
   (process.getuid?.() !== 0 && 'needs root') ||
   (!['age', 'qemu-system-x86_64'].every((name) => existsSync(`/usr/bin/${name}`)) && 'needs QEMU and age');
 
-/** Makes the labs of this process use a `skein-debian` that installs BusyBox, since the real one needs a package mirror. */
+/**
+ * Makes the labs of this process use a `skein-debian` that installs BusyBox, since the real one needs a
+ * package mirror.
+ */
 export function standInForDebian(): void {
   const dir = mkdtempSync(join(tmpdir(), 'skein-examples-'));
   after(() => rmSync(dir, { recursive: true }));

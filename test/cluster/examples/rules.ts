@@ -43,8 +43,9 @@ export const needsQemu = (words: Words): boolean =>
   );
 
 /**
- * An example as it runs in a lab: with the lab's hosts, addresses and directory, and with guests that fit on this
- * machine. No size falls below the instance policy, and the quick test compares the written sizes with it.
+ * An example as it runs in a lab: with the lab's hosts, addresses and directory, and with guests that fit on
+ * this machine. No size falls below the instance policy, and the quick test compares the written sizes with
+ * it.
  */
 export function inLab(lab: Lab, [program = '', ...words]: Words): Words {
   const args = words.map((word, at) =>

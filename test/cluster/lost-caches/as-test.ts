@@ -1,4 +1,7 @@
-/** Mirrored disks keep every flushed write when their hosts lose what they have not synced (docs/internals/testing.md). */
+/**
+ * Mirrored disks keep every flushed write when their hosts lose what they have not synced
+ * (docs/internals/testing.md).
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { no_volatile_disk } from '../../volatile-disk/volatile-disk.ts';

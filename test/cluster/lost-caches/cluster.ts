@@ -1,6 +1,6 @@
 /**
- * A lab whose hosts n2 and n3 mirror three guests on volatile disks. Only n1 votes, so the Raft log can be read while
- * both of them are off.
+ * A lab whose hosts n2 and n3 mirror three guests on volatile disks. Only n1 votes, so the Raft log can be
+ * read while both of them are off.
  */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';

@@ -1,4 +1,7 @@
-/** Builds guest.c and talks to it. Unlike `qemu-io`, a guest can wait for its disk without blocking QEMU's monitor. */
+/**
+ * Builds guest.c and talks to it. Unlike `qemu-io`, a guest can wait for its disk without blocking QEMU's
+ * monitor.
+ */
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -65,7 +68,10 @@ export class GuestConsole {
     this.#paths = paths;
   }
 
-  /** Repeats the batch until the guest answers, even if it migrates or restarts. Each boot runs a batch at most once. */
+  /**
+   * Repeats the batch until the guest answers, even if it migrates or restarts. Each boot runs a batch at
+   * most once.
+   */
   async run(batch: Batch): Promise<Completion> {
     const attempt = async (): Promise<Answer | undefined> => {
       assert.ok(!this.#closed, 'the console is closed');

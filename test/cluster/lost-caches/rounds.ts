@@ -1,6 +1,6 @@
 /**
- * The kinds of rounds. Each begins with all disks in sync. Two guests write throughout. The quiet guest has just written
- * without a flush, and sends nothing that would make its host notice the fault.
+ * The kinds of rounds. Each begins with all disks in sync. Two guests write throughout. The quiet guest has
+ * just written without a flush, and sends nothing that would make its host notice the fault.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -34,7 +34,9 @@ function killGate({ lab }: VolatileCluster, host: string): Promise<void> {
   return killHard(processOf(lab, host, '--control', 'gate.sock'));
 }
 
-/** The gates sync a write within milliseconds. A slow disk keeps it in the secondary's cache until the fault. */
+/**
+ * The gates sync a write within milliseconds. A slow disk keeps it in the secondary's cache until the fault.
+ */
 async function leaveUnsynced(cluster: VolatileCluster, writer: Writer): Promise<void> {
   const attempt = async (): Promise<boolean> => {
     await writer.writeWithoutFlush();
@@ -73,7 +75,8 @@ const faults = {
       await waitUntil(() => provoke().then(async () => (await disk.failedSyncs()) > before), 'a failed sync');
     };
     await failSync(async () => undefined);
-    // The second failure is for the quiet guest. Without a flush, it hits a sync that the gates begin by themselves.
+    // The second failure is for the quiet guest. Without a flush, it hits a sync that the gates begin by
+    // themselves.
     await Promise.all(others.map((writer) => writer.stop().then(() => writer.assertIdentical())));
     const flushes = dice.chance(0.5);
     await failSync(() => quiet.writeWithoutFlush().then(() => (flushes ? quiet.flush() : undefined)));

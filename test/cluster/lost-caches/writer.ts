@@ -1,4 +1,6 @@
-/** The load of one guest, and the two oracles for its disk. They read only the stable data of its replicas. */
+/**
+ * The load of one guest, and the two oracles for its disk. They read only the stable data of its replicas.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -66,8 +68,8 @@ export class Writer {
   }
 
   /**
-   * Returns whether that node has not synced the write yet. It is a single request, because FUSE would make a second one
-   * wait for a sync of the first.
+   * Returns whether that node has not synced the write yet. It is a single request, because FUSE would make a
+   * second one wait for a sync of the first.
    */
   async writeOnce(node: string): Promise<boolean> {
     const count = this.#dice.pick([4, 16, 64]);
@@ -105,7 +107,8 @@ export class Writer {
     for (const [node, image] of this.#images) {
       const counts = async (): Promise<boolean> => (await this.state()).in_sync.includes(node);
       if (this.#ledger.missingIn(image, promises).length === 0 || !(await counts())) continue;
-      // A resync may have ended before that query, or begun after it. Only a read between two queries is proof.
+      // A resync may have ended before that query, or begun after it. Only a read between two queries is
+      // proof.
       const missing = this.#ledger.missingIn(image, promises);
       if (missing.length > 0 && (await counts()))
         assert.fail(

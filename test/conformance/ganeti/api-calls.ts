@@ -1,6 +1,6 @@
 /**
- * What both are asked over the remote API, in this order. The calls of a round are sent one after the other, and the jobs
- * that they make are waited for at its end: they must not need one another.
+ * What both are asked over the remote API, in this order. The calls of a round are sent one after the other,
+ * and the jobs that they make are waited for at its end: they must not need one another.
  */
 import type { ApiCall } from './peer.ts';
 

@@ -1,10 +1,14 @@
-/** What both are told on the command line, in this order, and what of the output is compared besides the exit status. */
+/**
+ * What both are told on the command line, in this order, and what of the output is compared besides the exit
+ * status.
+ */
 
 export interface Command {
   readonly line: string;
   /**
-   * Absent or `all`: every line but the log of a job. `words`: of the first line, a table's head. `labels`: each line up to its
-   * colon, with its indentation. `json`: its value. `none`: nothing, for help and versions.
+   * Absent or `all`: every line but the log of a job. `words`: of the first line, a table's head. `labels`:
+   * each line up to its colon, with its indentation. `json`: its value. `none`: nothing, for help and
+   * versions.
    */
   readonly output?: 'all' | 'words' | 'labels' | 'json' | 'none';
 }

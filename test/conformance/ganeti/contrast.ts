@@ -1,12 +1,15 @@
 /**
- * Where two JSON values differ: in names of fields, in types, and in what they say unless that cannot be the same (times,
- * sizes, identifiers). Pure.
+ * Where two JSON values differ: in names of fields, in types, and in what they say unless that cannot be the
+ * same (times, sizes, identifiers). Pure.
  */
 
 const uuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const mac = /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/;
 
-/** What is compared of a value that is neither list nor object: numbers are measured or counted, and only numbers here. */
+/**
+ * What is compared of a value that is neither list nor object: numbers are measured or counted, and only
+ * numbers here.
+ */
 function gist(value: unknown): string {
   if (typeof value === 'number') return 'a number';
   if (typeof value === 'string' && uuid.test(value)) return 'a UUID';
@@ -37,8 +40,8 @@ function contrastNames(theirs: readonly unknown[], ours: readonly unknown[], at:
 }
 
 /**
- * One line for each difference: the place, what `theirs` has there, and what `ours`. Items of lists that are as long are
- * compared one by one; each kind of difference among them is told once.
+ * One line for each difference: the place, what `theirs` has there, and what `ours`. Items of lists that are
+ * as long are compared one by one; each kind of difference among them is told once.
  */
 export function contrast(theirs: unknown, ours: unknown, at = ''): readonly string[] {
   if (Array.isArray(theirs) && Array.isArray(ours)) {

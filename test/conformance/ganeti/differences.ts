@@ -1,6 +1,7 @@
 /**
- * Where Skein answers otherwise than Ganeti 3.0 on purpose. There are no patterns: each question in `asked` has each difference
- * in `differs`, in exactly these words. A difference that is not here is an error, and so is one that is here and is not found.
+ * Where Skein answers otherwise than Ganeti 3.0 on purpose. There are no patterns: each question in `asked`
+ * has each difference in `differs`, in exactly these words. A difference that is not here is an error, and so
+ * is one that is here and is not found.
  */
 export interface Difference {
   readonly why: string;

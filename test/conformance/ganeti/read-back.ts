@@ -1,6 +1,6 @@
 /**
- * Ganeti's own programs read the files that Skein writes in its formats: ssconf, the text format of htools and the request to
- * an allocator. For `config.data` see round-trip.ts.
+ * Ganeti's own programs read the files that Skein writes in its formats: ssconf, the text format of htools
+ * and the request to an allocator. For `config.data` see round-trip.ts.
  */
 import assert from 'node:assert/strict';
 import { cpSync, writeFileSync } from 'node:fs';
@@ -9,7 +9,10 @@ import { cliOk, type Lab, rows } from '../../cluster/support.ts';
 import { ganetiPrograms } from './peer.ts';
 import type { RealGaneti } from './real-ganeti.ts';
 
-/** Every getter of Ganeti's ssconf class that needs no argument, but the one that wants the files of Xen and LXC. */
+/**
+ * Every getter of Ganeti's ssconf class that needs no argument, but the one that wants the files of Xen and
+ * LXC.
+ */
 const read_ssconf = `
 import inspect, json, sys
 sys.path.insert(0, "/usr/share/ganeti/3.0")

@@ -1,7 +1,7 @@
 /**
- * A real Ganeti, one node with the fake hypervisor, on a host of its own within this machine: mounts, processes, network
- * and names are its own, and what it writes is in memory. It ends with whoever started it, however that ends, and leaves
- * nothing behind; this machine's packages stay as they are.
+ * A real Ganeti, one node with the fake hypervisor, on a host of its own within this machine: mounts,
+ * processes, network and names are its own, and what it writes is in memory. It ends with whoever started it,
+ * however that ends, and leaves nothing behind; this machine's packages stay as they are.
  */
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -66,7 +66,8 @@ export function runToEnd(
  */
 export async function startGaneti(): Promise<RealGaneti> {
   if (process.getuid?.() !== 0) throw new NoGanetiError('needs root, for a host of its own');
-  // Who started it may be killed: unshare then goes too, and takes process 1 with it, and that one everything.
+  // Who started it may be killed: unshare then goes too, and takes process 1 with it, and that one
+  // everything.
   const unshare = ['unshare', '--mount', '--pid', '--fork', '--kill-child=KILL', 'bash', boot];
   const child = spawn('setpriv', ['--pdeathsig', 'KILL', '--', ...unshare], {
     stdio: ['ignore', 'pipe', 'pipe'],

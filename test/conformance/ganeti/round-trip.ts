@@ -1,6 +1,7 @@
 /**
- * The `config.data` of a real Ganeti goes into a lab and out again (docs/guide/migrating-from-ganeti.md). The same is listed three times: there,
- * here, and there again once its daemons have the exported file in the place of their own.
+ * The `config.data` of a real Ganeti goes into a lab and out again (docs/guide/migrating-from-ganeti.md). The
+ * same is listed three times: there, here, and there again once its daemons have the exported file in the
+ * place of their own.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';

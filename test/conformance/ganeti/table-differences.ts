@@ -1,4 +1,7 @@
-/** Where Skein's tables are otherwise than those of Ganeti 3.0 on purpose; as differences.ts, for what tables.ts finds. */
+/**
+ * Where Skein's tables are otherwise than those of Ganeti 3.0 on purpose; as differences.ts, for what
+ * tables.ts finds.
+ */
 export const table_differences: readonly (readonly [pattern: RegExp, why: string])[] = [
   // What there is not.
   [/^command gnt-(debug (wconfd|metad)|node list-drbd) \| refused/, 'no such daemons, no minors of DRBD'],

@@ -1,4 +1,6 @@
-/** Everything that a real Ganeti's own tables name, looked up in Skein's. That it is known, not what it does. */
+/**
+ * Everything that a real Ganeti's own tables name, looked up in Skein's. That it is known, not what it does.
+ */
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';

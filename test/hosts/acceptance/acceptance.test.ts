@@ -1,6 +1,6 @@
 /**
- * Skein as a guest's client sees it: the Debian package on three hosts with Debian 13, the default settings, and
- * PostgreSQL on a mirrored disk. See docs/internals/acceptance.md.
+ * Skein as a guest's client sees it: the Debian package on three hosts with Debian 13, the default settings,
+ * and PostgreSQL on a mirrored disk. See docs/internals/acceptance.md.
  */
 import { after, test } from 'node:test';
 import { formatTable } from '../../../cli/output/table.ts';

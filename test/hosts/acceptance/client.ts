@@ -1,4 +1,7 @@
-/** The application: it commits one row after another, and remembers each commit that the server has acknowledged. */
+/**
+ * The application: it commits one row after another, and remembers each commit that the server has
+ * acknowledged.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../support/systemd-container.ts';
 import type { Connection, TcpTimeout } from './connection.ts';

@@ -1,10 +1,15 @@
-/** One connection to PostgreSQL from outside the hosts. It is a `psql` process, which ends at its first error. */
+/**
+ * One connection to PostgreSQL from outside the hosts. It is a `psql` process, which ends at its first error.
+ */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Switch } from '../support/systemd-hosts.ts';
 import { slow_ms } from './hosts.ts';
 
-/** With `none`, the client waits as long as the kernel retransmits. With `short`, it gives up after six seconds of silence. */
+/**
+ * With `none`, the client waits as long as the kernel retransmits. With `short`, it gives up after six
+ * seconds of silence.
+ */
 export type TcpTimeout = 'none' | 'short';
 
 const tcp_settings: Readonly<Record<TcpTimeout, string>> = {
@@ -44,7 +49,9 @@ export class Connection implements Disposable {
     this.#psql.stdin.on('error', () => undefined);
   }
 
-  /** Resolves with the rows once the server has acknowledged the statement, which is a transaction of its own. */
+  /**
+   * Resolves with the rows once the server has acknowledged the statement, which is a transaction of its own.
+   */
   async query(sql: string): Promise<readonly string[]> {
     const timer = setTimeout(() => {
       this.#errors += `no answer in ${slow_ms} ms`;

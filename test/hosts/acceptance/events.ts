@@ -71,7 +71,10 @@ const cutPowerOf =
       await scene.client.commits();
     });
 
-/** Commits mostly overwrite blocks that the sparse disk already has, so they could take long to notice a full host. */
+/**
+ * Commits mostly overwrite blocks that the sparse disk already has, so they could take long to notice a full
+ * host.
+ */
 const writeNewBlocks = (guest: Guest): Promise<string> =>
   guest.run(['sh', '-c', 'dd if=/dev/urandom of="$(mktemp -p /var/tmp)" bs=1M count=16 conv=fsync']);
 
@@ -129,7 +132,9 @@ async function hangPrimary({ cluster, guest, client, primary, secondary }: Scene
   }
 }
 
-/** Longer than the failover timeout, so that a cluster without leases would have paused or moved the guest. */
+/**
+ * Longer than the failover timeout, so that a cluster without leases would have paused or moved the guest.
+ */
 const outage_ms = 40_000;
 
 async function loseManagementSwitch({ cluster, guest, client, primary, third }: Scene): Promise<void> {

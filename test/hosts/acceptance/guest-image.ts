@@ -1,4 +1,7 @@
-/** The disk, kernel and initrd of a Debian guest with PostgreSQL. It has no boot loader and no udev, because it is emulated. */
+/**
+ * The disk, kernel and initrd of a Debian guest with PostgreSQL. It has no boot loader and no udev, because
+ * it is emulated.
+ */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdtempSync, renameSync, rmSync } from 'node:fs';

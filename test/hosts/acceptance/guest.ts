@@ -15,7 +15,10 @@ export class Guest {
     this.#lan = lan;
   }
 
-  /** The hypervisor parameters that boot the image. The address is among them, so that a restored copy can have another. */
+  /**
+   * The hypervisor parameters that boot the image. The address is among them, so that a restored copy can
+   * have another.
+   */
   get parameters(): string {
     return [
       // `cluster verify` accepts emulation only if it was asked for.

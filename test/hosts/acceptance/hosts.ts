@@ -1,4 +1,7 @@
-/** Three hosts with Debian 13 that have installed this checkout's package, and what can happen to their hardware. */
+/**
+ * Three hosts with Debian 13 that have installed this checkout's package, and what can happen to their
+ * hardware.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -46,7 +49,10 @@ export async function reboot(host: SystemdHost): Promise<void> {
   await host.boot();
 }
 
-/** Runs `systemctl restart networking` with the tutorial's configuration, which deletes the bridge and creates it again. */
+/**
+ * Runs `systemctl restart networking` with the tutorial's configuration, which deletes the bridge and creates
+ * it again.
+ */
 export async function restartNetworking(host: SystemdHost): Promise<void> {
   const readBridge = async (): Promise<{ ifindex: number; address: string }> =>
     JSON.parse(await host.run(['ip', '-j', 'link', 'show', 'br0']))[0];
@@ -75,7 +81,10 @@ export async function withoutPower(host: SystemdHost, meanwhile: () => Promise<u
 
 const agent_bundle = '/usr/lib/skein/dist/agent.mjs';
 
-/** The agents die, and every new one exits with `status` until `away_ms` have passed. Nobody reloads the service. */
+/**
+ * The agents die, and every new one exits with `status` until `away_ms` have passed. Nobody reloads the
+ * service.
+ */
 export async function withoutAgents(
   hosts: readonly SystemdHost[],
   status: number,

@@ -1,6 +1,6 @@
 /**
- * A management network with a switch of its own, which the hosts have for one event. The other events keep one network,
- * so that what happens to a host's bridge also happens to its agent.
+ * A management network with a switch of its own, which the hosts have for one event. The other events keep
+ * one network, so that what happens to a host's bridge also happens to its agent.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -19,7 +19,8 @@ async function usesBothNetworks(host: SystemdHost): Promise<void> {
 }
 
 /**
- * The new network becomes the primary one. That of the guests becomes the secondary one, and keeps carrying the replicas.
+ * The new network becomes the primary one. That of the guests becomes the secondary one, and keeps carrying
+ * the replicas.
  * @param meanwhile gets a function that makes the management switch drop all frames, or work again
  */
 export async function withManagementNetwork(

@@ -1,4 +1,7 @@
-/** Makes two versions of a disk with the real mkfs tools. Both are copied while mounted, so their journals are dirty. */
+/**
+ * Makes two versions of a disk with the real mkfs tools. Both are copied while mounted, so their journals are
+ * dirty.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';

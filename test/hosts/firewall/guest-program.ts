@@ -1,4 +1,7 @@
-/** Runs in a namespace that stands for a guest. It echoes on the ports in its arguments, and sends what its parent asks. */
+/**
+ * Runs in a namespace that stands for a guest. It echoes on the ports in its arguments, and sends what its
+ * parent asks.
+ */
 import { createSocket } from 'node:dgram';
 import { connect, createServer } from 'node:net';
 

@@ -1,4 +1,7 @@
-/** A host with the real filters, whose guests are network namespaces. One end of a veth pair stands for each tap. */
+/**
+ * A host with the real filters, whose guests are network namespaces. One end of a veth pair stands for each
+ * tap.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -52,7 +55,10 @@ class Guest {
     return (await once(this.program, 'message', { signal: AbortSignal.timeout(timeout_ms) }))[0];
   }
 
-  /** Adding or removing a filter takes the link down. The kernel restores it in the background, and nothing repeats a datagram. */
+  /**
+   * Adding or removing a filter takes the link down. The kernel restores it in the background, and nothing
+   * repeats a datagram.
+   */
   async linkIsUp() {
     const isUp = async (where, name) => /state UP/.test(await where.run(['ip', 'link', 'show', name]));
     const bothAreUp = async () => (await isUp(host_network, this.tap)) && isUp(this.namespace, 'eth0');
@@ -158,9 +164,12 @@ export class FilterHost {
     return new Set(all.flatMap((each) => each[kind]));
   }
 
-  /** Opens connections, of which exactly the `allowed` ones must arrive and be answered. Returns their tokens. */
+  /**
+   * Opens connections, of which exactly the `allowed` ones must arrive and be answered. Returns their tokens.
+   */
   async probe(wanted, context = '') {
-    // Those that must be dropped go first, so they would have arrived by the time that the others are answered.
+    // Those that must be dropped go first, so they would have arrived by the time that the others are
+    // answered.
     const probes = wanted
       .toSorted((one, other) => one.allowed - other.allowed)
       .map(({ from: { name }, ...rest }) => ({

@@ -1,4 +1,7 @@
-/** What a resync sends and skips, and what frees space on a mirrored disk, with the QEMU that is first in PATH. */
+/**
+ * What a resync sends and skips, and what frees space on a mirrored disk, with the QEMU that is first in
+ * PATH.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -36,7 +39,10 @@ async function wrappedQemu(dir: string, passes_discards: boolean): Promise<strin
 const sentMib = async (guest: MirroredGuest): Promise<number> =>
   (await guest.gate()).traffic!.sent_bytes / mib;
 
-/** Each case has what QEMU does with discards, `disk_discard`, whether the gates allow discards, and the result. */
+/**
+ * Each case has what QEMU does with discards, `disk_discard`, whether the gates allow discards, and the
+ * result.
+ */
 const space_cases = [
   ['drops', 'unmap', true, 'zeros'],
   ['passes', 'unmap', true, 'discards'],

@@ -1,4 +1,6 @@
-/** A guest that keeps writing to a mirrored disk, with real QEMU, two gates and the pacer, but without agents. */
+/**
+ * A guest that keeps writing to a mirrored disk, with real QEMU, two gates and the pacer, but without agents.
+ */
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';

@@ -1,4 +1,7 @@
-/** The shared directory hangs on one host. This has its own file, because storage timeouts do not shrink with the lease. */
+/**
+ * The shared directory hangs on one host. This has its own file, because storage timeouts do not shrink with
+ * the lease.
+ */
 import type { ChildProcess } from 'node:child_process';
 import { waitUntil } from '../../cluster/support.ts';
 import { testMistakes } from './support/run.ts';

@@ -1,4 +1,7 @@
-/** The admin of one project calls every route, method and query field against what others own. The tests build on each other. */
+/**
+ * The admin of one project calls every route, method and query field against what others own. The tests build
+ * on each other.
+ */
 import assert from 'node:assert/strict';
 import { finished } from 'node:stream/promises';
 import { before, describe, test } from 'node:test';
@@ -105,7 +108,9 @@ describe('the admin of a project', () => {
     }
   }
 
-  /** Returns the status and the text. The stream of events is read up to the event that `before` causes last. */
+  /**
+   * Returns the status and the text. The stream of events is read up to the event that `before` causes last.
+   */
   async function ask(line: string, body?: unknown, browser = world.member): Promise<string> {
     const response = await browser.open(line, body);
     let text = '';

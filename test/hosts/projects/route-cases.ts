@@ -1,4 +1,6 @@
-/** What the admin of a project gets from each route, and a valid request for it about the objects of an owner. */
+/**
+ * What the admin of a project gets from each route, and a valid request for it about the objects of an owner.
+ */
 import type { Resource } from '../../../src/node/services/rapi/resource.ts';
 import { type Owner, password } from './world.ts';
 

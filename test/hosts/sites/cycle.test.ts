@@ -1,4 +1,7 @@
-/** Replication of running guests between two labs, whose recovery points are on another node than some standbys. */
+/**
+ * Replication of running guests between two labs, whose recovery points are on another node than some
+ * standbys.
+ */
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

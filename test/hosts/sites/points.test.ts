@@ -1,4 +1,7 @@
-/** Recovery points on real files: they restore exactly, cost little, and are safe from the site that sent them. */
+/**
+ * Recovery points on real files: they restore exactly, cost little, and are safe from the site that sent
+ * them.
+ */
 
 import assert from 'node:assert/strict';
 import { hash, randomBytes } from 'node:crypto';

@@ -1,4 +1,7 @@
-/** A project's instance gets what it needs at the second site, and its member sees how far that is. The tests are the steps of one session. */
+/**
+ * A project's instance gets what it needs at the second site, and its member sees how far that is. The tests
+ * are the steps of one session.
+ */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

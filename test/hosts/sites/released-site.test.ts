@@ -1,6 +1,6 @@
 /**
- * A site that runs the release with feature level 4, built from git history, replicates to and from a site of this checkout.
- * That release has the oldest protocol between sites.
+ * A site that runs the release with feature level 4, built from git history, replicates to and from a site of
+ * this checkout. That release has the oldest protocol between sites.
  */
 
 import assert from 'node:assert/strict';

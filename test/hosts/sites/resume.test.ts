@@ -1,4 +1,7 @@
-/** Transfers of a guest that keeps writing are interrupted in every way. They continue, and still give one instant. */
+/**
+ * Transfers of a guest that keeps writing are interrupted in every way. They continue, and still give one
+ * instant.
+ */
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

@@ -1,4 +1,7 @@
-/** Two labs replicate guests through rounds of faults. SKEIN_SITE_ROUNDS is their number, or a range such as 7-9. */
+/**
+ * Two labs replicate guests through rounds of faults. SKEIN_SITE_ROUNDS is their number, or a range such as
+ * 7-9.
+ */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** Two Linux guests are rehearsed, and then promoted although the host of their standbys is dead. The tests build on each other. */
+/**
+ * Two Linux guests are rehearsed, and then promoted although the host of their standbys is dead. The tests
+ * build on each other.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { globSync, readFileSync } from 'node:fs';

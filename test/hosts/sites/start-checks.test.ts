@@ -1,4 +1,6 @@
-/** The status, the dry runs and the jobs all name what a standby lacks. The guests are real, and only halt. */
+/**
+ * The status, the dry runs and the jobs all name what a standby lacks. The guests are real, and only halt.
+ */
 import assert from 'node:assert/strict';
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -34,7 +34,10 @@ export function buildPackage(source: string, args: readonly string[], env = proc
   );
 }
 
-/** Builds this checkout's package and a repository in `out`, with a new key. Returns the file name of the package. */
+/**
+ * Builds this checkout's package and a repository in `out`, with a new key. Returns the file name of the
+ * package.
+ */
 export function buildRepository(out: string, ...args: string[]): string {
   const keyring = new Keyring();
   try {
@@ -52,7 +55,10 @@ export function dependenciesOf(deb: string): readonly string[] {
     .map((dependency) => dependency.trim().split(' ')[0]!);
 }
 
-/** The tutorial's commands that add the repository, for a container that has it in /share and cannot reach Debian's mirror. */
+/**
+ * The tutorial's commands that add the repository, for a container that has it in /share and cannot reach
+ * Debian's mirror.
+ */
 export function addRepositoryScript(): string {
   const tutorial = readFileSync(join(checkout, 'docs/guide/tutorial.md'), 'utf8');
   const [, commands] = /^# on every host\n([^`]*)^apt install skein/m.exec(tutorial) ?? [];

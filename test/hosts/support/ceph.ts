@@ -1,4 +1,6 @@
-/** A small real Ceph cluster for tests: one monitor, one manager and one OSD on files, with the pool `rbd`. */
+/**
+ * A small real Ceph cluster for tests: one monitor, one manager and one OSD on files, with the pool `rbd`.
+ */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -32,8 +34,8 @@ export async function whyNoCeph(): Promise<string | false> {
 }
 
 /**
- * Runs this program again with an empty /etc/ceph and a network of its own, so that it cannot reach or change a real Ceph
- * cluster. It returns only in that second process.
+ * Runs this program again with an empty /etc/ceph and a network of its own, so that it cannot reach or change
+ * a real Ceph cluster. It returns only in that second process.
  */
 export async function isolateFromRealCeph(): Promise<void> {
   if (process.env[isolated_variable] !== undefined) return;
@@ -100,7 +102,10 @@ async function makeKeys(run: Run, dir: string): Promise<void> {
   }
 }
 
-/** Call {@link isolateFromRealCeph} first. @param namespace the network namespace that has `address`; null: this process's own */
+/**
+ * Call {@link isolateFromRealCeph} first.
+ * @param namespace the network namespace that has `address`; null: this process's own
+ */
 export async function withCeph(
   t: CleanUp,
   address = '127.0.0.1',

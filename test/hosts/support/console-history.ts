@@ -1,4 +1,7 @@
-/** Collects what a guest says on its serial console, on whichever host it runs. The logs themselves end with each boot. */
+/**
+ * Collects what a guest says on its serial console, on whichever host it runs. The logs themselves end with
+ * each boot.
+ */
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
 import type { SystemdHost } from './systemd-hosts.ts';
 

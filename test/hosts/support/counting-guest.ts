@@ -1,4 +1,7 @@
-/** A Linux guest of `skein-busybox`, as seen on its console. It writes a numbered record to its disk each second, and then reports it. */
+/**
+ * A Linux guest of `skein-busybox`, as seen on its console. It writes a numbered record to its disk each
+ * second, and then reports it.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { truncateSync, writeFileSync } from 'node:fs';
@@ -33,12 +36,15 @@ export class CountingGuest {
     );
   }
 
-  /** Waits for further records, checks that none was ever lost, and resolves with the host that it runs on. */
+  /**
+   * Waits for further records, checks that none was ever lost, and resolves with the host that it runs on.
+   */
   async writes(): Promise<string> {
     const before = this.#records().length;
     await until(`${this.name} to write records`, async () => this.#records().length >= before + 2, 240_000);
     const records = this.#records();
-    // After a boot it continues from the last record on its disk, so it would repeat the number of a lost one.
+    // After a boot it continues from the last record on its disk, so it would repeat the number of a lost
+    // one.
     const repeated = records.filter(({ number }, at) => at > 0 && number <= records[at - 1]!.number);
     assert.deepEqual(repeated, [], `${this.name} has lost records`);
     assert.deepEqual(

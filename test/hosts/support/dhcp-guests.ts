@@ -1,4 +1,6 @@
-/** Network namespaces that stand for guests and run real DHCP clients. Use them only inside `inNamespaces`. */
+/**
+ * Network namespaces that stand for guests and run real DHCP clients. Use them only inside `inNamespaces`.
+ */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -23,7 +25,9 @@ echo "$(env)
 END" >>$LEASES
 `;
 
-/** Hides the machine's state from the clients, and gives the test's host a name server on its own loopback. */
+/**
+ * Hides the machine's state from the clients, and gives the test's host a name server on its own loopback.
+ */
 export function isolateFiles(): void {
   const script = `
     mount -t tmpfs none /var/lib

@@ -1,4 +1,7 @@
-/** Debian's 389 Directory Server, and Samba as a domain controller. Each has a loopback address and a folder of its own. */
+/**
+ * Debian's 389 Directory Server, and Samba as a domain controller. Each has a loopback address and a folder
+ * of its own.
+ */
 import { execFile, spawn } from 'node:child_process';
 import { hash, randomInt } from 'node:crypto';
 import { once } from 'node:events';

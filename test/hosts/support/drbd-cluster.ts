@@ -103,7 +103,10 @@ export class DrbdCluster {
     return waitUntil(() => condition().catch(() => false as T), what, patience_ms, 1_000);
   }
 
-  /** A node takes no instance, not even in a failover, for a minute after its return, or once repeated losses have drained it. */
+  /**
+   * A node takes no instance, not even in a failover, for a minute after its return, or once repeated losses
+   * have drained it.
+   */
   async allHealthy(): Promise<void> {
     const healthy = async () => {
       const states = (await this.skein('node list --no-headers -o health')).split('\n');
@@ -120,7 +123,10 @@ export class DrbdCluster {
     await this.until(matches, `the secondary replica to be ${mirror}`);
   }
 
-  /** Waits until the guest runs in sync, and checks that both volumes have every record that it has ever acknowledged. */
+  /**
+   * Waits until the guest runs in sync, and checks that both volumes have every record that it has ever
+   * acknowledged.
+   */
   async checkAll(): Promise<void> {
     await this.until(() => this.#isInSync(), 'the replicas to be in sync');
     const { primary, secondary } = await this.place();

@@ -1,6 +1,7 @@
 /**
- * The storage contract on real DRBD. drbd-driver.test.ts runs it in a host that has the empty volume groups `near` and `far`.
- * The contract knows one node, so this file acts as the agent and as the peer, which is another minor in the same kernel.
+ * The storage contract on real DRBD. drbd-driver.test.ts runs it in a host that has the empty volume groups
+ * `near` and `far`. The contract knows one node, so this file acts as the agent and as the peer, which is
+ * another minor in the same kernel.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

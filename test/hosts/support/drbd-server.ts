@@ -1,5 +1,7 @@
 #!/usr/bin/env node
-/** Runs in a test host in place of the agent, and serves the DRBD driver, one JSON call for each connection. */
+/**
+ * Runs in a test host in place of the agent, and serves the DRBD driver, one JSON call for each connection.
+ */
 import { mkdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';

@@ -1,7 +1,7 @@
 /**
- * A host with Debian's own kernel, emulated by QEMU, that runs one command. The emulated AMD processor supports
- * virtualisation, so KVM and vhost work in it, and it has an IPMI controller. Its root is this machine's, read-only, with
- * an empty /run. It has no network interface.
+ * A host with Debian's own kernel, emulated by QEMU, that runs one command. The emulated AMD processor
+ * supports virtualisation, so KVM and vhost work in it, and it has an IPMI controller. Its root is this
+ * machine's, read-only, with an empty /run. It has no network interface.
  */
 
 import { execFileSync, spawn } from 'node:child_process';
@@ -25,8 +25,9 @@ const modules = [
   'ipmi_watchdog',
 ];
 /**
- * QEMU 7.2 can overlook an interrupt that arrives while it emulates VMRUN, because `helper_vmrun` changes the pending
- * requests without the lock. The next interrupt repairs that. With a one-shot timer none follows, and the host hangs.
+ * QEMU 7.2 can overlook an interrupt that arrives while it emulates VMRUN, because `helper_vmrun` changes the
+ * pending requests without the lock. The next interrupt repairs that. With a one-shot timer none follows, and
+ * the host hangs.
  */
 const periodic_timer = 'nohz=off highres=off';
 export const systemd = '/lib/systemd/systemd';
@@ -40,9 +41,14 @@ export interface HostRun {
 }
 
 export interface HostOptions {
-  /** Two NUMA nodes, each with half of the memory. With several threads per core, the CPU is Intel's and has no KVM. */
+  /**
+   * Two NUMA nodes, each with half of the memory. With several threads per core, the CPU is Intel's and has
+   * no KVM.
+   */
   readonly numa?: { readonly cores_each: number; readonly threads_per_core: number };
-  /** The first process is systemd. It knows only the units in /run/units, and runs the command as one of them. */
+  /**
+   * The first process is systemd. It knows only the units in /run/units, and runs the command as one of them.
+   */
   readonly with_systemd?: boolean;
 }
 
@@ -80,7 +86,10 @@ function run(argv: readonly string[], cwd = '/'): string {
   return execFileSync(argv[0] ?? '', argv.slice(1), { cwd, encoding: 'utf8', timeout: 240_000 });
 }
 
-/** A cached directory with `vmlinuz`, and `modules/`, whose files sort in the order in which they must be loaded. */
+/**
+ * A cached directory with `vmlinuz`, and `modules/`, whose files sort in the order in which they must be
+ * loaded.
+ */
 function kernelDirectory(): string {
   const name = /Depends: (linux-image-\S+)/.exec(run(['apt-cache', 'depends', 'linux-image-amd64']))?.[1];
   if (name === undefined)

@@ -1,6 +1,7 @@
 /**
- * Runs inside the emulated host of kvm-host.test.ts, and plays the agent with its real keeper client and KVM driver.
- * Arguments: the bundle of today's keeper, and optionally that of the old one. It ends by having the host reset.
+ * Runs inside the emulated host of kvm-host.test.ts, and plays the agent with its real keeper client and KVM
+ * driver. Arguments: the bundle of today's keeper, and optionally that of the old one. It ends by having the
+ * host reset.
  */
 import assert from 'node:assert/strict';
 import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Runs inside the emulated host of kvm-migration.test.ts. Two KVM drivers stand for two hosts, and pass one guest back and forth. */
+/**
+ * Runs inside the emulated host of kvm-migration.test.ts. Two KVM drivers stand for two hosts, and pass one
+ * guest back and forth.
+ */
 import assert from 'node:assert/strict';
 import { chownSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * A container's ext4 file system in an image file. It is mounted only in the container's own mount namespace, so the
- * kernel unmounts it and frees its loop device when the container ends, however that happens.
+ * A container's ext4 file system in an image file. It is mounted only in the container's own mount namespace,
+ * so the kernel unmounts it and frees its loop device when the container ends, however that happens.
  */
 import { execFileSync } from 'node:child_process';
 import { closeSync, fstatSync, mkdirSync, openSync, statSync } from 'node:fs';
@@ -32,7 +32,9 @@ export class LoopDisk {
     return execFileSync('losetup', args, { encoding: 'utf8', timeout: 30_000 }).match(/\S+/g) ?? [];
   }
 
-  /** From now on nothing reaches the image, not even the journal. Whatever was only in the page cache is lost. */
+  /**
+   * From now on nothing reaches the image, not even the journal. Whatever was only in the page cache is lost.
+   */
   cutPower(container: Pick<Container, 'mounted'>): void {
     this.#runOn(container, 'perl', ['-e', shut_down]);
   }

@@ -1,6 +1,6 @@
 /**
- * The storage contract on real LVM, for each kind of volume. test/hosts/lvm.test.ts runs it inside a host that has the empty
- * volume group `contract` on two physical volumes.
+ * The storage contract on real LVM, for each kind of volume. test/hosts/lvm.test.ts runs it inside a host
+ * that has the empty volume group `contract` on two physical volumes.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

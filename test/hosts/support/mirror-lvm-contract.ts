@@ -1,4 +1,7 @@
-/** The storage contract for mirrored disks on LVM. test/hosts/mirror-lvm.test.ts runs it inside a host with the empty volume group `xenvg`. */
+/**
+ * The storage contract for mirrored disks on LVM. test/hosts/mirror-lvm.test.ts runs it inside a host with
+ * the empty volume group `xenvg`.
+ */
 import { execFileSync } from 'node:child_process';
 import type { Cluster } from '../../../src/config/model.ts';
 import { createStorageDrivers } from '../../../src/drivers/storage/registry.ts';

@@ -1,4 +1,7 @@
-/** Pairs two labs whose hosts are network namespaces. Both have the same addresses, so their clients relay through Unix sockets. */
+/**
+ * Pairs two labs whose hosts are network namespaces. Both have the same addresses, so their clients relay
+ * through Unix sockets.
+ */
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

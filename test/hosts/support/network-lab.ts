@@ -1,10 +1,11 @@
 /**
- * A cluster of User-Mode Linux hosts with a Linux guest that has three NICs: on Open vSwitch, on a bridge that filters
- * VLANs, and routed. On each host, the network namespace `far` stands for the network behind the uplinks.
+ * A cluster of User-Mode Linux hosts with a Linux guest that has three NICs: on Open vSwitch, on a bridge
+ * that filters VLANs, and routed. On each host, the network namespace `far` stands for the network behind the
+ * uplinks.
  *
- * Behind switch S (1 for Open vSwitch, 2 for the bridge), VLAN V has the subnets 10.S.V.0/24 and 10.S.(100+V).0/24.
- * The guest has an address in the first one on its untagged interface, and in the second one on its VLAN interface.
- * `far` is .1, and takes only tagged frames, except in VLAN 1.
+ * Behind switch S (1 for Open vSwitch, 2 for the bridge), VLAN V has the subnets 10.S.V.0/24 and
+ * 10.S.(100+V).0/24. The guest has an address in the first one on its untagged interface, and in the second
+ * one on its VLAN interface. `far` is .1, and takes only tagged frames, except in VLAN 1.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -168,7 +169,10 @@ export class NetworkLab {
     }
   }
 
-  /** The rates of a NIC's queues as the host's kernel has them, such as `in 4Mbit, out 2Mbit`; '' without limits. */
+  /**
+   * The rates of a NIC's queues as the host's kernel has them, such as `in 4Mbit, out 2Mbit`; '' without
+   * limits.
+   */
   async limitsOn(host: UmlHost, nic: number): Promise<string> {
     const script = `
       tap=$(basename $(dirname $(grep -lx 'skein ${guest} nic ${nic}' /sys/class/net/*/ifalias)))
@@ -184,7 +188,10 @@ export class NetworkLab {
     await waitUntil(has, `the limits "${expected}" of NIC ${nic} on ${host.name}`, 30_000, 500);
   }
 
-  /** The payload rate of one TCP stream to or from the guest in Mbit/s, as the far end counts it after the first second. */
+  /**
+   * The payload rate of one TCP stream to or from the guest in Mbit/s, as the far end counts it after the
+   * first second.
+   */
   async throughput(
     host: UmlHost,
     address: string,

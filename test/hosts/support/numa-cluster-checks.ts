@@ -1,6 +1,6 @@
 /**
- * Runs inside an emulated host with systemd, and uses Skein as an administrator does. The host has two NUMA nodes, with CPUs
- * 0-1 and 2-3, each one core with two threads. Argument: the root of a built checkout.
+ * Runs inside an emulated host with systemd, and uses Skein as an administrator does. The host has two NUMA
+ * nodes, with CPUs 0-1 and 2-3, each one core with two threads. Argument: the root of a built checkout.
  */
 import assert from 'node:assert/strict';
 import { globSync, mkdirSync, writeFileSync } from 'node:fs';

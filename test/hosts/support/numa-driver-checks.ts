@@ -1,6 +1,7 @@
 /**
- * Runs inside an emulated host with CPUs 0-1 on NUMA node 0 and CPUs 2-3 on node 1, and plays the agent with its real
- * keeper client and KVM driver. A second keeper stands for the target of a migration. Argument: the keeper's bundle.
+ * Runs inside an emulated host with CPUs 0-1 on NUMA node 0 and CPUs 2-3 on node 1, and plays the agent with
+ * its real keeper client and KVM driver. A second keeper stands for the target of a migration. Argument: the
+ * keeper's bundle.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -54,7 +55,10 @@ class Host {
     return found;
   }
 
-  /** Only a guest with a disk runs, because each one that does slows down the others. @returns its process id */
+  /**
+   * Only a guest with a disk runs, because each one that does slows down the others.
+   * @returns its process id
+   */
   async start(name: string, given: Partial<GuestSpec> = {}): Promise<number> {
     const guest = guestSpec({ name, uuid: randomUUID(), memory_mib: 64, ...given });
     await this.driver.start(guest, { paused: guest.disks.length === 0 });

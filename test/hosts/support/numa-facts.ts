@@ -44,7 +44,10 @@ export async function becomesBound(
   });
 }
 
-/** By NUMA node, the MiB of the process's largest allocation, which is the guest's memory, and the size of its pages. */
+/**
+ * By NUMA node, the MiB of the process's largest allocation, which is the guest's memory, and the size of its
+ * pages.
+ */
 export function guestMemory(pid: number): Record<string, number> {
   const mappings = read(`/proc/${pid}/numa_maps`)
     .split('\n')

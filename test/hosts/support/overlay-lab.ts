@@ -1,7 +1,7 @@
 /**
- * Three hosts with private networks, their guests and an outside machine, each in a network namespace. The hosts are
- * 192.0.2.1 to 192.0.2.3, and their tunnel addresses are 198.51.100.1 to 198.51.100.3. The outside machine is their router.
- * It must run inside `inNamespaces`, which removes its mounts and processes.
+ * Three hosts with private networks, their guests and an outside machine, each in a network namespace. The
+ * hosts are 192.0.2.1 to 192.0.2.3, and their tunnel addresses are 198.51.100.1 to 198.51.100.3. The outside
+ * machine is their router. It must run inside `inNamespaces`, which removes its mounts and processes.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { host_network, NetworkNamespace } from '../../../src/drivers/network/namespace.ts';

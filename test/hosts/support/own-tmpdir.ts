@@ -1,4 +1,7 @@
-/** An agent that is killed during a transfer cannot remove its temporary files, so the test that kills it must. */
+/**
+ * An agent that is killed during a transfer cannot remove its temporary files, so the test that kills it
+ * must.
+ */
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,6 @@
-/** Kernel mappings of RBD images. test/hosts/rbd-kernel.test.ts runs this inside a host that has the module. */
+/**
+ * Kernel mappings of RBD images. test/hosts/rbd-kernel.test.ts runs this inside a host that has the module.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { closeSync, existsSync, openSync } from 'node:fs';

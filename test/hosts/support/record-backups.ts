@@ -38,7 +38,10 @@ export async function backUp(lab: Lab, name: string, target: string, via = 'n1')
   return { ...(job.ops[0]!.result as CreatedBackup), acknowledged };
 }
 
-/** The disk has every record up to its last one and none after that, and the data that the guest never changes. */
+/**
+ * The disk has every record up to its last one and none after that, and the data that the guest never
+ * changes.
+ */
 export function assertUnbroken(disk: Buffer, acknowledged: number, original: Buffer): void {
   const last = disk.readUInt32LE(sector_bytes);
   assert.ok(last >= acknowledged, `it ends at record ${last}, but ${acknowledged} was acknowledged`);

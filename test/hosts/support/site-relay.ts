@@ -1,4 +1,6 @@
-/** A long-distance link for tests: TCP relays on the loopback interface that can be cut, delayed and limited. */
+/**
+ * A long-distance link for tests: TCP relays on the loopback interface that can be cut, delayed and limited.
+ */
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';

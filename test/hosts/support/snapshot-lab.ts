@@ -78,7 +78,10 @@ export class SnapshotLab {
     return { from, to };
   }
 
-  /** The disks of a stopped instance have the data, and all records up to one in the window and none after it. Returns that one. */
+  /**
+   * The disks of a stopped instance have the data, and all records up to one in the window and none after it.
+   * Returns that one.
+   */
   async assertHolds(name: string, { from, to }: Window): Promise<number> {
     const [records, second] = (await this.disksOf(name)).map((path) => readFileSync(path));
     const last = records!.readUInt32LE(512);

@@ -65,7 +65,10 @@ async function move(from: StorageSite, to: StorageSite, image: Buffer): Promise<
   for (const replica of await to.replicas()) assertUnbroken(replica, continued, image);
 }
 
-/** The stopped instance `web` at `prod` has `image`. Before each switch its standby is damaged, so that it is repaired too. */
+/**
+ * The stopped instance `web` at `prod` has `image`. Before each switch its standby is damaged, so that it is
+ * repaired too.
+ */
 export async function switchAndReturn(prod: StorageSite, dr: StorageSite, image: Buffer): Promise<void> {
   await ok(prod.skein('instance startup web'));
   await ok(prod.skein('replication add --to dr --all --every 1h'));

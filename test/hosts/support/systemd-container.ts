@@ -1,6 +1,6 @@
 /**
- * A minimal Debian with systemd as its first process, in a container without a network. The machine itself need not
- * run systemd. The root is built once and cached; a container's changes go to an overlay.
+ * A minimal Debian with systemd as its first process, in a container without a network. The machine itself
+ * need not run systemd. The root is built once and cached; a container's changes go to an overlay.
  */
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';

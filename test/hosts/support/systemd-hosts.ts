@@ -1,4 +1,7 @@
-/** Containers with systemd as the hosts of a cluster: they keep their disks across boots, and share a switch of their own. */
+/**
+ * Containers with systemd as the hosts of a cluster: they keep their disks across boots, and share a switch
+ * of their own.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -31,7 +34,10 @@ export interface HostOptions {
   readonly root: string;
   readonly share: string;
   readonly switch: Switch;
-  /** Gives the system and /srv a file system of this size each, so that they can fill up and lose their page cache. */
+  /**
+   * Gives the system and /srv a file system of this size each, so that they can fill up and lose their page
+   * cache.
+   */
   readonly disk_gib?: number;
 }
 

@@ -1,4 +1,7 @@
-/** Two real labs that are paired through a relay. They use loopback addresses, so guests have user-mode networking. */
+/**
+ * Two real labs that are paired through a relay. They use loopback addresses, so guests have user-mode
+ * networking.
+ */
 
 import { join } from 'node:path';
 import type { LabOptions } from '../../../cli/lab/lab.ts';
@@ -33,7 +36,10 @@ export async function withUnpairedSites(t: CleanUp, options: SitesOptions = {}):
   return { prod, dr, relay, addresses: { prod: await expose('prod', prod), dr: await expose('dr', dr) } };
 }
 
-/** The sites call each other `prod` and `dr`. The target on `dr` is `site-prod`, and that on `prod` is `site-dr`. */
+/**
+ * The sites call each other `prod` and `dr`. The target on `dr` is `site-prod`, and that on `prod` is
+ * `site-dr`.
+ */
 export async function withTwoSites(t: CleanUp, options: SitesOptions = {}): Promise<TwoSites> {
   const sites = await withUnpairedSites(t, options);
   const { prod, dr, addresses } = sites;

@@ -1,4 +1,7 @@
-/** A guest without an operating system: the UEFI shell on its serial console, and a TPM that is driven from that shell. */
+/**
+ * A guest without an operating system: the UEFI shell on its serial console, and a TPM that is driven from
+ * that shell.
+ */
 import { execFileSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -13,7 +16,8 @@ export type Shell = (command: string) => Promise<string>;
 
 /** Waits for the shell's prompt. @param socket_path of the guest's serial console */
 export async function withShell<T>(socket_path: string, use: (shell: Shell) => Promise<T>): Promise<T> {
-  // An instance is listed as running once its QEMU exists, and QEMU waits for the TPM before it opens the console.
+  // An instance is listed as running once its QEMU exists, and QEMU waits for the TPM before it opens the
+  // console.
   await waitUntil(() => existsSync(socket_path), 'the serial console', timeout_ms);
   const socket = connect(socket_path);
   let raw = '';
@@ -82,7 +86,10 @@ async function tpmCommand(shell: Shell, hex: string): Promise<number> {
 
 const nvIndex = (number: number): string => `0150000${number}`;
 
-/** TPM2_NV_DefineSpace with the owner's empty password. Resolves with the response code. @param number 0 to 9 */
+/**
+ * TPM2_NV_DefineSpace with the owner's empty password. Resolves with the response code.
+ * @param number 0 to 9
+ */
 export function defineTpmIndex(shell: Shell, number: number): Promise<number> {
   const session = '00000009400000090000000000';
   const area = `000e${nvIndex(number)}000b0002000200000008`;

@@ -1,7 +1,8 @@
 /**
- * Hosts with a kernel of their own, for what needs the device mapper. Each is Debian's User-Mode Linux with one CPU, and
- * runs the real agent of this checkout. Its root is this machine's, under a private overlay that survives a power loss.
- * The hosts share a switch in a network namespace of their own. They have no udev, so LVM creates its device nodes itself.
+ * Hosts with a kernel of their own, for what needs the device mapper. Each is Debian's User-Mode Linux with
+ * one CPU, and runs the real agent of this checkout. Its root is this machine's, under a private overlay that
+ * survives a power loss. The hosts share a switch in a network namespace of their own. They have no udev, so
+ * LVM creates its device nodes itself.
  */
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 /**
- * Runs inside the emulated host of vcpu-removal.test.ts, where KVM works. Arguments: the kernel and the initial RAM disk
- * of a skein-busybox guest.
+ * Runs inside the emulated host of vcpu-removal.test.ts, where KVM works. Arguments: the kernel and the
+ * initial RAM disk of a skein-busybox guest.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

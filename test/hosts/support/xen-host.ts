@@ -1,6 +1,6 @@
 /**
- * A host that boots real Xen under QEMU's emulation. The root of dom0 is this machine's, with Xen's tools on top and changes
- * kept in memory. Two hosts in one directory share a network link and the disk /dev/vda.
+ * A host that boots real Xen under QEMU's emulation. The root of dom0 is this machine's, with Xen's tools on
+ * top and changes kept in memory. Two hosts in one directory share a network link and the disk /dev/vda.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -83,7 +83,8 @@ function qemuArguments(dir: string, n: 1 | 2): readonly string[] {
     '2',
     '-m',
     '3072',
-    // The host's clock follows its instructions, so that its timeouts do not depend on the load of this machine.
+    // The host's clock follows its instructions, so that its timeouts do not depend on the load of this
+    // machine.
     '-icount',
     'shift=1',
     '-serial',

@@ -95,8 +95,8 @@ function withDependencies(packages: readonly string[]): readonly string[] {
 }
 
 /**
- * A cached directory with `xen`, `vmlinux`, `dom0.initrd`, `guest.initrd`, and `root/`, which holds the files of Xen's
- * tools. dom0 runs the file `init` of its 9p share `share`.
+ * A cached directory with `xen`, `vmlinux`, `dom0.initrd`, `guest.initrd`, and `root/`, which holds the files
+ * of Xen's tools. dom0 runs the file `init` of its 9p share `share`.
  */
 export function xenImage(): string {
   const kernel = dependency('linux-image-amd64', /(?<=Depends: )linux-image-\S+/);

@@ -1,6 +1,6 @@
 /**
- * Runs in dom0 in place of the agent, which is too slow there: xen-server KEEPER. It has a real keeper and the real driver
- * of `xen-pvm`, and answers each line `[call, ...arguments]` on /run/xen-server.sock.
+ * Runs in dom0 in place of the agent, which is too slow there: xen-server KEEPER. It has a real keeper and
+ * the real driver of `xen-pvm`, and answers each line `[call, ...arguments]` on /run/xen-server.sock.
  */
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';

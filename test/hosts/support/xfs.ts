@@ -4,7 +4,10 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** Makes a new XFS the temporary directory of this process and its children. The returned function undoes that. */
+/**
+ * Makes a new XFS the temporary directory of this process and its children. The returned function undoes
+ * that.
+ */
 export function useXfs(): () => void {
   const before = tmpdir();
   const scratch = mkdtempSync(join(before, 'x'));

@@ -1,6 +1,6 @@
 /**
- * The command lines that run both on a host and from a workstation. Each paragraph runs once in each way, so it must undo
- * its changes. A line may have these parts:
+ * The command lines that run both on a host and from a workstation. Each paragraph runs once in each way, so
+ * it must undo its changes. A line may have these parts:
  *
  *     @east LINE        It goes to one of two small clusters, `east` and `west`, which can be paired.
  *     ~ LINE            It prints measurements or counters, so numbers are not compared.

@@ -1,4 +1,7 @@
-/** Every command has the same output and exit status from a workstation as on a host. The lines are in command-cases.ts. */
+/**
+ * Every command has the same output and exit status from a workstation as on a host. The lines are in
+ * command-cases.ts.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -10,7 +10,10 @@ export function packGaneti(archive: string): void {
   });
 }
 
-/** Haskell programs try forever to reserve more address space than User-Mode Linux has, unless they have a limit. */
+/**
+ * Haskell programs try forever to reserve more address space than User-Mode Linux has, unless they have a
+ * limit.
+ */
 const limit = 'ulimit -v 16000000';
 
 /** Runs a script with Ganeti's commands. */

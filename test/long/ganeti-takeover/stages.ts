@@ -1,4 +1,7 @@
-/** The stages of the takeover test. Ganeti's master is h1, which has `local`. The primary node of `replicated` is h2. */
+/**
+ * The stages of the takeover test. Ganeti's master is h1, which has `local`. The primary node of `replicated`
+ * is h2.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -16,7 +19,9 @@ const drbd_device = '/dev/drbd0';
 const skein = async (host: UmlHost, line: string): Promise<string> =>
   (await ok(host.skein(...line.split(' ')))).trim();
 
-/** Runs a command of Skein's with a copy of Ganeti's current configuration, which is on another file system. */
+/**
+ * Runs a command of Skein's with a copy of Ganeti's current configuration, which is on another file system.
+ */
 async function withConfig(master: UmlHost, line: string): Promise<{ code: number; text: string }> {
   const copy = `${master.socket}.config.data`;
   writeFileSync(copy, await ok(master.sh(`cat ${config}`)));
@@ -53,7 +58,9 @@ const scribble = (host: UmlHost, device: string, from_mib: number, mib: number):
     ),
   );
 
-/** What the guests see: all 80 MiB of the plain volume, and the 68 MiB of the DRBD device. Then both replicas. */
+/**
+ * What the guests see: all 80 MiB of the plain volume, and the 68 MiB of the DRBD device. Then both replicas.
+ */
 function checksums([h1, h2]: Hosts): Promise<readonly string[]> {
   return Promise.all([
     sum(h1!, plain_volume, 80),

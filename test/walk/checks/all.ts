@@ -9,10 +9,14 @@ import { checkDetached, checkInstance } from './disks.ts';
 import { checkInventory, checkLeftovers } from './leftovers.ts';
 import { settle } from './settle.ts';
 
-/** Nodes tidy up and report in the background, so these checks get some time to pass. Wrong data gets none. */
+/**
+ * Nodes tidy up and report in the background, so these checks get some time to pass. Wrong data gets none.
+ */
 const tidying_ms = 90_000;
 
-/** The walk goes on while a host that was lost waits to take instances again, and one lab has only two hosts. */
+/**
+ * The walk goes on while a host that was lost waits to take instances again, and one lab has only two hosts.
+ */
 const expected_findings = [/^is returning:/, /^fewer than three nodes can vote/];
 
 async function checkVerify({ cluster, model }: Walk): Promise<void> {

@@ -27,7 +27,8 @@ export async function judgeNewCopy(
   assert.equal(copy.length, disks.length, `the number of disks in ${what}`);
   await checkInstance(walk, instance);
   const contents = disks.map(({ content, disk }, at) =>
-    // A disk whose removal waits for the next start is not checked any more, so only the other disks bound its instant.
+    // A disk whose removal waits for the next start is not checked any more, so only the other disks bound
+    // its instant.
     instance.disks.includes(disk)
       ? judgeCopy(content, copy[at]!, disk.content, `disk ${at} of ${what}`)
       : judgeStill(content, copy[at]!, `disk ${at} of ${what}`),
@@ -39,7 +40,10 @@ export async function judgeNewCopy(
   return contents;
 }
 
-/** The names of the volumes do not say which disk each has, so their content decides. A rollback or an import checks the order. */
+/**
+ * The names of the volumes do not say which disk each has, so their content decides. A rollback or an import
+ * checks the order.
+ */
 export async function judgeNewVolumes(
   walk: Walk,
   source: Source,

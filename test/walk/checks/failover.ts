@@ -1,4 +1,7 @@
-/** The guests of a dead host run elsewhere in time. Their processes and disks show that, and not the cluster's reports. */
+/**
+ * The guests of a dead host run elsewhere in time. Their processes and disks show that, and not the cluster's
+ * reports.
+ */
 import assert from 'node:assert/strict';
 import { eventually } from '../cluster.ts';
 import { headOf, sector_bytes } from '../guest.ts';

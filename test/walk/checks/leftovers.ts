@@ -1,4 +1,7 @@
-/** Nothing exists that the model does not have: no instance, snapshot, image, volume, backup file or QEMU process. */
+/**
+ * Nothing exists that the model does not have: no instance, snapshot, image, volume, backup file or QEMU
+ * process.
+ */
 import assert from 'node:assert/strict';
 import type { Volume } from '../site.ts';
 import type { Walk } from '../walk.ts';

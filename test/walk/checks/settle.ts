@@ -5,7 +5,10 @@ import { type Cluster, eventually, type View } from '../cluster.ts';
 export interface Calm {
   /** No host that was lost still waits to take instances again. */
   readonly all_healthy?: boolean;
-  /** The replicas of stopped instances are in sync too. Within a step, the next job meets their resync instead. */
+  /**
+   * The replicas of stopped instances are in sync too. Within a step, the next job meets their resync
+   * instead.
+   */
   readonly all_in_sync?: boolean;
 }
 

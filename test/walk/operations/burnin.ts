@@ -1,4 +1,7 @@
-/** A burn-in among the walk's instances. The checks after the step show that it has left nothing, and touched nothing else. */
+/**
+ * A burn-in among the walk's instances. The checks after the step show that it has left nothing, and touched
+ * nothing else.
+ */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { burnin_ready } from '../../../src/config/burnin/names.ts';

@@ -41,7 +41,10 @@ function backupOf(walk: Walk, instance: Instance): Copy {
   };
 }
 
-/** It runs on a host that survives, and has locked its source. So only an interruption lets the source fail over. */
+/**
+ * It runs on a host that survives, and has locked its source. So only an interruption lets the source fail
+ * over.
+ */
 function cloneOf(walk: Walk, instance: Instance): Copy {
   const source = sourceOf(instance);
   const { pnode } = walk.row(instance);
@@ -210,8 +213,8 @@ export const busy_outage: Operation = {
     const backups = model.instances.filter((each) => each !== cloned).map((each) => backupOf(walk, each));
     const copies = [cloneOf(walk, cloned), restore, ...backups];
     const failed = await runThroughOutage(walk, walk.row(cloned).pnode, copies);
-    // Only the next backup removes the unfinished file of a dead host. The restore may name that host, which takes no
-    // instance for some time.
+    // Only the next backup removes the unfinished file of a dead host. The restore may name that host, which
+    // takes no instance for some time.
     for (const copy of failed) if (copy !== restore) await repeat(walk, copy);
     await checkAll(walk);
     await tidyUp(walk);

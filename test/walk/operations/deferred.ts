@@ -1,4 +1,7 @@
-/** Copies and moves while a change of disks waits for the next start. A backup has the guest's disks, and other copies the configured ones. */
+/**
+ * Copies and moves while a change of disks waits for the next start. A backup has the guest's disks, and
+ * other copies the configured ones.
+ */
 import { sourceOf } from '../checks/copies.ts';
 import { checkInstance } from '../checks/disks.ts';
 import type { Disk, Instance } from '../model.ts';

@@ -1,4 +1,6 @@
-/** Security groups. The guests of a walk have no NICs, so this checks only that the rules survive every fault. */
+/**
+ * Security groups. The guests of a walk have no NICs, so this checks only that the rules survive every fault.
+ */
 import type { Operation } from '../walk.ts';
 
 const firewall_name = 'web';

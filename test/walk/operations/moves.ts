@@ -25,7 +25,10 @@ export async function move(
   if (isLocal(disk_template)) checkSnapshotsFollow(walk, instance);
 }
 
-/** This holds after a failed move too. The checks after each step read the volumes on the nodes that are listed here. */
+/**
+ * This holds after a failed move too. The checks after each step read the volumes on the nodes that are
+ * listed here.
+ */
 function checkSnapshotsFollow(walk: Walk, instance: Instance): void {
   for (const { name, nodes } of walk.view.snapshot.filter((row) => row.instance === instance.name))
     assert.deepEqual(

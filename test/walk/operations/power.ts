@@ -25,7 +25,8 @@ export async function checkAndStart(walk: Walk, instance: Instance): Promise<voi
 }
 
 /**
- * Runs a job that needs a stopped instance. A running one is usually stopped first, and started again afterwards.
+ * Runs a job that needs a stopped instance. A running one is usually stopped first, and started again
+ * afterwards.
  * @param act gets the refusal to expect if the instance still runs
  */
 export async function whileStopped(

@@ -1,4 +1,7 @@
-/** Harm to either replica of a mirrored guest. The checks after the step prove that it runs and has all its data. */
+/**
+ * Harm to either replica of a mirrored guest. The checks after the step prove that it runs and has all its
+ * data.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** A second site. Every step ends with all instances primary at the first site, and between steps transfers run by themselves. */
+/**
+ * A second site. Every step ends with all instances primary at the first site, and between steps transfers
+ * run by themselves.
+ */
 
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../../src/config/model.ts';
@@ -52,7 +55,10 @@ async function pauseRule(walk: Walk): Promise<void> {
   );
 }
 
-/** What the second site's administrator does: remove some standbys of removed instances, and create the projects. */
+/**
+ * What the second site's administrator does: remove some standbys of removed instances, and create the
+ * projects.
+ */
 async function prepare(walk: Walk, far: Walk): Promise<void> {
   await pauseRule(walk);
   for (const each of [walk, far]) await each.allHealthy();

@@ -1,4 +1,7 @@
-/** Both sites remove, restore, replace, rename and promote a guest that the model does not have. A tag names each guest. */
+/**
+ * Both sites remove, restore, replace, rename and promote a guest that the model does not have. A tag names
+ * each guest.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { settle } from '../checks/settle.ts';

@@ -19,7 +19,9 @@ function anySnapshot({ dice, model }: Walk): { readonly instance: Instance; read
   );
 }
 
-/** A snapshot that was taken while the secondary node was down is copied there on request, as the manual says. */
+/**
+ * A snapshot that was taken while the secondary node was down is copied there on request, as the manual says.
+ */
 async function completeCopies(walk: Walk, instance: Instance, name: string): Promise<void> {
   const holders = () =>
     walk.view.snapshot.find((row) => row.instance === instance.name && row.name === name)!.nodes;

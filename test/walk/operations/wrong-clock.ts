@@ -1,4 +1,7 @@
-/** A host boots once with a wrong date and makes a backup. Whichever backup was made last must be restored and kept. */
+/**
+ * A host boots once with a wrong date and makes a backup. Whichever backup was made last must be restored and
+ * kept.
+ */
 import assert from 'node:assert/strict';
 import { listBackups } from '../checks/backups.ts';
 import { sourceOf } from '../checks/copies.ts';

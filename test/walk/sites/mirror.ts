@@ -1,4 +1,6 @@
-/** The lab of files.ts with mirrored disks. n3 has QEMU 10, and the other hosts have this machine's QEMU 7.2. */
+/**
+ * The lab of files.ts with mirrored disks. n3 has QEMU 10, and the other hosts have this machine's QEMU 7.2.
+ */
 
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';

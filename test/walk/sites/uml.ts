@@ -1,4 +1,6 @@
-/** Hosts with a kernel of their own, for logical volumes and DRBD. Each of them mounts the walk's directory. */
+/**
+ * Hosts with a kernel of their own, for logical volumes and DRBD. Each of them mounts the walk's directory.
+ */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CleanUp } from '../../cluster/support.ts';

@@ -1,4 +1,7 @@
-/** The fields for the filter of a network interface. The members of a project can choose only its security groups. */
+/**
+ * The fields for the filter of a network interface. The members of a project can choose only its security
+ * groups.
+ */
 import { signal } from '@preact/signals';
 import { default_max_connections, type FilterParams } from '../../../src/config/firewall/nic-filter.ts';
 import { may } from '../../api/session.ts';

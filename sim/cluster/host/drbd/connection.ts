@@ -1,4 +1,6 @@
-/** The connection of two DRBD devices, and the resync that runs over it. Each side notices its loss by itself. */
+/**
+ * The connection of two DRBD devices, and the resync that runs over it. Each side notices its loss by itself.
+ */
 import type { Device, Surroundings } from './device.ts';
 import { type Outcome, refused, shakeHands } from './handshake.ts';
 import { all_blocks, setBase } from './volume.ts';

@@ -1,6 +1,6 @@
 /**
- * A DRBD 8.4 device with protocol C, `resource-and-stonith` and `on-io-error=detach`. It is part of the host's kernel, so
- * it outlives the agent and ends with the host's power. It knows nothing of the Raft log.
+ * A DRBD 8.4 device with protocol C, `resource-and-stonith` and `on-io-error=detach`. It is part of the
+ * host's kernel, so it outlives the agent and ends with the host's power. It knows nothing of the Raft log.
  */
 import type {
   ReplicaData,

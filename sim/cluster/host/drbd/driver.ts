@@ -1,4 +1,7 @@
-/** The storage driver of the template `drbd` on a simulated host. It does to the model what the real one does to DRBD. */
+/**
+ * The storage driver of the template `drbd` on a simulated host. It does to the model what the real one does
+ * to DRBD.
+ */
 import { isReplicated, usesDiskGate } from '../../../../src/config/disk-templates.ts';
 import type { DiskSpec, StorageDriver } from '../../../../src/drivers/storage/types.ts';
 import { DriverError } from '../../../../src/drivers/types.ts';

@@ -79,7 +79,10 @@ export class DrbdNet implements Surroundings {
     return this.#world.mirrors.failing.has(host);
   }
 
-  /** Its writes wait in the network for so long. DRBD's pings have a socket of their own, so the connections stay. */
+  /**
+   * Its writes wait in the network for so long. DRBD's pings have a socket of their own, so the connections
+   * stay.
+   */
   congest(host: string, duration_ms: number): void {
     this.#congested_until_ms.set(host, this.time.now_ms + duration_ms);
   }
@@ -173,7 +176,9 @@ export class DrbdNet implements Surroundings {
     });
   }
 
-  /** A guest that is frozen learns of the write only when it is thawed, and one that was killed never does. */
+  /**
+   * A guest that is frozen learns of the write only when it is thawed, and one that was killed never does.
+   */
   #tell(guest: SimGuest, device: Device, record: number): void {
     if (guest.gone || guest.stuck) return;
     if (guest.frozen) {

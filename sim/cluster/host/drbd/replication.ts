@@ -1,4 +1,7 @@
-/** {@link Replication} on a simulated host. It makes the same checks as the real driver, and leaves the rest to the model. */
+/**
+ * {@link Replication} on a simulated host. It makes the same checks as the real driver, and leaves the rest
+ * to the model.
+ */
 import { createTurns } from '../../../../src/drivers/process/turns.ts';
 import { sharedSecret } from '../../../../src/drivers/storage/drbd/options.ts';
 import type {
@@ -20,7 +23,9 @@ export interface DrbdDeps {
   readonly proc: Pick<SimProcess, 'answer' | 'sleep' | 'deliver' | 'ended'>;
 }
 
-/** The effect comes first and the answer later, so an agent that dies in between does not know of the effect. */
+/**
+ * The effect comes first and the answer later, so an agent that dies in between does not know of the effect.
+ */
 export async function command<T>({ net, proc }: DrbdDeps, effect: () => T | Promise<T>): Promise<T> {
   const outcome = proc.answer(net.draws.range(2, 60), effect);
   await outcome.catch(() => undefined);
@@ -47,7 +52,10 @@ export function volumeOf({ here }: DrbdDeps, { uuid }: ReplicatedDisk): Volume {
   return volume;
 }
 
-/** The real driver finds a device by its minor, so it misses one that was brought up under another `logical_id`. */
+/**
+ * The real driver finds a device by its minor, so it misses one that was brought up under another
+ * `logical_id`.
+ */
 function findDevice(deps: DrbdDeps, disk: ReplicatedDisk): Device | undefined {
   const device = deps.here.devices.get(disk.uuid);
   return device && deps.net.addresses.get(device)?.minor === findAddresses(deps, disk)?.minor

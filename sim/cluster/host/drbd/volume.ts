@@ -1,4 +1,7 @@
-/** What DRBD keeps on a host's disk, and how two such volumes tell which one is newer. It survives a power cut. */
+/**
+ * What DRBD keeps on a host's disk, and how two such volumes tell which one is newer. It survives a power
+ * cut.
+ */
 
 /** The number of the last record in each block; 0 for a block that was never written. */
 export type Blocks = number[];
@@ -8,7 +11,10 @@ export const all_blocks = 2 ** block_count - 1;
 
 export const emptyBlocks = (): Blocks => Array.from({ length: block_count }, () => 0);
 
-/** Each block is written half as often as the one before, so a record that a replica missed is not soon overwritten. */
+/**
+ * Each block is written half as often as the one before, so a record that a replica missed is not soon
+ * overwritten.
+ */
 export const blockOf = (record: number): number => (31 - Math.clz32(record & -record)) % block_count;
 
 export interface Volume {

@@ -1,6 +1,6 @@
 /**
- * Encrypts small texts with the program age. Anybody who knows the public key can write an age file, so the first line of
- * the plain text is an HMAC of the rest and of the file's path, which needs the secret key.
+ * Encrypts small texts with the program age. Anybody who knows the public key can write an age file, so the
+ * first line of the plain text is an HMAC of the rest and of the file's path, which needs the secret key.
  */
 
 import { createHmac, hkdfSync, randomUUID, timingSafeEqual } from 'node:crypto';

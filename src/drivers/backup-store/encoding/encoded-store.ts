@@ -1,6 +1,7 @@
 /**
- * A store that compresses and encrypts the files in its folders. Callers use the names without suffixes. Releases that do
- * not know the suffixes ignore such files. With a key, no plain text in a folder is ever believed.
+ * A store that compresses and encrypts the files in its folders. Callers use the names without suffixes.
+ * Releases that do not know the suffixes ignore such files. With a key, no plain text in a folder is ever
+ * believed.
  */
 
 import { DriverError } from '../../types.ts';
@@ -62,7 +63,10 @@ function encryptedTexts(store: BackupStore, key: string): Texts {
   };
 }
 
-/** The manifest of a compressed backup ends in `.v2`, because earlier releases would take the backup for a broken one. */
+/**
+ * The manifest of a compressed backup ends in `.v2`, because earlier releases would take the backup for a
+ * broken one.
+ */
 function plainTexts(store: BackupStore, compress: boolean): Texts {
   return {
     async readTexts(folder, names) {

@@ -1,4 +1,7 @@
-/** Passes a file through zstd and age in the transfer process. They are in its process group, and are killed with it. */
+/**
+ * Passes a file through zstd and age in the transfer process. They are in its process group, and are killed
+ * with it.
+ */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,6 @@
-/** Builds a qcow2 file and its checksum file from its metadata and the held blocks. Both inputs are untrusted. */
+/**
+ * Builds a qcow2 file and its checksum file from its metadata and the held blocks. Both inputs are untrusted.
+ */
 
 import { constants } from 'node:fs';
 import { open, statfs } from 'node:fs/promises';

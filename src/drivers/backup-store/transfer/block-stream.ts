@@ -1,4 +1,7 @@
-/** Carries single blocks from the transfer process to the agent. Each is its checksum's record, followed by its data. */
+/**
+ * Carries single blocks from the transfer process to the agent. Each is its checksum's record, followed by
+ * its data.
+ */
 
 import { type BlockChecksum, readRecords, record_bytes, writeRecord } from '../../nbd/block-checksums.ts';
 import type { Block } from '../types.ts';

@@ -1,4 +1,7 @@
-/** The file beside a qcow2 file that has a header, and a checksum for each cluster that the qcow2 file defines. */
+/**
+ * The file beside a qcow2 file that has a header, and a checksum for each cluster that the qcow2 file
+ * defines.
+ */
 
 import { createHash } from 'node:crypto';
 import {

@@ -1,4 +1,7 @@
-/** What a qcow2 file says about each 64 KiB of a disk. It takes two bits for each, which is 4 MiB for a disk of 1 TiB. */
+/**
+ * What a qcow2 file says about each 64 KiB of a disk. It takes two bits for each, which is 4 MiB for a disk
+ * of 1 TiB.
+ */
 
 import type { Extent } from '../../nbd/nbd-connection.ts';
 

@@ -10,7 +10,10 @@ export interface DigestJob {
   readonly size_bytes: number;
 }
 
-/** It adds up a hash for each cluster with data, so neither their order nor their files matter. It detects accidents only. */
+/**
+ * It adds up a hash for each cluster with data, so neither their order nor their files matter. It detects
+ * accidents only.
+ */
 export async function digest({ chain, size_bytes }: DigestJob, alive: () => void): Promise<string> {
   const seen = new ClusterMap(size_bytes);
   let total = 0n;

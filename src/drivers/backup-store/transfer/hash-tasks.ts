@@ -8,7 +8,10 @@ export type HashTask =
   | { readonly kind: 'digest' }
   | { readonly kind: 'blocks'; readonly bytes: Uint8Array; readonly offset: number };
 
-/** The answer is empty for `update`, the sum of all updates for `digest`, and the checksums' records for `blocks`. */
+/**
+ * The answer is empty for `update`, the sum of all updates for `digest`, and the checksums' records for
+ * `blocks`.
+ */
 export function createTaskRunner(): (task: HashTask) => Uint8Array {
   const hash = createHash('sha256');
   return (task) => {

@@ -14,7 +14,10 @@ const entry = new URL(
   import.meta.url,
 );
 
-/** The thread ends with the transfer process, which the agent kills if it stalls. The batches in flight bound its queue. */
+/**
+ * The thread ends with the transfer process, which the agent kills if it stalls. The batches in flight bound
+ * its queue.
+ */
 function startThread(): Runner {
   const waiting: PromiseWithResolvers<Uint8Array>[] = [];
   let failure: Error | undefined;

@@ -1,6 +1,6 @@
 /**
- * Reads one qcow2 file of a chain, checks it, and writes what it has to a disk. The file is untrusted. No name or offset
- * in it is followed: the manifest says what the chain is, and the file must agree.
+ * Reads one qcow2 file of a chain, checks it, and writes what it has to a disk. The file is untrusted. No
+ * name or offset in it is followed: the manifest says what the chain is, and the file must agree.
  */
 
 import { createHash } from 'node:crypto';

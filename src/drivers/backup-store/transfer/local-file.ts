@@ -1,6 +1,6 @@
 /**
- * Reads or writes a file of this host from beginning to end. Shared buffers bypass the page cache where that is possible,
- * because filling the cache takes as much CPU time as hashing does.
+ * Reads or writes a file of this host from beginning to end. Shared buffers bypass the page cache where that
+ * is possible, because filling the cache takes as much CPU time as hashing does.
  */
 
 import { constants } from 'node:fs';
@@ -12,7 +12,10 @@ import type { Sink, Source } from './types.ts';
 /** Other file systems need the cache, for example to hide the delay of a network or to compress. */
 const direct_file_systems = { ext4: 0xef53, xfs: 0x5846_5342 } as const;
 
-/** Opens the same file again, even if its name has been replaced. Resolves to null if it should use the page cache. */
+/**
+ * Opens the same file again, even if its name has been replaced. Resolves to null if it should use the page
+ * cache.
+ */
 async function reopenDirect(file: FileHandle, flags: number): Promise<FileHandle | null> {
   const path = `/proc/self/fd/${file.fd}`;
   try {
@@ -24,7 +27,10 @@ async function reopenDirect(file: FileHandle, flags: number): Promise<FileHandle
   }
 }
 
-/** The kernel refuses a direct request that is not aligned as the device needs it. That request uses the page cache. */
+/**
+ * The kernel refuses a direct request that is not aligned as the device needs it. That request uses the page
+ * cache.
+ */
 async function preferDirect<T>(
   direct: FileHandle | null,
   cached: FileHandle,

@@ -1,6 +1,7 @@
 /**
- * The process that moves the data of one backup file, so that neither hashing nor a hung share holds up the agent. It
- * reads its job from standard input, and prints a line of JSON whenever it has made progress and when it ends.
+ * The process that moves the data of one backup file, so that neither hashing nor a hung share holds up the
+ * agent. It reads its job from standard input, and prints a line of JSON whenever it has made progress and
+ * when it ends.
  */
 
 import { writeSync } from 'node:fs';

@@ -1,6 +1,7 @@
 /**
- * qcow2 files (version 3) that can be written and read as streams. The order is: header, refcount table, refcount blocks,
- * L1 table, L2 tables, and then the data in the order of the disk. Only files with this layout are read.
+ * qcow2 files (version 3) that can be written and read as streams. The order is: header, refcount table,
+ * refcount blocks, L1 table, L2 tables, and then the data in the order of the disk. Only files with this
+ * layout are read.
  */
 
 import { ClusterMap, cluster_bytes, cluster_states } from './cluster-map.ts';
@@ -97,8 +98,9 @@ export function* metadata(map: ClusterMap, layout: Layout, backing: string | nul
 }
 
 /**
- * Reads everything before the data, and returns what it seems to say. The caller must check that {@link metadata} gives
- * the same bytes for the result, which proves that the file names no other file and that qemu-img would read the same data.
+ * Reads everything before the data, and returns what it seems to say. The caller must check that
+ * {@link metadata} gives the same bytes for the result, which proves that the file names no other file and
+ * that qemu-img would read the same data.
  */
 export async function readClusterMap(size_bytes: number, next: () => Promise<Buffer>): Promise<ClusterMap> {
   const map = new ClusterMap(size_bytes);

@@ -1,4 +1,7 @@
-/** Uploads and downloads one file of an S3 bucket with rclone, over a link that may be slow or fail for a while. */
+/**
+ * Uploads and downloads one file of an S3 bucket with rclone, over a link that may be slow or fail for a
+ * while.
+ */
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -21,7 +24,9 @@ const least_part_mib = 8;
 const most_parts_in_flight = 3;
 /** rclone keeps each part in memory until it is stored, so fewer large parts are sent at a time. */
 const buffer_mib = 256;
-/** rclone doubles its pause from 30 ms, and goes through the series twice. That lasts for at least a minute. */
+/**
+ * rclone doubles its pause from 30 ms, and goes through the series twice. That lasts for at least a minute.
+ */
 const upload_retries = 10;
 /** Some services copy the parts to join them, and send nothing meanwhile. */
 const slowest_join_mib_s = 128;
@@ -64,7 +69,8 @@ export async function startUpload(
     `--s3-chunk-size=${part_mib}M`,
     `--s3-upload-concurrency=${in_flight}`,
     `--low-level-retries=${upload_retries}`,
-    // The tunnel ends silent connections. rclone would count the time that data spends in the tunnel's buffers.
+    // The tunnel ends silent connections. rclone would count the time that data spends in the tunnel's
+    // buffers.
     '--timeout=24h',
     to.remote,
   ]);

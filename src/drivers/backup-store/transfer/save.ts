@@ -1,4 +1,7 @@
-/** Writes a disk, or what has changed on it, as one qcow2 file with its checksum file, and hashes the file on the way. */
+/**
+ * Writes a disk, or what has changed on it, as one qcow2 file with its checksum file, and hashes the file on
+ * the way.
+ */
 
 import { type BlockChecksum, isZero } from '../../nbd/block-checksums.ts';
 import { type DiskExport, DiskReader } from '../../nbd/disk-reader.ts';
@@ -55,7 +58,10 @@ export async function readMap(
   return map;
 }
 
-/** Block devices report everything as data. Finding their zeros takes a second pass, so samples decide whether it pays. */
+/**
+ * Block devices report everything as data. Finding their zeros takes a second pass, so samples decide whether
+ * it pays.
+ */
 async function hasManyZeros(disk: DiskReader, map: ClusterMap): Promise<boolean> {
   const step = Math.ceil(map.count(cluster_states.data) / samples);
   const reads: Promise<boolean>[] = [];

@@ -1,4 +1,7 @@
-/** Sends the blocks that earlier attempts have not reached. It reads nothing before them, so a short attempt makes progress. */
+/**
+ * Sends the blocks that earlier attempts have not reached. It reads nothing before them, so a short attempt
+ * makes progress.
+ */
 
 import { type BlockChecksum, zero_sum } from '../../nbd/block-checksums.ts';
 import { DiskReader } from '../../nbd/disk-reader.ts';
@@ -13,10 +16,16 @@ export interface RestJob extends Pick<SaveJob, 'from' | 'size_bytes' | 'changes'
   readonly first_cluster: number;
 }
 
-/** The receiver reads a missing block as zeros. One in so many is sent anyway, so that it knows how far the attempt has come. */
+/**
+ * The receiver reads a missing block as zeros. One in so many is sent anyway, so that it knows how far the
+ * attempt has come.
+ */
 const zeros_per_mark = 1_024;
 
-/** It releases nothing of a capture, because the same blocks are read again for the checksum of the whole file. */
+/**
+ * It releases nothing of a capture, because the same blocks are read again for the checksum of the whole
+ * file.
+ */
 export async function sendRest(job: RestJob, report: Report): Promise<null> {
   const disk = await DiskReader.open(job.from, { changes: job.changes?.bitmap });
   const map = await readMap(disk, { ...job, earlier: [] }, report);

@@ -1,7 +1,7 @@
 /**
- * Carries rclone's connections during an upload, for two reasons. rclone shows no progress while it sends a part, which
- * can take longer than the target's timeout. And rclone 1.60 gives up when a part's connection is reset twice, but keeps
- * trying when it is closed. TLS stays between rclone and the service.
+ * Carries rclone's connections during an upload, for two reasons. rclone shows no progress while it sends a
+ * part, which can take longer than the target's timeout. And rclone 1.60 gives up when a part's connection is
+ * reset twice, but keeps trying when it is closed. TLS stays between rclone and the service.
  */
 
 import { once } from 'node:events';
@@ -16,7 +16,8 @@ export interface Tunnel {
   /** Why a connection to the service last failed, which rclone cannot see. */
   problem(): string | undefined;
   /**
-   * Says that rclone has all data, so the service will soon join the parts. What the service sends now counts as progress.
+   * Says that rclone has all data, so the service will soon join the parts. What the service sends now counts
+   * as progress.
    * @param silent_ms for how long it may also send nothing
    */
   expectCompletion(silent_ms: number): void;
@@ -28,12 +29,16 @@ const least_data_bytes = 8 << 10;
 /** A service that sends white space for ever must not hold a backup for ever. */
 const longest_completion_ms = 2 * 3_600_000;
 const waiting_report_ms = 500;
-/** A SOCKS 5 server's answers to the greeting and to the request. The tunnel has one destination, so it reads neither. */
+/**
+ * A SOCKS 5 server's answers to the greeting and to the request. The tunnel has one destination, so it reads
+ * neither.
+ */
 const socks_answers = [Buffer.from([5, 0]), Buffer.from([5, 0, 0, 1, 0, 0, 0, 0, 0, 0])];
 
 /**
  * @param alive is called whenever the service takes data
- * @param site_proxy the URL of a proxy. The tunnel then leads there, and rclone speaks to the proxy through it.
+ * @param site_proxy the URL of a proxy. The tunnel then leads there, and rclone speaks to the proxy through
+ * it.
  */
 export async function openTunnel(
   endpoint: string,

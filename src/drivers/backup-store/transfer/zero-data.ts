@@ -1,4 +1,7 @@
-/** A thin volume allocates what is zeroed, and a discard does not promise zeros. So it is read, and only its data is zeroed. */
+/**
+ * A thin volume allocates what is zeroed, and a discard does not promise zeros. So it is read, and only its
+ * data is zeroed.
+ */
 
 import type { Extent, NbdConnection } from '../../nbd/nbd-connection.ts';
 

@@ -1,6 +1,7 @@
 /**
- * A hypervisor without guests: each is a file that says it runs. For tests and for trying out a cluster where there is
- * no QEMU. Its guests survive the agent as real ones do, and, when told the host's boot id, end with the host's boot.
+ * A hypervisor without guests: each is a file that says it runs. For tests and for trying out a cluster where
+ * there is no QEMU. Its guests survive the agent as real ones do, and, when told the host's boot id, end with
+ * the host's boot.
  */
 
 import { uptime } from 'node:os';

@@ -54,7 +54,9 @@ export function openFakeRecords(dir: string, boot_id: string): FakeRecords {
 
   let known: { readonly changed_ms: number; readonly records: readonly FakeRecord[] } | null = null;
 
-  /** Every change renames or removes a file, so the files are read again only when the directory has changed. */
+  /**
+   * Every change renames or removes a file, so the files are read again only when the directory has changed.
+   */
   async function list(): Promise<readonly FakeRecord[]> {
     const changed_ms = statSync(dir, { throwIfNoEntry: false })?.ctimeMs;
     if (changed_ms === undefined) return [];
@@ -78,7 +80,10 @@ export function openFakeRecords(dir: string, boot_id: string): FakeRecords {
     return found;
   }
 
-  /** It is synchronous, so that two writes never share the temporary file. No guest outlives a boot, so nothing is flushed. */
+  /**
+   * It is synchronous, so that two writes never share the temporary file. No guest outlives a boot, so
+   * nothing is flushed.
+   */
   async function write(record: FakeRecord): Promise<void> {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     const path = pathOf(record.guest.name);

@@ -1,4 +1,7 @@
-/** Invented counters for fake guests, so that a lab without QEMU has graphs. Each guest has its own load, which varies slowly. */
+/**
+ * Invented counters for fake guests, so that a lab without QEMU has graphs. Each guest has its own load,
+ * which varies slowly.
+ */
 import { crc32 } from 'node:zlib';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { GuestSpec } from '../types.ts';

@@ -1,4 +1,7 @@
-/** Prepares a guest for being held (frozen) while no agent can pause it. The keeper and the start guard use it. */
+/**
+ * Prepares a guest for being held (frozen) while no agent can pause it. The keeper and the start guard use
+ * it.
+ */
 import { join } from 'node:path';
 import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
@@ -8,8 +11,8 @@ import { command_timeout_ms, stopForFencing, withMonitor } from './guest-monitor
 import { guestName } from './guest-processes.ts';
 
 /**
- * Calls `hold` when freezing the guest leaves no write in flight that could reach its successor's disks. The guest's
- * record decides that, because its disks may have changed since it started.
+ * Calls `hold` when freezing the guest leaves no write in flight that could reach its successor's disks. The
+ * guest's record decides that, because its disks may have changed since it started.
  * @param started_with_drain the guest needed draining when it started; it counts if the record is missing
  * @throws if the guest's I/O must be drained and cannot be
  */

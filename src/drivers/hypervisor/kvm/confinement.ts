@@ -1,7 +1,7 @@
 /**
- * A QEMU that opens what it needs as root, and then gives up its view of the host's files (`use_chroot`), its user
- * (`security_model`), or both. What it must read later is put into its working directory, where it can write nothing as that user.
- * A QEMU in the sandbox (sandbox/sandbox.ts) uses only that directory.
+ * A QEMU that opens what it needs as root, and then gives up its view of the host's files (`use_chroot`), its
+ * user (`security_model`), or both. What it must read later is put into its working directory, where it can
+ * write nothing as that user. A QEMU in the sandbox (sandbox/sandbox.ts) uses only that directory.
  */
 
 import { existsSync } from 'node:fs';
@@ -18,7 +18,10 @@ const help_timeout_ms = 10_000;
 /** Users of the pool need no account, and so have no group of their own. */
 const nogroup = 65_534;
 
-/** Makes the directory that QEMU is to be started in, and answers its arguments. @param uid from the pool; null: none */
+/**
+ * Makes the directory that QEMU is to be started in, and answers its arguments.
+ * @param uid from the pool; null: none
+ */
 export async function confine(
   qemu: string,
   params: Params,

@@ -1,7 +1,8 @@
 /**
- * Asks QEMU whether it accepts a guest's command line, by building the machine and quitting before a CPU runs. The real
- * guest may be running on this host under another cluster manager, so this QEMU gets empty disks, no tap and no screen,
- * and nothing from `kvm_extra` that could open the guest's files, sockets or devices.
+ * Asks QEMU whether it accepts a guest's command line, by building the machine and quitting before a CPU
+ * runs. The real guest may be running on this host under another cluster manager, so this QEMU gets empty
+ * disks, no tap and no screen, and nothing from `kvm_extra` that could open the guest's files, sockets or
+ * devices.
  */
 
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';

@@ -1,4 +1,7 @@
-/** What the console needs from a guest besides its socket: the output so far, and whether the guest waits to be started. */
+/**
+ * What the console needs from a guest besides its socket: the output so far, and whether the guest waits to
+ * be started.
+ */
 import { open, writeFile } from 'node:fs/promises';
 import { type GuestFiles, readGuestRecord } from './guest-directory.ts';
 import { queryStatus } from './guest-monitor.ts';
@@ -46,7 +49,10 @@ export function readLastWords(files: GuestFiles, has_process: boolean): Promise<
   return has_process ? tail(lastWordsFile(files), last_words_bytes) : readConsoleLog(files, last_words_bytes);
 }
 
-/** Whether a guest was started paused and has never run. One that fencing or a migration has paused does not count. */
+/**
+ * Whether a guest was started paused and has never run. One that fencing or a migration has paused does not
+ * count.
+ */
 export async function isStartedPaused(client: QmpClient, files: GuestFiles): Promise<boolean> {
   const record = await readGuestRecord(files);
   if (record?.paused !== true || record.incoming) return false;

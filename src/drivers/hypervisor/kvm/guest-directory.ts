@@ -1,7 +1,7 @@
 /**
- * Where the files of one guest are: its sockets, console log and the record of what was started. A socket's path may
- * have at most 107 bytes on Linux, so that a long name is replaced by its hash; a run directory too long for even that
- * is refused. The record is replaced atomically and synced before the guest starts.
+ * Where the files of one guest are: its sockets, console log and the record of what was started. A socket's
+ * path may have at most 107 bytes on Linux, so that a long name is replaced by its hash; a run directory too
+ * long for even that is refused. The record is replaced atomically and synced before the guest starts.
  */
 import { createHash } from 'node:crypto';
 import { copyFile, mkdir, open, readFile, rename, rm, stat, truncate } from 'node:fs/promises';
@@ -22,7 +22,10 @@ export interface GuestFiles {
   /** A third monitor, only for statistics. Guests that an older release has started lack it. */
   readonly stats_qmp: string;
   readonly serial: string;
-  /** VNC for the web interface. Guests without a graphics card, and those that an older release has started, lack it. */
+  /**
+   * VNC for the web interface. Guests without a graphics card, and those that an older release has started,
+   * lack it.
+   */
   readonly screen: string;
   readonly guest_agent: string;
   /** Of VNC or SPICE, as QEMU takes it. */
@@ -44,13 +47,19 @@ export interface GuestRecord {
   /** Started to be sent its state by another host. */
   readonly incoming?: true;
   readonly accel: 'kvm' | 'tcg';
-  /** Its disks turn FUA writes into flushes (disks/emulated-fua.ts). Releases up to 0.2.0 start guests without that. */
+  /**
+   * Its disks turn FUA writes into flushes (disks/emulated-fua.ts). Releases up to 0.2.0 start guests without
+   * that.
+   */
   readonly emulates_fua?: boolean;
   /** Its user, if that is from the pool. */
   readonly uid?: number;
   /** uuids of disks and NICs that the guest was told to let go of, and has not. */
   readonly asked?: readonly string[];
-  /** QEMU may have other vCPUs or memory than `guest` says. `releasing`: the index of a vCPU that the guest was asked for. */
+  /**
+   * QEMU may have other vCPUs or memory than `guest` says. `releasing`: the index of a vCPU that the guest
+   * was asked for.
+   */
   readonly resizing?: { readonly releasing?: number };
   /** The volumes that its disks are moving to, by the uuid of each old disk. */
   readonly moves?: Readonly<Record<string, GuestDisk>>;
@@ -106,8 +115,8 @@ export function guestFiles(run_dir: string, name: string): GuestFiles {
 }
 
 /**
- * Makes the directory and records what is about to be started there, on disk. A sandboxed guest that is running first gets
- * access to the paths in this record, and loses access to those that are no longer in it.
+ * Makes the directory and records what is about to be started there, on disk. A sandboxed guest that is
+ * running first gets access to the paths in this record, and loses access to those that are no longer in it.
  */
 export async function writeGuestRecord(files: GuestFiles, record: GuestRecord): Promise<void> {
   await mkdir(files.directory, { recursive: true, mode: 0o700 });
@@ -156,8 +165,9 @@ export async function removeSockets(files: GuestFiles): Promise<void> {
 }
 
 /**
- * Keeps the console history bounded while the guest writes on: beyond 4 MiB it is moved to `console.log.1`. QEMU
- * appends (O_APPEND), so that cutting the file beneath it is safe; what it writes during the copy may be lost.
+ * Keeps the console history bounded while the guest writes on: beyond 4 MiB it is moved to `console.log.1`.
+ * QEMU appends (O_APPEND), so that cutting the file beneath it is safe; what it writes during the copy may be
+ * lost.
  */
 export async function boundConsoleLog(files: GuestFiles): Promise<void> {
   try {

@@ -1,4 +1,7 @@
-/** The few words that we exchange with a guest's QEMU, each on a connection of its own: it serves one at a time. */
+/**
+ * The few words that we exchange with a guest's QEMU, each on a connection of its own: it serves one at a
+ * time.
+ */
 
 import { existsSync } from 'node:fs';
 import { logTail } from '../../process/log-tail.ts';
@@ -45,7 +48,9 @@ export async function isPausedByOthers(
   return wasLeftRunning(files.qmp) && (await queryStatus(client, timeout_ms)) === 'paused';
 }
 
-/** Stops the CPUs and drains the I/O. An administrator's pause has done both already, and must remain theirs. */
+/**
+ * Stops the CPUs and drains the I/O. An administrator's pause has done both already, and must remain theirs.
+ */
 export async function stopForFencing(
   client: QmpClient,
   files: GuestFiles,
@@ -92,7 +97,9 @@ export async function announce(client: QmpClient, timeout_ms: number): Promise<v
 
 export const command_timeout_ms = 5_000;
 
-/** Uses a guest's monitor once, in its turn. Each use is short, so that a pause never waits for a migration. */
+/**
+ * Uses a guest's monitor once, in its turn. Each use is short, so that a pause never waits for a migration.
+ */
 export type Talk = <T>(act: (client: QmpClient) => Promise<T>) => Promise<T>;
 
 export async function majorVersion(client: QmpClient): Promise<number> {

@@ -1,6 +1,7 @@
 /**
- * The QEMU processes of this host. The keeper's list decides which guests exist; the record beside a process only
- * tells what it was started with. Operations on one guest take turns, because its monitor serves one client at a time.
+ * The QEMU processes of this host. The keeper's list decides which guests exist; the record beside a process
+ * only tells what it was started with. Operations on one guest take turns, because its monitor serves one
+ * client at a time.
  */
 import { isBlocked } from '../../process/is-blocked.ts';
 import { createTurns, type Turns } from '../../process/turns.ts';

@@ -1,6 +1,7 @@
 /**
- * The driver of hypervisor `kvm`: one QEMU process per guest, supervised by the keeper and controlled over QMP. This
- * file only connects the parts; see guest-processes.ts, start.ts, stop.ts and status.ts for their guarantees.
+ * The driver of hypervisor `kvm`: one QEMU process per guest, supervised by the keeper and controlled over
+ * QMP. This file only connects the parts; see guest-processes.ts, start.ts, stop.ts and status.ts for their
+ * guarantees.
  */
 
 import { existsSync } from 'node:fs';

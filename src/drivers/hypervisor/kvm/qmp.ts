@@ -1,7 +1,7 @@
 /**
- * A client of QEMU's machine protocol: JSON lines over a unix socket. Guarantees that every command is answered,
- * refused or timed out, and that a peer that talks nonsense is hung up on. QEMU serves one client at a time, so
- * connections are short. It never sends `quit`: on a stalled disk that hangs the whole of QEMU.
+ * A client of QEMU's machine protocol: JSON lines over a unix socket. Guarantees that every command is
+ * answered, refused or timed out, and that a peer that talks nonsense is hung up on. QEMU serves one client
+ * at a time, so connections are short. It never sends `quit`: on a stalled disk that hangs the whole of QEMU.
  */
 
 import { connect } from 'node:net';
@@ -17,7 +17,9 @@ export interface QmpEvent {
 export interface QmpClient {
   /** What QEMU said of itself first. */
   readonly greeting: Readonly<Record<string, unknown>>;
-  /** Rejects with `failed` (QEMU refused, or the connection broke) or `timeout` (it may still be carried out). */
+  /**
+   * Rejects with `failed` (QEMU refused, or the connection broke) or `timeout` (it may still be carried out).
+   */
   execute(command: string, args?: Readonly<Record<string, unknown>>, timeout_ms?: number): Promise<unknown>;
   /** The same under an id of the caller's, which QEMU repeats in its answer. */
   executeAs(id: string, command: string, timeout_ms: number): Promise<unknown>;

@@ -1,6 +1,7 @@
 /**
- * A reset that is done once, though the agent dies before it has noted it. Nothing in a guest's state tells of one, so QEMU is
- * asked on a monitor for resets alone, whose answers it also writes to a file: they name the key that it was asked with.
+ * A reset that is done once, though the agent dies before it has noted it. Nothing in a guest's state tells
+ * of one, so QEMU is asked on a monitor for resets alone, whose answers it also writes to a file: they name
+ * the key that it was asked with.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -18,7 +19,8 @@ export async function resetOnce(
     await usual.execute('system_reset', undefined, timeout_ms);
     return;
   }
-  // Commands are carried out in order: once this one has negotiated, what the last client asked is done or dropped.
+  // Commands are carried out in order: once this one has negotiated, what the last client asked is done or
+  // dropped.
   const client = await connectQmp(files.reset_qmp, { timeout_ms });
   try {
     const answers = await readFile(files.reset_log, 'utf8');

@@ -1,6 +1,6 @@
 /**
- * Starts QEMU, to boot a guest or to receive a migration. A start that fails leaves no process and no tap. A start that
- * is repeated finishes what an agent that died had begun.
+ * Starts QEMU, to boot a guest or to receive a migration. A start that fails leaves no process and no tap. A
+ * start that is repeated finishes what an agent that died had begun.
  */
 
 import { changesUser, isConfined, isSandboxed } from '../../../config/hypervisors/kvm-values.ts';

@@ -1,4 +1,7 @@
-/** Lists, pauses and resumes guests. It remembers what each monitor said last, for when the monitor is busy or hangs. */
+/**
+ * Lists, pauses and resumes guests. It remembers what each monitor said last, for when the monitor is busy or
+ * hangs.
+ */
 import { steadyMs } from '../../process/steady-clock.ts';
 import { continueProcess, isStoppedBySignal } from '../../process/stopped-process.ts';
 import type { KeptProcess } from '../../process/types.ts';
@@ -38,7 +41,10 @@ interface Observed {
   meaning?: Meaning | undefined;
   /** Since when the monitor has failed to answer. */
   silent_since_ms?: number | undefined;
-  /** The process was frozen or stopped before its watchdog fired, and the monitor has told of no other state since. */
+  /**
+   * The process was frozen or stopped before its watchdog fired, and the monitor has told of no other state
+   * since.
+   */
   was_frozen?: boolean;
   /** This agent has started the guest or read its state, and the process has not been frozen since. */
   is_state_known?: boolean;
@@ -130,14 +136,16 @@ export class GuestStatus {
       const screen_port = await screenPort(client, guest.hvparams, timeout_ms);
       this.#note(name, { details: { memory_mib, ...(screen_port && { screen_port }) } });
     }
-    // The leader would keep showing a pause for a snapshot until the next report, after the guest has resumed.
+    // The leader would keep showing a pause for a snapshot until the next report, after the guest has
+    // resumed.
     const { own_pause, brief_pause } = this.#observed.get(name) ?? {};
     return status === 'paused' && own_pause && brief_pause ? 'running' : status;
   }
 
   /**
-   * Only a QEMU that is still there after a power-off can confirm that the replicas are identical. It is told here, and
-   * not at its start, to include the guests that have migrated here or that an earlier release has started.
+   * Only a QEMU that is still there after a power-off can confirm that the replicas are identical. It is told
+   * here, and not at its start, to include the guests that have migrated here or that an earlier release has
+   * started.
    */
   async #outliveGuest(client: QmpClient, { name, disks, helper }: GuestSpec): Promise<void> {
     if (helper || this.#observed.get(name)?.outlives_guest || !disks.some(({ mirror }) => mirror)) return;
@@ -240,7 +248,10 @@ export class GuestStatus {
     return this.#guests.monitor(name, stop, timeout_ms);
   }
 
-  /** Call it in the guest's turn. It resumes only a guest that it has paused itself, so it never undoes a {@link pause}. */
+  /**
+   * Call it in the guest's turn. It resumes only a guest that it has paused itself, so it never undoes a
+   * {@link pause}.
+   */
   async whilePaused(
     name: string,
     client: QmpClient,
@@ -263,7 +274,10 @@ export class GuestStatus {
     }
   }
 
-  /** Like {@link whilePaused}, but it leaves the monitor free during `act`, so that fencing never waits for the storage. */
+  /**
+   * Like {@link whilePaused}, but it leaves the monitor free during `act`, so that fencing never waits for
+   * the storage.
+   */
   async whilePausedBetweenTurns(name: string, limit_ms: number, act: () => Promise<void>): Promise<void> {
     let ended: Promise<boolean> | undefined;
     /** Resolves to whether the guest was still paused. */
@@ -298,7 +312,10 @@ export class GuestStatus {
     }
   }
 
-  /** Call it in the guest's turn. It also resumes a guest whose monitor did not answer at the end of {@link whilePaused}. */
+  /**
+   * Call it in the guest's turn. It also resumes a guest whose monitor did not answer at the end of
+   * {@link whilePaused}.
+   */
   async endOwnPause(name: string, client: QmpClient): Promise<void> {
     if (this.#observed.get(name)?.own_pause !== true) return;
     if (
@@ -349,7 +366,10 @@ export class GuestStatus {
     return true;
   }
 
-  /** Only {@link retryFailed} may resume such a guest, because the Raft log may have given up its local replicas. */
+  /**
+   * Only {@link retryFailed} may resume such a guest, because the Raft log may have given up its local
+   * replicas.
+   */
   async #hasFailed(name: string, client: QmpClient): Promise<boolean> {
     const disks = (await this.#guests.record(name))?.guest.disks ?? [];
     return (await pausingDisks(client, disks)).length > 0;

@@ -1,6 +1,7 @@
 /**
- * Stops guests. A kill never waits for a guest that is slow to shut down, and a guest counts as gone only when the keeper
- * has proven it. QEMU is never asked to `quit`: on a stalled disk that hangs, while SIGKILL works.
+ * Stops guests. A kill never waits for a guest that is slow to shut down, and a guest counts as gone only
+ * when the keeper has proven it. QEMU is never asked to `quit`: on a stalled disk that hangs, while SIGKILL
+ * works.
  */
 
 import { rm } from 'node:fs/promises';
@@ -71,9 +72,9 @@ interface PowerOffRequest {
 }
 
 /**
- * Asks through the guest agent and the ACPI power button. The button is left out only in the first request, and only if
- * an agent that was answering accepts it. Any other agent is asked in the background, so that it delays nothing.
- * Resolves with false if the guest is paused and cannot react.
+ * Asks through the guest agent and the ACPI power button. The button is left out only in the first request,
+ * and only if an agent that was answering accepts it. Any other agent is asked in the background, so that it
+ * delays nothing. Resolves with false if the guest is paused and cannot react.
  */
 async function askToPowerOff({ guests, agents }: StopDeps, request: PowerOffRequest): Promise<boolean> {
   const { name, pid, left_ms, keep_qemu, is_first, signal } = request;
@@ -95,7 +96,10 @@ async function askToPowerOff({ guests, agents }: StopDeps, request: PowerOffRequ
   return true;
 }
 
-/** Asks the guest to power off until it has, or until `timeout_ms` is over. It does not wait for a paused or hung guest. */
+/**
+ * Asks the guest to power off until it has, or until `timeout_ms` is over. It does not wait for a paused or
+ * hung guest.
+ */
 async function powerDown(
   deps: StopDeps,
   name: string,
@@ -136,7 +140,10 @@ async function powerDown(
 
 const isMirrored = ({ disks }: GuestSpec): boolean => disks.some(({ mirror }) => mirror !== undefined);
 
-/** Pauses a guest, reads its replicas' state and its bitmaps, and kills it in the same turn, so that nothing can resume it. */
+/**
+ * Pauses a guest, reads its replicas' state and its bitmaps, and kills it in the same turn, so that nothing
+ * can resume it.
+ */
 function reportAndKill(
   { guests, changes }: StopDeps,
   guest: GuestSpec,
@@ -207,7 +214,8 @@ export async function stopHelper(
 ): Promise<void> {
   const { guests, networks } = deps;
   if ((await guests.record(name))?.guest.helper?.id === id) await powerDown(deps, name, timeout_ms, false);
-  // Check and kill in one turn, because the instance's own guest may be started at any time after the helper's job.
+  // Check and kill in one turn, because the instance's own guest may be started at any time after the
+  // helper's job.
   await guests.turns.take(name, async () => {
     const guest = (await guests.record(name))?.guest;
     if (guest?.helper?.id !== id) return;

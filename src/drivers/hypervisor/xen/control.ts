@@ -1,6 +1,6 @@
 /**
- * How the agent talks to a guest's monitor: one request on each connection, as a line of JSON. A monitor outlives upgrades
- * of the agent, so requests may be added but not changed.
+ * How the agent talks to a guest's monitor: one request on each connection, as a line of JSON. A monitor
+ * outlives upgrades of the agent, so requests may be added but not changed.
  */
 import { connect, createServer, type Server } from 'node:net';
 import { createInterface } from 'node:readline';

@@ -16,7 +16,10 @@ async function deviceOf(backend: string): Promise<string> {
   return await realpath(`/sys/dev/block/${numbers.map((hex) => Number.parseInt(hex, 16)).join(':')}`);
 }
 
-/** A backend has a kernel thread for each queue, named like `7.xvda-0`. It sleeps interruptibly when it has no work. */
+/**
+ * A backend has a kernel thread for each queue, named like `7.xvda-0`. It sleeps interruptibly when it has no
+ * work.
+ */
 async function threadsSleep(id: number): Promise<boolean> {
   const busy = new RegExp(`^\\d+ \\(${id}\\..*\\) [^S] `);
   const kernel_threads = (await read('/proc/2/task/2/children')).split(' ');
@@ -31,7 +34,10 @@ async function isIdle(device: string): Promise<boolean> {
   return /^0\s+0$/.test(await read(`${device}/inflight`));
 }
 
-/** A device that is suspended or has lost its paths queues requests without counting them. It would not answer this read. */
+/**
+ * A device that is suspended or has lost its paths queues requests without counting them. It would not answer
+ * this read.
+ */
 async function probe(device: string): Promise<void> {
   if (basename(device).startsWith('loop')) return;
   const input = `if=/dev/${basename(device).replaceAll('!', '/')}`;

@@ -1,4 +1,7 @@
-/** The files through which the agent and a guest's monitor share what they know. None outlives the host's boot. */
+/**
+ * The files through which the agent and a guest's monitor share what they know. None outlives the host's
+ * boot.
+ */
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readJson } from '../../process/durable-file.ts';

@@ -1,4 +1,7 @@
-/** Connects the interfaces that Xen creates for a domain's NICs, through the network driver of each NIC's mode. */
+/**
+ * Connects the interfaces that Xen creates for a domain's NICs, through the network driver of each NIC's
+ * mode.
+ */
 
 import { emulatesNics } from '../../../config/hypervisors/xen.ts';
 import { noLinkLocal } from '../../network/ipv6.ts';
@@ -10,13 +13,19 @@ import { runTool } from './xl.ts';
 /** By NIC mode. */
 export type Networks = ReadonlyMap<string, NetworkDriver>;
 
-/** The suffixes of Xen's names for the interfaces of one NIC; none if the administrator's script connects them. */
+/**
+ * The suffixes of Xen's names for the interfaces of one NIC; none if the administrator's script connects
+ * them.
+ */
 function suffixes({ hvparams }: GuestSpec): readonly string[] {
   if (hvparams['vif_script']) return [];
   return emulatesNics(hvparams) ? ['', '-emu'] : [''];
 }
 
-/** They are renamed like taps, because Xen's names change with each reboot, and rules that name them would be left behind. */
+/**
+ * They are renamed like taps, because Xen's names change with each reboot, and rules that name them would be
+ * left behind.
+ */
 export function interfacesOf(guest: GuestSpec, nic: NicSpec): readonly string[] {
   return suffixes(guest).map((suffix) => tapName(`${nic.uuid}${suffix}`));
 }

@@ -1,6 +1,6 @@
 /**
- * The driver of `xen-pvm` and `xen-hvm`. Each guest has a monitor process (monitor/main.ts), which the keeper supervises
- * together with its domain. See docs/internals/fencing.md, "Xen domains".
+ * The driver of `xen-pvm` and `xen-hvm`. Each guest has a monitor process (monitor/main.ts), which the keeper
+ * supervises together with its domain. See docs/internals/fencing.md, "Xen domains".
  */
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -65,7 +65,10 @@ function createMigration(guests: XenGuests): Migration {
 }
 
 function createBalloon(guests: XenGuests): Balloon {
-  /** Resolves with the domain's ID. The setting is stored, or a reboot or migration would give it all of its memory. */
+  /**
+   * Resolves with the domain's ID. The setting is stored, or a reboot or migration would give it all of its
+   * memory.
+   */
   async function setTarget(name: string, memory_mib: number, manual: boolean): Promise<number> {
     const { id } = await readStatus((await guests.running(name)).files);
     if (id === undefined) throw notRunning(name);
@@ -163,7 +166,8 @@ export function createXenDriver(hypervisor: XenName, options: XenOptions): Hyper
     remains: { list: () => guests.remains(), disconnect: (name) => guests.disconnect(name) },
     reset: async (name, key) =>
       ask((await guests.running(name)).files.control, start_timeout_ms, 'reset', key),
-    // Only the keeper can keep a guest from running again by a reboot, so it does all of the pausing when it holds it.
+    // Only the keeper can keep a guest from running again by a reboot, so it does all of the pausing when it
+    // holds it.
     pause: () => Promise.resolve(false),
     resume,
     list: () => guests.list(),

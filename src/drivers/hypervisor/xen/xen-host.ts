@@ -1,4 +1,7 @@
-/** What Xen says about this host. `xl` is too slow for every lease renewal, so its answers are kept and renewed in the background. */
+/**
+ * What Xen says about this host. `xl` is too slow for every lease renewal, so its answers are kept and
+ * renewed in the background.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Capabilities } from '../../types.ts';
@@ -63,7 +66,8 @@ export class XenHost {
 
   /** Until Xen has answered, or without Xen, no memory is free for guests. */
   async resources(): Promise<HostResources> {
-    // An agent that has just started should not report a full host, but its lease must not wait for an xl that hangs.
+    // An agent that has just started should not report a full host, but its lease must not wait for an xl
+    // that hangs.
     this.#first_answer ??= isDom0()
       ? Promise.race([this.refresh(), sleep(first_wait_ms)])
       : Promise.resolve();

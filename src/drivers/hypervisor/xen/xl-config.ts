@@ -1,4 +1,7 @@
-/** The xl.cfg of a guest, as a pure function. All text passes through {@link quote}, so that none can add a setting. */
+/**
+ * The xl.cfg of a guest, as a pure function. All text passes through {@link quote}, so that none can add a
+ * setting.
+ */
 import { parseCpuMask, showCpuList } from '../../../config/hypervisors/cpu-mask.ts';
 import { emulatesNics } from '../../../config/hypervisors/xen.ts';
 import type { NicSpec } from '../../network/types.ts';
@@ -120,7 +123,9 @@ function hvmSettings(guest: GuestSpec, { vnc_password }: HostValues): Settings {
   };
 }
 
-/** It has no `on_reboot` or the like, because no `xl` stays behind to act on them: the guest's monitor does. */
+/**
+ * It has no `on_reboot` or the like, because no `xl` stays behind to act on them: the guest's monitor does.
+ */
 export function xlConfig(hypervisor: XenName, guest: GuestSpec, host: HostValues): string {
   const setting = guest.balloon_setting;
   const settings: Settings = {

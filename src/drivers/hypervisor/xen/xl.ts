@@ -31,7 +31,10 @@ export async function runTool(argv: readonly string[], timeout_ms = command_time
 
 export const xl: Xl = (args, timeout_ms) => runTool(['xl', ...args], timeout_ms);
 
-/** Matched from the right, because a name may contain spaces. The fifth letter of the state depends on the reason of a shutdown. */
+/**
+ * Matched from the right, because a name may contain spaces. The fifth letter of the state depends on the
+ * reason of a shutdown.
+ */
 const domain_line = /(\d+) +(\d+) +\d+ +([r-][b-][p-][s-]\S[d-]) +[\d.]+ ([0-9a-f-]{36}) +(\S+) +\S+ *$/;
 
 /** Reads `xl list -v`. A domain that is missing counts as gone, so a line that cannot be read is an error. */

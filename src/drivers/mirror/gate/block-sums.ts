@@ -20,9 +20,9 @@ export const sha256_sum: BlockSum = {
 const nonce = Buffer.alloc(12);
 
 /**
- * GMAC is several times as fast as SHA-256. Whoever does not know the key can make two blocks of 64 KiB collide with a
- * probability below 2^-115. Sums with a fixed nonce would reveal the key, but they never leave the TLS session, and each
- * session has its own key.
+ * GMAC is several times as fast as SHA-256. Whoever does not know the key can make two blocks of 64 KiB
+ * collide with a probability below 2^-115. Sums with a fixed nonce would reveal the key, but they never leave
+ * the TLS session, and each session has its own key.
  */
 export function keyedSum(link: Pick<TLSSocket, 'exportKeyingMaterial'>): BlockSum {
   const key = link.exportKeyingMaterial(32, 'EXPORTER-skein-block-sums', Buffer.alloc(0));

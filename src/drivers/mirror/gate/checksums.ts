@@ -1,11 +1,11 @@
 /**
- * Sends only those blocks of a large write that the secondary replica does not have yet (docs/internals/mirror.md,
- * "Checksums"). The primary's gate holds the write back, and sends a read request with the same handle and a private
- * flag. The secondary's gate answers with checksums instead of data, and the primary's gate then sends the blocks that
- * differ.
+ * Sends only those blocks of a large write that the secondary replica does not have yet
+ * (docs/internals/mirror.md, "Checksums"). The primary's gate holds the write back, and sends a read request
+ * with the same handle and a private flag. The secondary's gate answers with checksums instead of data, and
+ * the primary's gate then sends the blocks that differ.
  *
- * QEMU gets its reply only when the whole write is in the secondary replica. Until then, QEMU sends no other write for
- * the same range. This file does no I/O.
+ * QEMU gets its reply only when the whole write is in the secondary replica. Until then, QEMU sends no other
+ * write for the same range. This file does no I/O.
  */
 import { type BlockSum, sha256_sum } from './block-sums.ts';
 import { type Message, MessageTap } from './message-tap.ts';
@@ -22,13 +22,16 @@ export const block_bytes = 64 << 10;
 /** QEMU copies in pieces of this size at most. */
 const max_compared_bytes = 1 << 20;
 /**
- * One write is split into at most this many. Each waits for the disk, and together they must not take so long that the
- * secondary appears to hang.
+ * One write is split into at most this many. Each waits for the disk, and together they must not take so long
+ * that the secondary appears to hang.
  */
 const max_runs = 4;
 
 const no_data: Message = { data_bytes: 0 };
-/** The export ignores a discard, but the range must read as zeros, like the hole that it has left in the primary replica. */
+/**
+ * The export ignores a discard, but the range must read as zeros, like the hole that it has left in the
+ * primary replica.
+ */
 const discard_as_zeros: Message = {
   data_bytes: 0,
   replace(request) {
@@ -38,11 +41,14 @@ const discard_as_zeros: Message = {
 };
 
 /**
- * Both gates intercept the requests and the replies of a connection. A `TransmissionGuard` has already validated the
- * requests.
+ * Both gates intercept the requests and the replies of a connection. A `TransmissionGuard` has already
+ * validated the requests.
  */
 abstract class Taps {
-  /** How to treat the successful reply to each request, by its handle. A reply with an error is forwarded unchanged. */
+  /**
+   * How to treat the successful reply to each request, by its handle. A reply with an error is forwarded
+   * unchanged.
+   */
   protected readonly expected = new Map<bigint, Message>();
   readonly requests = new MessageTap(request_header_bytes, (bytes, at) => {
     const type = bytes.readUInt16BE(at + 6);
@@ -67,7 +73,8 @@ abstract class Taps {
 }
 
 /**
- * The primary's end of one connection. A reply can insert new requests, so call `requests.push` after `replies.push`.
+ * The primary's end of one connection. A reply can insert new requests, so call `requests.push` after
+ * `replies.push`.
  */
 export class ChecksumClient extends Taps {
   readonly #compares: () => boolean;
@@ -113,7 +120,8 @@ export class ChecksumClient extends Taps {
   }
 
   /**
-   * Sends the next range of blocks that differ. If none is left, the last reply goes to QEMU as the reply to its write.
+   * Sends the next range of blocks that differ. If none is left, the last reply goes to QEMU as the reply to
+   * its write.
    */
   #goOn(write: Blocks, [run, ...rest]: readonly Run[], reply: Buffer): readonly Buffer[] {
     if (run === undefined) return [reply.subarray(0, reply_header_bytes)];
@@ -129,9 +137,9 @@ export class ChecksumClient extends Taps {
 }
 
 /**
- * The secondary's end of one connection. It turns a request for checksums into an ordinary read, and hashes the data of
- * the reply. It also lets zeros become holes: QEMU 10 forbids that even for the holes that a resync copies, which would
- * fill a sparse replica.
+ * The secondary's end of one connection. It turns a request for checksums into an ordinary read, and hashes
+ * the data of the reply. It also lets zeros become holes: QEMU 10 forbids that even for the holes that a
+ * resync copies, which would fill a sparse replica.
  */
 export class ChecksumServer extends Taps {
   readonly #sums: readonly BlockSum[];

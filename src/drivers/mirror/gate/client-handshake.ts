@@ -1,7 +1,7 @@
 /**
- * The client's part of NBD's fixed newstyle handshake, which the secondary's gate performs with its local NBD export.
- * It sends only the option GO and negotiates nothing, so that the server can send only simple replies. This file does
- * no I/O.
+ * The client's part of NBD's fixed newstyle handshake, which the secondary's gate performs with its local NBD
+ * export. It sends only the option GO and negotiates nothing, so that the server can send only simple
+ * replies. This file does no I/O.
  */
 import {
   fixed_newstyle_flag,
@@ -25,7 +25,9 @@ import {
 
 export interface ClientStep {
   readonly send: Buffer;
-  /** It is the export's size once the handshake is complete and requests may be sent. Before that it is null. */
+  /**
+   * It is the export's size once the handshake is complete and requests may be sent. Before that it is null.
+   */
   readonly size_bytes: number | null;
 }
 
@@ -44,7 +46,8 @@ export class ClientHandshake {
   }
 
   /**
-   * @throws {@link NbdFault} if the export is missing, is read-only, lacks a needed command, or violates the protocol
+   * @throws {@link NbdFault} if the export is missing, is read-only, lacks a needed command, or violates the
+   * protocol
    */
   push(chunk: Buffer): ClientStep {
     this.#buffered = Buffer.concat([this.#buffered, chunk]);
@@ -83,8 +86,8 @@ export class ClientHandshake {
   }
 
   /**
-   * Returns true for the final acknowledgment, false for a reply that others follow, and null if the reply is still
-   * incomplete.
+   * Returns true for the final acknowledgment, false for a reply that others follow, and null if the reply is
+   * still incomplete.
    */
   #takeReply(): boolean | null {
     const bytes = this.#buffered;

@@ -1,9 +1,9 @@
 /**
- * Answers NBD requests with EIO. The errors make QEMU stop mirroring, so that the guest continues without its secondary
- * replica. A request is answered when all of it has arrived, and its data is discarded.
+ * Answers NBD requests with EIO. The errors make QEMU stop mirroring, so that the guest continues without its
+ * secondary replica. A request is answered when all of it has arrived, and its data is discarded.
  *
- * Only a flush succeeds, and only after an error has stopped the job. It promises nothing, because no write on this
- * connection has succeeded. QEMU needs it to change the options of the job's target.
+ * Only a flush succeeds, and only after an error has stopped the job. It promises nothing, because no write
+ * on this connection has succeeded. QEMU needs it to change the options of the job's target.
  */
 import { HeaderScanner } from './header-scanner.ts';
 import {
@@ -37,7 +37,9 @@ export class ErrorAnswers {
     return this.#scanner.fault;
   }
 
-  /** Returns one answer for each request that this chunk completes. The caller must check `fault` afterwards. */
+  /**
+   * Returns one answer for each request that this chunk completes. The caller must check `fault` afterwards.
+   */
   push(chunk: Buffer): readonly Buffer[] {
     this.#answers = [];
     this.#scanner.push(chunk);

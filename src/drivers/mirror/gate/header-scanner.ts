@@ -1,11 +1,11 @@
 /**
- * Finds the headers in a stream of messages, each of which is a header followed by data. It never copies or keeps the
- * data.
+ * Finds the headers in a stream of messages, each of which is a header followed by data. It never copies or
+ * keeps the data.
  *
  * - What it forwards depends only on the bytes, and not on how they were split into chunks.
  * - It forwards no part of a header before the whole header has been checked.
- * - It also holds a header back until the first of its data has arrived. QEMU sends the two separately, and the
- *   receiver can do nothing with the header alone.
+ * - It also holds a header back until the first of its data has arrived. QEMU sends the two separately, and
+ *   the receiver can do nothing with the header alone.
  * - After a fault it forwards nothing.
  */
 import type { NbdFault } from './nbd-wire.ts';
@@ -46,8 +46,8 @@ export class HeaderScanner {
   }
 
   /**
-   * Returns the bytes that may be forwarded now, which nearly always are the unchanged chunk. The caller must check
-   * `fault` afterwards.
+   * Returns the bytes that may be forwarded now, which nearly always are the unchanged chunk. The caller must
+   * check `fault` afterwards.
    */
   push(chunk: Buffer): readonly Buffer[] {
     if (this.#fault !== null) return [];

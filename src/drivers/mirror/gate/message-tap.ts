@@ -1,17 +1,20 @@
 /**
- * Replaces or inserts messages in a stream in which each message is a header followed by data. All other bytes are
- * forwarded at once, without being buffered, and nothing is inserted in the middle of a message. It validates nothing,
- * because `TransmissionGuard` does that.
+ * Replaces or inserts messages in a stream in which each message is a header followed by data. All other
+ * bytes are forwarded at once, without being buffered, and nothing is inserted in the middle of a message. It
+ * validates nothing, because `TransmissionGuard` does that.
  */
 
 export interface Message {
   readonly data_bytes: number;
   /**
-   * Receives the whole message, and returns what is forwarded instead. Without this function, the message is forwarded
-   * unchanged.
+   * Receives the whole message, and returns what is forwarded instead. Without this function, the message is
+   * forwarded unchanged.
    */
   readonly replace?: (whole: Buffer) => readonly Buffer[];
-  /** Like `replace`, for a large message. It receives the pieces in which the message arrived, which saves a copy. */
+  /**
+   * Like `replace`, for a large message. It receives the pieces in which the message arrived, which saves a
+   * copy.
+   */
   readonly replacePieces?: (pieces: readonly Buffer[]) => readonly Buffer[];
 }
 

@@ -1,7 +1,7 @@
 /**
- * The part of the NBD protocol that the disk gate understands (proto.md of the NetworkBlockDevice project): the fixed
- * newstyle handshake, six commands and simple replies. All integers are big-endian. Nothing else is ever negotiated,
- * so that whatever else comes is a fault.
+ * The part of the NBD protocol that the disk gate understands (proto.md of the NetworkBlockDevice project):
+ * the fixed newstyle handshake, six commands and simple replies. All integers are big-endian. Nothing else is
+ * ever negotiated, so that whatever else comes is a fault.
  */
 
 /** The other side has violated the protocol, so the connection must be closed. */
@@ -30,9 +30,9 @@ export const info = { export: 0, block_size: 3 } as const;
 export const command = { read: 0, write: 1, disconnect: 2, flush: 3, trim: 4, write_zeroes: 6 } as const;
 
 /**
- * The gate always announces these features to QEMU, so the secondary's export must offer them: has_flags, send_flush,
- * send_fua, send_trim and send_write_zeroes. It omits fast_zero, for which an error is a normal answer, and every
- * feature that needs other kinds of replies.
+ * The gate always announces these features to QEMU, so the secondary's export must offer them: has_flags,
+ * send_flush, send_fua, send_trim and send_write_zeroes. It omits fast_zero, for which an error is a normal
+ * answer, and every feature that needs other kinds of replies.
  */
 export const transmission_flags = 1 | 4 | 8 | 32 | 64;
 export const read_only_flag = 2;
@@ -40,8 +40,8 @@ export const read_only_flag = 2;
 /** The largest read or write. QEMU's client and server have the same limit. */
 export const max_payload_bytes = 32 << 20;
 /**
- * The limits on the size of one option or its answer, and on the number of options in a handshake. QEMU sends three
- * options of a few dozen bytes.
+ * The limits on the size of one option or its answer, and on the number of options in a handshake. QEMU sends
+ * three options of a few dozen bytes.
  */
 export const max_option_bytes = 8192;
 export const max_options = 32;
@@ -95,8 +95,8 @@ export function errorReply(request: Buffer, at: number): Buffer {
 }
 
 /**
- * Returns how many bytes of data follow the request whose header is at the offset `at`, or a fault if the request is
- * invalid.
+ * Returns how many bytes of data follow the request whose header is at the offset `at`, or a fault if the
+ * request is invalid.
  */
 export function requestPayload(bytes: Buffer, at: number): number | NbdFault {
   const magic = bytes.readUInt32BE(at);

@@ -1,8 +1,8 @@
 /**
- * The server's part of NBD's fixed newstyle handshake. The primary's gate performs it with QEMU itself, and never
- * forwards it to the secondary node. It supports the options EXPORT_NAME, INFO, GO and ABORT. It refuses all others
- * (structured replies, extended headers, TLS, meta contexts), so that only simple replies are used. This file does no
- * I/O.
+ * The server's part of NBD's fixed newstyle handshake. The primary's gate performs it with QEMU itself, and
+ * never forwards it to the secondary node. It supports the options EXPORT_NAME, INFO, GO and ABORT. It
+ * refuses all others (structured replies, extended headers, TLS, meta contexts), so that only simple replies
+ * are used. This file does no I/O.
  */
 import {
   fixed_newstyle_flag,
@@ -33,8 +33,8 @@ export interface ServedExport {
 export interface ServerStep {
   readonly send: Buffer;
   /**
-   * It is `go` if requests follow, `abort` if the client has ended the handshake cleanly, and null while the handshake
-   * continues.
+   * It is `go` if requests follow, `abort` if the client has ended the handshake cleanly, and null while the
+   * handshake continues.
    */
   readonly end: 'go' | 'abort' | null;
 }

@@ -211,7 +211,10 @@ test('whatever comes, in whatever pieces: no throw, and only good replies to wha
   }
 });
 
-/** What ought to pass of a stream, told in another way than the guard does: up to the first header that is not good. */
+/**
+ * What ought to pass of a stream, told in another way than the guard does: up to the first header that is not
+ * good.
+ */
 function asReplies(stream: Buffer, handles: readonly bigint[]): Buffer {
   const open = new Set(handles);
   let at = 0;

@@ -1,7 +1,7 @@
 /**
- * Validates both directions of one NBD connection after its handshake. It tracks the requests that were forwarded and
- * not answered yet, and limits their number. A reply is forwarded only if it answers one of them. With `errors:
- * 'refuse'`, a reply that reports an error is never forwarded.
+ * Validates both directions of one NBD connection after its handshake. It tracks the requests that were
+ * forwarded and not answered yet, and limits their number. A reply is forwarded only if it answers one of
+ * them. With `errors: 'refuse'`, a reply that reports an error is never forwarded.
  */
 import { HeaderScanner } from './header-scanner.ts';
 import {
@@ -18,8 +18,8 @@ import {
 export interface GuardOptions {
   readonly max_in_flight: number;
   /**
-   * With `refuse`, an error reply is a fault of the connection. With `pass`, it is forwarded, and the primary's gate
-   * refuses it later.
+   * With `refuse`, an error reply is a fault of the connection. With `pass`, it is forwarded, and the
+   * primary's gate refuses it later.
    */
   readonly errors: 'refuse' | 'pass';
 }
@@ -77,8 +77,8 @@ export class TransmissionGuard {
   }
 
   /**
-   * Whether every request that was forwarded completely has been answered. An incomplete request does not count,
-   * because the server cannot execute it unless the rest follows.
+   * Whether every request that was forwarded completely has been answered. An incomplete request does not
+   * count, because the server cannot execute it unless the rest follows.
    */
   get settled(): boolean {
     return this.complete_in_flight === 0;

@@ -1,6 +1,6 @@
 /**
- * A packet that never leaves the host keeps an incomplete UDP checksum, and vhost-net passes it on as it is. DHCP clients
- * that read raw packets, such as FreeBSD's, discard it.
+ * A packet that never leaves the host keeps an incomplete UDP checksum, and vhost-net passes it on as it is.
+ * DHCP clients that read raw packets, such as FreeBSD's, discard it.
  */
 import type { NetworkCommands } from '../namespace.ts';
 import { lan_bridge } from '../services/types.ts';
@@ -16,7 +16,8 @@ export async function completeChecksums(namespace: NetworkCommands): Promise<voi
       `filter add dev ${lan_bridge} egress ${answers} action csum udp`,
     ]);
   } catch {
-    // This kernel lacks act_csum. Turning offloading off is the second choice, because it also slows NAT down.
+    // This kernel lacks act_csum. Turning offloading off is the second choice, because it also slows NAT
+    // down.
     await namespace.run(['ethtool', '-K', lan_bridge, 'tx', 'off']).catch(() => undefined);
   }
 }

@@ -1,4 +1,7 @@
-/** Serves a network's addresses and names to the guests of this host. It needs nothing but the plan, so it works without a quorum. */
+/**
+ * Serves a network's addresses and names to the guests of this host. It needs nothing but the plan, so it
+ * works without a quorum.
+ */
 
 import { chmod, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -104,8 +107,9 @@ export class DhcpService implements NetworkService {
   }
 
   /**
-   * dnsmasq keeps its leases in memory through a reload, and withholds an address that it has leased to another NIC.
-   * So the NIC of each address that it may have leased is recorded, and it is stopped when an address passes to another.
+   * dnsmasq keeps its leases in memory through a reload, and withholds an address that it has leased to
+   * another NIC. So the NIC of each address that it may have leased is recorded, and it is stopped when an
+   * address passes to another.
    */
   async #forgetStaleLeases(site: NetworkSite, plan: NetworkPlan): Promise<void> {
     const name = 'holders.json';

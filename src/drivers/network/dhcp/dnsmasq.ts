@@ -14,7 +14,10 @@ import type { NetworkSite } from '../services/types.ts';
 export const files_mount = '/tmp';
 export const filesDirOf = ({ dir }: NetworkSite): string => join(dir, 'dhcp');
 
-/** Debian and systemd give these ids to nobody else. Each process needs one of the 128 inotify instances of its user. */
+/**
+ * Debian and systemd give these ids to nobody else. Each process needs one of the 128 inotify instances of
+ * its user.
+ */
 const first_uid = 65_520;
 const uid_count = 12;
 const timeout_ms = 10_000;
@@ -30,7 +33,10 @@ const common_settings = [
 
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
 
-/** The server answers guests in the network's namespace. The forwarder asks other name servers from the host's. */
+/**
+ * The server answers guests in the network's namespace. The forwarder asks other name servers from the
+ * host's.
+ */
 type Role = 'server' | 'forwarder';
 
 export class Dnsmasq {

@@ -47,7 +47,10 @@ table ip6 dhcp {
 }
 `;
 
-/** Adds the addresses that the bridge does not already have as a private network's gateway. It may be repeated. */
+/**
+ * Adds the addresses that the bridge does not already have as a private network's gateway. It may be
+ * repeated.
+ */
 export async function configureLan({ namespace }: NetworkSite, plan: NetworkPlan): Promise<void> {
   const { ipv4, ipv6 } = serverAddresses(plan);
   const lines: string[] = [];

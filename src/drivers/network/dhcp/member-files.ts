@@ -4,7 +4,9 @@ import { isInPrefix } from './lan.ts';
 
 export type MemberFiles = Readonly<Record<'leases' | 'names', string>>;
 
-/** The state accepts no other names. They are checked again because dnsmasq's files have no reliable quoting. */
+/**
+ * The state accepts no other names. They are checked again because dnsmasq's files have no reliable quoting.
+ */
 export const isPlainName = (name: string): boolean => /^[\w-]{1,63}(\.[\w-]{1,63})*$/.test(name);
 
 /** The local members, each with the addresses that DHCP gives it: its first of each family. */
@@ -20,14 +22,18 @@ export function dhcpClients({ members, network, network6 }: NetworkPlan): readon
     .filter(({ addresses }) => addresses.length > 0);
 }
 
-/** An instance gets no name in another domain. Otherwise one named `deb.debian.org` would receive its neighbours' traffic. */
+/**
+ * An instance gets no name in another domain. Otherwise one named `deb.debian.org` would receive its
+ * neighbours' traffic.
+ */
 function dnsName(name: string, domain: string): string {
   return name.endsWith(`.${domain}`) ? name : `${name}.${domain}`;
 }
 
 /**
  * The host name of each instance is the first label of its name, without the underscores that clients refuse.
- * dnsmasq also resolves host names, so one that several instances would have goes only to an instance of exactly that name.
+ * dnsmasq also resolves host names, so one that several instances would have goes only to an instance of
+ * exactly that name.
  */
 function hostNames(names: ReadonlySet<string>, domain: string): ReadonlyMap<string, string> {
   const labelOf = (name: string): string =>

@@ -131,11 +131,14 @@ export function serverSettings(
   ];
 }
 
-/** For the process that asks other name servers. Without `no-resolv`, it follows the host's /etc/resolv.conf. */
+/**
+ * For the process that asks other name servers. Without `no-resolv`, it follows the host's /etc/resolv.conf.
+ */
 export function forwarderSettings({ dns_servers, isolated }: DhcpPlan, device: string): readonly string[] {
   return [
     `interface=${device}`,
-    // An IPv4 address can be reached through any interface, and only bind-dynamic checks where a query arrived.
+    // An IPv4 address can be reached through any interface, and only bind-dynamic checks where a query
+    // arrived.
     hasIpv6() ? 'bind-interfaces' : 'bind-dynamic',
     `port=${forwarder_port}`,
     'cache-size=0',

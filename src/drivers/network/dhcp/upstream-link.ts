@@ -1,7 +1,8 @@
 /**
- * The link over which a network's dnsmasq passes queries to a second dnsmasq in the host's namespace, which can reach the
- * host's name servers. It has only link-local addresses, so nothing is routed over it and it cannot clash with any network.
- * On a host without IPv6, it has two addresses from a reserved IPv4 range instead.
+ * The link over which a network's dnsmasq passes queries to a second dnsmasq in the host's namespace, which
+ * can reach the host's name servers. It has only link-local addresses, so nothing is routed over it and it
+ * cannot clash with any network. On a host without IPv6, it has two addresses from a reserved IPv4 range
+ * instead.
  */
 
 import { createHash } from 'node:crypto';

@@ -1,9 +1,13 @@
-/** Copies a NIC's tracked connections from one host to another, as lines in the format of `conntrack -o save`. */
+/**
+ * Copies a NIC's tracked connections from one host to another, as lines in the format of `conntrack -o save`.
+ */
 import { DriverError } from '../../types.ts';
 import type { NetworkNamespace } from '../namespace.ts';
 
 const max_output_bytes = 64 << 20;
-/** `conntrack` loads nothing if one line is wrong, and it cannot read all that it writes for other protocols. */
+/**
+ * `conntrack` loads nothing if one line is wrong, and it cannot read all that it writes for other protocols.
+ */
 const entry = /^-[AI] [\w ,.:-]* -p (tcp|udp) [\w ,.:-]*$/;
 
 export async function readConnections(namespace: NetworkNamespace): Promise<readonly string[]> {

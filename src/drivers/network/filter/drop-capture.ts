@@ -1,4 +1,7 @@
-/** One `tcpdump` that receives what a filter logs. The kernel allows one reader, so all who watch a NIC share it. */
+/**
+ * One `tcpdump` that receives what a filter logs. The kernel allows one reader, so all who watch a NIC share
+ * it.
+ */
 import { Writable } from 'node:stream';
 import { containedArgv } from '../../process/contained-argv.ts';
 import { runCommand } from '../../process/run-command.ts';

@@ -1,4 +1,6 @@
-/** The counters and the dropped packets of this host's filters. Reading them never changes or delays a filter. */
+/**
+ * The counters and the dropped packets of this host's filters. Reading them never changes or delays a filter.
+ */
 import { randomUUID } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { createTurns } from '../../process/turns.ts';

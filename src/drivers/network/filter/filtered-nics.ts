@@ -1,6 +1,6 @@
 /**
- * Puts a filter in front of each NIC that needs one, before the NIC is connected, and keeps it current. Plans are read
- * at the moment at which they are applied, so an older one never replaces a newer one.
+ * Puts a filter in front of each NIC that needs one, before the NIC is connected, and keeps it current. Plans
+ * are read at the moment at which they are applied, so an older one never replaces a newer one.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { requireProgram } from '../../process/program-path.ts';
@@ -100,7 +100,9 @@ export class FilteredNics {
     }
   }
 
-  /** The NICs that should be fully connected, because nothing is working on them and their guests are here. */
+  /**
+   * The NICs that should be fully connected, because nothing is working on them and their guests are here.
+   */
   settled(): readonly KnownNic[] {
     return [...this.#known].flatMap(([tap, known]) => {
       const { inspect, prepare } = this.#modeOf(known.nic);
@@ -109,8 +111,8 @@ export class FilteredNics {
   }
 
   /**
-   * Calls `repair` with the NIC's faults, while no start, stop or update can touch it. Does nothing if one of those has
-   * come in between, because `host` may then be outdated.
+   * Calls `repair` with the NIC's faults, while no start, stop or update can touch it. Does nothing if one of
+   * those has come in between, because `host` may then be outdated.
    * @param is_thorough also looks inside a filter that seems to work
    */
   async inspect(
@@ -171,7 +173,8 @@ export class FilteredNics {
       const networkOf = async () => this.#deps.sites.site(known.nic.network!.uuid).namespace;
       await this.#filter(known, plan, extent !== 'reload', networkOf);
     } catch (error) {
-      // A filter without rules passes everything. The next attempt, or the next update, connects the guest again.
+      // A filter without rules passes everything. The next attempt, or the next update, connects the guest
+      // again.
       await run('ip', 'link', 'set', 'dev', filter.tap, 'down');
       if (filter.isPresent()) await filter.record('connected', false);
       throw error;
@@ -216,7 +219,8 @@ export class FilteredNics {
             this.#filter(attached, plan, true),
           );
       } catch (error) {
-        // A tap that QEMU has open must stay, and the next update tries again. Without a filter, its mode decides.
+        // A tap that QEMU has open must stay, and the next update tries again. Without a filter, its mode
+        // decides.
         if (is_new) await this.#detach(instance_name, nic);
         throw error;
       }

@@ -1,9 +1,10 @@
 /**
  * Turns the rules of a NIC's security groups into nftables chains. Pure.
  *
- * The time that the kernel needs to load sets grows with the square of their number, so only the longest lists become
- * sets. A list of peers leads to a chain with its protocols and ports, so that the two lists are never multiplied.
- * The rules look at the connection instead of the packet, so they judge a reply as they judged its request.
+ * The time that the kernel needs to load sets grows with the square of their number, so only the longest
+ * lists become sets. A list of peers leads to a chain with its protocols and ports, so that the two lists are
+ * never multiplied. The rules look at the connection instead of the packet, so they judge a reply as they
+ * judged its request.
  */
 import type { ResolvedRule, RuleList } from '../../../config/firewall/policy.ts';
 import { type Chains, setOf } from './nft-text.ts';
@@ -44,7 +45,10 @@ function serviceLines({ protocols, ports, icmp_types }: ResolvedRule, verdict: s
   );
 }
 
-/** Collects the rules that have the same peers. Those that name one group share an array, whose text is made only once. */
+/**
+ * Collects the rules that have the same peers. Those that name one group share an array, whose text is made
+ * only once.
+ */
 function byPeers(rules: readonly ResolvedRule[]): readonly (readonly ResolvedRule[])[] {
   const by_array = Map.groupBy(rules, ({ peers }) => peers);
   const by_text = Map.groupBy(by_array, ([peers]) => peers?.join());
@@ -109,7 +113,10 @@ export function groupChains(name: string, list: RuleList, side: Side, verdict: V
   });
 }
 
-/** The same for the ICMP types that open no connection. A message whose type no rule names goes to `exemptions`. */
+/**
+ * The same for the ICMP types that open no connection. A message whose type no rule names goes to
+ * `exemptions`.
+ */
 export function messageChains(name: string, { rules }: RuleList, side: Side, verdict: Verdict): Chains {
   const last = 'goto exemptions';
   const typed = rules.filter(({ icmp_types }) => icmp_types?.some(({ opens }) => !opens));

@@ -1,4 +1,7 @@
-/** Reads the pcap stream that `tcpdump -i nflog` writes. Anyone can send the packets in it, so they may end anywhere. Pure. */
+/**
+ * Reads the pcap stream that `tcpdump -i nflog` writes. Anyone can send the packets in it, so they may end
+ * anywhere. Pure.
+ */
 import { addressText } from '../../../config/networks/addresses.ts';
 import { type PacketHeaders, port_indexes } from './types.ts';
 

@@ -57,7 +57,10 @@ export class NicFilter {
     return existsSync(this.#dir);
   }
 
-  /** Finished stages are files, so that the next agent neither interrupts a working filter nor trusts a partial one. */
+  /**
+   * Finished stages are files, so that the next agent neither interrupts a working filter nor trusts a
+   * partial one.
+   */
   has(stage: Stage): boolean {
     return existsSync(join(this.#dir, stage));
   }
@@ -91,7 +94,10 @@ export class NicFilter {
     await this.record('built', true);
   }
 
-  /** The plan that was loaded last, for an agent that has no current state yet. Releases up to 0.2.0 did not store it. */
+  /**
+   * The plan that was loaded last, for an agent that has no current state yet. Releases up to 0.2.0 did not
+   * store it.
+   */
   async storedPlan(): Promise<FilterPlan | undefined> {
     try {
       return JSON.parse(await readFile(join(this.#dir, 'plan.json'), 'utf8')) as FilterPlan;
@@ -106,7 +112,8 @@ export class NicFilter {
       max_output_bytes,
     });
     const own = (all.match(/^table \w+ skein \{.*?^\}/gms) ?? []).join('\n');
-    // They may have been flushed even before that call. Every filter has the first of these rules, and every policy the second.
+    // They may have been flushed even before that call. Every filter has the first of these rules, and every
+    // policy the second.
     if (
       !/meta mark != \w+ drop/.test(own) ||
       own.includes('goto exemptions') !== own.includes('goto incoming')
@@ -145,7 +152,10 @@ export class NicFilter {
     }
   }
 
-  /** Takes the tap off whatever it was connected to, and leads its traffic through the filter. @param label begins the aliases of devices */
+  /**
+   * Takes the tap off whatever it was connected to, and leads its traffic through the filter.
+   * @param label begins the aliases of devices
+   */
   async takeTap(label: string): Promise<void> {
     const { tap } = this;
     await this.releaseTap();
@@ -216,7 +226,10 @@ export class NicFilter {
     await this.record('served', true);
   }
 
-  /** Frees the names of its devices before it returns. @param last runs while {@link isPresent} still holds */
+  /**
+   * Frees the names of its devices before it returns.
+   * @param last runs while {@link isPresent} still holds
+   */
   async remove(last?: () => Promise<unknown>): Promise<void> {
     if (!this.isPresent()) return;
     await this.record('built', false);

@@ -1,4 +1,7 @@
-/** Turns a NIC's plan into the nftables script for its namespace. Pure. No name that a user chose appears in it. */
+/**
+ * Turns a NIC's plan into the nftables script for its namespace. Pure. No name that a user chose appears in
+ * it.
+ */
 import { createHash } from 'node:crypto';
 import type { Policy } from '../../../config/firewall/policy.ts';
 import { service_ipv4, service_mac } from '../services/types.ts';
@@ -22,7 +25,10 @@ import { built_in, countersIn, log_chains, type Reporting, type Verdict, verdict
 export type TrackingFamily = 'bridge' | 'inet';
 
 const { guest, outside, service } = filter_ports;
-/** The `inet` family cannot see bridge ports. A packet carries one of these marks until the security groups allow it. */
+/**
+ * The `inet` family cannot see bridge ports. A packet carries one of these marks until the security groups
+ * allow it.
+ */
 const marks = { from_guest: 1, to_guest: 2 };
 /** `ct count` walks a list for each new connection, so the limit is divided among lists of this length. */
 const connections_per_list = 256;
@@ -47,7 +53,9 @@ function serviceRules({ dhcp }: FilterPlan, verdict: Verdict): readonly string[]
   ];
 }
 
-/** Accepts what a guest needs in order to have an address at all, and marks the rest for the security groups. */
+/**
+ * Accepts what a guest needs in order to have an address at all, and marks the rest for the security groups.
+ */
 function exemptions({ dhcp }: FilterPlan, verdict: Verdict): readonly string[] {
   const servers = dhcp?.servers ?? [];
   const sent = [
@@ -159,7 +167,8 @@ export function filterScript(plan: FilterPlan, family: TrackingFamily, reporting
   const families = [...new Set(['bridge', family] as const)];
   const { policy, max_connections } = plan;
   return [
-    // Flushing keeps the hooks, so that no packet slips between two versions. It also keeps the counters and the count of connections.
+    // Flushing keeps the hooks, so that no packet slips between two versions. It also keeps the counters and
+    // the count of connections.
     ...families.flatMap((each) => [
       `add table ${each} skein`,
       `flush table ${each} skein`,

@@ -12,8 +12,8 @@ function linkLocalOf(mac: string): string {
 const hex = (value: bigint): string => `0x${value.toString(16)}`;
 
 /**
- * Returns from the chain if the IPv6 address at bit 64 of a header is the guest's. That is the source in the network
- * header, and the target in a neighbor advertisement, for which nftables 1.0.6 has no name.
+ * Returns from the chain if the IPv6 address at bit 64 of a header is the guest's. That is the source in the
+ * network header, and the target in a neighbor advertisement, for which nftables 1.0.6 has no name.
  */
 function ownAddress6(
   header: '@nh' | '@th',
@@ -28,13 +28,17 @@ function ownAddress6(
       .map((text) => parseRange(text)!)
       .map(({ first, last }) => `${whole} ${hex(first)}-${hex(last)} return`),
     ...(gateway6 === null ? [] : [`${whole} ${hex(addressValue(gateway6)!)} ${drop}`]),
-    // Windows and NetworkManager choose a random link-local address. Routers derive theirs from a MAC, or use a short one.
+    // Windows and NetworkManager choose a random link-local address. Routers derive theirs from a MAC, or use
+    // a short one.
     `${field(0, 64)} 0xfe80000000000000 ${field(64, 32)} != 0 ${field(88, 16)} != 0xfffe return`,
     drop,
   ];
 }
 
-/** The chain `sources` returns for the frames that the guest may send. @param drop the statement for the others */
+/**
+ * The chain `sources` returns for the frames that the guest may send.
+ * @param drop the statement for the others
+ */
 export function sourceChains(sources: Sources, drop: string): Chains {
   const macs = setOf(sources.macs);
   const ipv4 = sources.addresses.filter((address) => !address.includes(':'));

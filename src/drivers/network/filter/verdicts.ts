@@ -1,4 +1,6 @@
-/** The causes for which a filter allows or drops a packet, and the statements that count and log them. Pure. */
+/**
+ * The causes for which a filter allows or drops a packet, and the statements that count and log them. Pure.
+ */
 import { createHash } from 'node:crypto';
 import type { ResolvedRule } from '../../../config/firewall/policy.ts';
 import type { Chains } from './nft-text.ts';
@@ -69,7 +71,10 @@ export function verdictFor(reporting: Reporting): Verdict {
   };
 }
 
-/** The kernel discards these messages while nobody reads them. The drop is a rule of its own, so that no limit applies to it. */
+/**
+ * The kernel discards these messages while nobody reads them. The drop is a rule of its own, so that no limit
+ * applies to it.
+ */
 const logAndDrop = (per_second: number): readonly string[] => [
   `limit rate ${per_second}/second burst ${2 * per_second} packets log group ${log_group} snaplen 128 queue-threshold 1`,
   'drop',

@@ -1,4 +1,7 @@
-/** The gateway of a private network. It has the same addresses on every host, so it must talk to local guests only. */
+/**
+ * The gateway of a private network. It has the same addresses on every host, so it must talk to local guests
+ * only.
+ */
 
 import { addressValue, canonical } from '../../../config/networks/addresses.ts';
 import { servedPart } from '../ipv6.ts';
@@ -18,10 +21,12 @@ function bridgeRules({ gateway, gateway6 }: PrivateNetwork): string {
     .flat()
     .map((address) => `icmpv6 type { 135, 136 } @th,64,128 0x${addressValue(address)!.toString(16)} drop`);
   if (gateway !== null) discovery.push(`arp daddr ip ${gateway} drop`, `arp saddr ip ${gateway} drop`);
-  // A forward may lead to a floating address, which no NIC has in the configuration. The gateway asks for it on other
-  // hosts without naming its own address, so that the answer comes back and no guest learns a remote gateway.
+  // A forward may lead to a floating address, which no NIC has in the configuration. The gateway asks for it
+  // on other hosts without naming its own address, so that the answer comes back and no guest learns a remote
+  // gateway.
   const as_probe = `ether saddr set ${forwarder_mac} arp saddr ether set ${forwarder_mac} arp saddr ip set 0.0.0.0`;
-  // The input chain marks each packet with a hash of its port, which a guest cannot forge. NAT counts connections by it.
+  // The input chain marks each packet with a hash of its port, which a guest cannot forge. NAT counts
+  // connections by it.
   return replaceTable(
     gateway_table,
     `

@@ -1,6 +1,7 @@
 /**
- * Lets the host forward packets to transit links without becoming a router. Wherever we turn forwarding on, a routing rule
- * discards all other forwarded packets. It survives a flush of nftables, and tells a later agent what to turn off again.
+ * Lets the host forward packets to transit links without becoming a router. Wherever we turn forwarding on, a
+ * routing rule discards all other forwarded packets. It survives a flush of nftables, and tells a later agent
+ * what to turn off again.
  */
 import type { NetworkCommands } from '../namespace.ts';
 import { list, localRoutes } from './listing.ts';
@@ -48,7 +49,8 @@ export async function guardedDevices(host: NetworkCommands): Promise<readonly st
 
 /**
  * Interfaces on which the administrator has turned forwarding on are left alone.
- * @param earlier the interfaces that the last call guarded. If their rules were removed, they would look like those.
+ * @param earlier the interfaces that the last call guarded. If their rules were removed, they would look like
+ * those.
  */
 export async function setForwarding(
   host: NetworkCommands,

@@ -10,8 +10,8 @@ export const host_nat_table = 'ip skein_nat';
 const transit = `"${host_transit_prefix}*"`;
 
 /**
- * A host accepts tunnel packets only from a node's tunnel address to its own. A guest could forge the former, so every
- * host also drops what its guests send to the tunnel port of any node.
+ * A host accepts tunnel packets only from a node's tunnel address to its own. A guest could forge the former,
+ * so every host also drops what its guests send to the tunnel port of any node.
  */
 export function guardRules({ endpoint, endpoints }: HostPlan): string {
   const [ip, type] = isIPv4(endpoint) ? ['ip', 'ipv4_addr'] : ['ip6', 'ipv6_addr'];
@@ -50,7 +50,10 @@ export function guardRules({ endpoint, endpoints }: HostPlan): string {
   return [replaceTable(inet, routed), replaceTable(bridge, bridged), ...elements].join('');
 }
 
-/** NAT makes the kernel track all IPv4 traffic. This exempts the cluster's own, and that of bridged and routed guests. */
+/**
+ * NAT makes the kernel track all IPv4 traffic. This exempts the cluster's own, and that of bridged and routed
+ * guests.
+ */
 const exemptions = `
   chain untracked_input {
     type filter hook prerouting priority raw
@@ -65,8 +68,8 @@ const exemptions = `
   }`;
 
 /**
- * Every host has the forwards, which take effect wherever the master IP is. Guests get no privileged source ports,
- * because NFS servers trust those.
+ * Every host has the forwards, which take effect wherever the master IP is. Guests get no privileged source
+ * ports, because NFS servers trust those.
  * @param has_firewall whether the host has rules of its own, which may drop packets that are not tracked
  */
 export function hostNatRules(

@@ -1,4 +1,7 @@
-/** Keeps the host's own part of private networks in place: the protection of the tunnels, and the outer half of NAT. */
+/**
+ * Keeps the host's own part of private networks in place: the protection of the tunnels, and the outer half
+ * of NAT.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { host_network, type NetworkCommands } from '../namespace.ts';
 import { setForwarding } from './host-forwarding.ts';

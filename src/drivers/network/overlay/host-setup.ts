@@ -1,4 +1,7 @@
-/** Runs the {@link HostService}. A host that has never had a private network is not touched, and needs no nftables. */
+/**
+ * Runs the {@link HostService}. A host that has never had a private network is not touched, and needs no
+ * nftables.
+ */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -12,7 +15,9 @@ import type { HostPlan, HostService } from './types.ts';
 const key = 'host';
 
 export interface HostSetupDeps {
-  /** This file holds the last plan, and exists while the host may have something that an agent must remove. */
+  /**
+   * This file holds the last plan, and exists while the host may have something that an agent must remove.
+   */
   readonly marker: string;
   readonly service: HostService;
   readonly problems: NetworkProblems;

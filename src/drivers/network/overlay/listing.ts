@@ -17,6 +17,8 @@ export interface LocalRoute {
   readonly dev: string;
 }
 
-/** The host's own and broadcast addresses. Unlike `ip address`, this does not print every guest's interface. */
+/**
+ * The host's own and broadcast addresses. Unlike `ip address`, this does not print every guest's interface.
+ */
 export const localRoutes = (host: NetworkCommands, family: 4 | 6): Promise<readonly LocalRoute[]> =>
   list(host, 'ip', `-${family} route show table local`);

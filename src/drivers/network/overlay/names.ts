@@ -1,6 +1,11 @@
-/** The fixed names and addresses of private networks. Running hosts depend on them, so they must not change. */
+/**
+ * The fixed names and addresses of private networks. Running hosts depend on them, so they must not change.
+ */
 
-/** This is not VXLAN's usual port, so that our rules and identifiers never meet those of the site's own VXLANs. */
+/**
+ * This is not VXLAN's usual port, so that our rules and identifiers never meet those of the site's own
+ * VXLANs.
+ */
 export const tunnel_port = 14_789;
 export const tunnel_device = 'skein-vxlan';
 export const probe_device = 'skein-probe';
@@ -12,7 +17,9 @@ export const to_forwarder_mark = 0x8000_0001;
 /** Marks the other packets that a gateway routes, which may also enter the tunnel. */
 export const routed_mark = 0x8000_0002;
 
-/** A veth pair, the transit link, joins a network's namespace to the host. This is its end in the namespace. */
+/**
+ * A veth pair, the transit link, joins a network's namespace to the host. This is its end in the namespace.
+ */
 export const transit_device = 'transit';
 export const host_transit_prefix = 'sknat';
 export const hostTransitDevice = (vni: number): string => `${host_transit_prefix}${vni}`;

@@ -1,4 +1,7 @@
-/** Serves private networks on one host. Only a failure of the tunnel or the gateway keeps guests from starting. */
+/**
+ * Serves private networks on one host. Only a failure of the tunnel or the gateway keeps guests from
+ * starting.
+ */
 import { isIPv4 } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import { host_network, type NetworkCommands } from '../namespace.ts';
@@ -26,7 +29,9 @@ import {
 
 interface SiteState {
   readonly targets: Translation['targets'];
-  /** The translation is null if NAT and forwards are off. The whole is undefined if their state is unknown. */
+  /**
+   * The translation is null if NAT and forwards are off. The whole is undefined if their state is unknown.
+   */
   applied: { readonly translation: Translation | null; readonly at_ms: number } | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
- * A VXLAN device that only counts the test packets of other hosts. The kernel owns the tunnel port, so no program could
- * receive them. It has the identifier 0, which no network has, and neither an address nor a route.
+ * A VXLAN device that only counts the test packets of other hosts. The kernel owns the tunnel port, so no
+ * program could receive them. It has the identifier 0, which no network has, and neither an address nor a
+ * route.
  */
 import type { NetworkCommands } from '../namespace.ts';
 import { probe_device, tunnel_port } from './names.ts';

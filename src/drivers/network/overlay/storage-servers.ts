@@ -1,4 +1,7 @@
-/** Finds the storage servers that this host uses. They often trust its address, which NAT would lend to guests. */
+/**
+ * Finds the storage servers that this host uses. They often trust its address, which NAT would lend to
+ * guests.
+ */
 import { readdir, readFile } from 'node:fs/promises';
 import { isIP, isIPv4 } from 'node:net';
 import { join } from 'node:path';

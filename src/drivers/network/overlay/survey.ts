@@ -1,4 +1,7 @@
-/** Facts about the host that all private networks share, so that the idle cost does not grow with their number. */
+/**
+ * Facts about the host that all private networks share, so that the idle cost does not grow with their
+ * number.
+ */
 import { isIPv4 } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -7,7 +10,10 @@ import { list, localRoutes } from './listing.ts';
 import { host_transit_address } from './names.ts';
 
 export const default_survey_ms = 30_000;
-/** A name server that does not answer must not delay a guest's start, or the other networks, by more than this. */
+/**
+ * A name server that does not answer must not delay a guest's start, or the other networks, by more than
+ * this.
+ */
 const patience_ms = 1_000;
 
 interface Answer<Question, Facts> {

@@ -1,6 +1,7 @@
 /**
- * The rules for NAT and port forwards in a network's namespace, where a flush on the host cannot remove them. Guests'
- * addresses are translated to the network's transit address here, because the prefixes of networks may overlap.
+ * The rules for NAT and port forwards in a network's namespace, where a flush on the host cannot remove them.
+ * Guests' addresses are translated to the network's transit address here, because the prefixes of networks
+ * may overlap.
  */
 import { lan_bridge } from '../services/types.ts';
 import { gateway_table } from './gateway.ts';
@@ -12,7 +13,9 @@ import type { PortForward } from './types.ts';
 export const translation_table = 'ip skein_nat';
 /** A NIC may have this many connections through NAT, and an address as many through forwards. */
 export const max_translated_connections = 16_384;
-/** `ct count` walks a list for each new connection, so a guest's connections are spread over many short lists. */
+/**
+ * `ct count` walks a list for each new connection, so a guest's connections are spread over many short lists.
+ */
 const shards = 256;
 /** The last prefix covers multicast and the transit addresses. */
 const never_routed = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'];

@@ -20,7 +20,9 @@ const forwarder_table = 100;
 /** Nobody has this address. It only selects the neighbour entry with the forwarder's MAC address. */
 const forwarder_hop = '241.0.0.1';
 
-/** The gateway's ARP requests stay on this host, so it needs static entries for whatever is behind the tunnel. */
+/**
+ * The gateway's ARP requests stay on this host, so it needs static entries for whatever is behind the tunnel.
+ */
 async function setNeighbours(
   namespace: NetworkNamespace,
   macs: Readonly<Record<string, string>>,
@@ -104,7 +106,10 @@ export async function stopTranslation(namespace: NetworkNamespace): Promise<void
 export const missingFrom = <T>(others: readonly T[], items: readonly T[]): readonly T[] =>
   items.filter((item) => !others.some((other) => isDeepStrictEqual(item, other)));
 
-/** A connection keeps its first translation, so a steady UDP client would never notice that a forward has changed. */
+/**
+ * A connection keeps its first translation, so a steady UDP client would never notice that a forward has
+ * changed.
+ */
 export async function forgetConnections(
   where: NetworkCommands,
   address: string,

@@ -1,4 +1,6 @@
-/** The VXLAN device of a private network, and the static entries that say which host has which MAC address. */
+/**
+ * The VXLAN device of a private network, and the static entries that say which host has which MAC address.
+ */
 import { isIP } from 'node:net';
 import type { NetworkCommands, NetworkNamespace } from '../namespace.ts';
 import { lan_bridge, type NetworkPlan } from '../services/types.ts';
@@ -37,7 +39,10 @@ export function plannedEntries({ members, overlay }: PrivateNetwork): TunnelEntr
   return { remote, flooded };
 }
 
-/** An earlier run may have written only half of a MAC address's entries, so each is given a peer that no plan has. */
+/**
+ * An earlier run may have written only half of a MAC address's entries, so each is given a peer that no plan
+ * has.
+ */
 export async function presentEntries(namespace: NetworkNamespace): Promise<TunnelEntries> {
   type Entry = { mac: string; dst?: string };
   const remote = new Map<string, string>();
@@ -54,7 +59,8 @@ export async function presentEntries(namespace: NetworkNamespace): Promise<Tunne
 export function entryChanges(before: TunnelEntries, after: TunnelEntries): readonly string[] {
   const lines: string[] = [];
   const device = `dev ${tunnel_device}`;
-  // This replaces what the bridge learned while the guest was here, and no local guest can take the address over.
+  // This replaces what the bridge learned while the guest was here, and no local guest can take the address
+  // over.
   const pin = (mac: string): string => `fdb replace ${mac} ${device} master static sticky`;
   for (const [mac, peer] of after.remote)
     if (before.remote.get(mac) !== peer)

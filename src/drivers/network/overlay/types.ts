@@ -18,7 +18,10 @@ export interface OverlayPlan {
   readonly forwards: readonly PortForward[];
   /** The node that holds the master IP. It is null if that is unknown, or if there are no forwards. */
   readonly forwarder: string | null;
-  /** IPv4 addresses and prefixes that guests must not reach through NAT. The host adds those that it finds itself. */
+  /**
+   * IPv4 addresses and prefixes that guests must not reach through NAT. The host adds those that it finds
+   * itself.
+   */
   readonly blocked: readonly string[];
   /** The names or addresses of the storage servers in the cluster's configuration. */
   readonly storage_hosts: readonly string[];
@@ -44,8 +47,14 @@ export interface HostTranslation {
 
 /** Its calls must not overlap. */
 export interface HostService {
-  /** Rejects if the tunnels cannot be protected. Null removes everything, including what an earlier agent left. */
+  /**
+   * Rejects if the tunnels cannot be protected. Null removes everything, including what an earlier agent
+   * left.
+   */
   apply(plan: HostPlan | null): Promise<void>;
-  /** Is called every two seconds. Restores what was lost, and returns a sentence on that or on a lasting problem. */
+  /**
+   * Is called every two seconds. Restores what was lost, and returns a sentence on that or on a lasting
+   * problem.
+   */
   repair(): Promise<string | null>;
 }

@@ -1,6 +1,6 @@
 /**
- * One look at the network configuration of a namespace. Each list is read when it is first needed and then shared, so
- * the number of programs that a look starts does not grow with the number of guests.
+ * One look at the network configuration of a namespace. Each list is read when it is first needed and then
+ * shared, so the number of programs that a look starts does not grow with the number of guests.
  */
 import type { NetworkCommands } from '../namespace.ts';
 import { list, max_output_bytes } from '../overlay/listing.ts';

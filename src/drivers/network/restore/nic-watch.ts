@@ -1,6 +1,6 @@
 /**
- * Compares the NICs of running guests with the host, and restores what another program has undone. It needs neither the
- * replicated state nor a lease, because it only puts back what this host had already set up.
+ * Compares the NICs of running guests with the host, and restores what another program has undone. It needs
+ * neither the replicated state nor a lease, because it only puts back what this host had already set up.
  */
 import type { FilteredNics, KnownNic } from '../filter/filtered-nics.ts';
 import { host_network } from '../namespace.ts';
@@ -10,7 +10,10 @@ import type { Fault } from '../types.ts';
 import { Listing } from './listing.ts';
 import { Rotation } from './rotation.ts';
 
-/** Each restoration mostly waits for the kernel, but starting hundreds of programs at once would stall the agent. */
+/**
+ * Each restoration mostly waits for the kernel, but starting hundreds of programs at once would stall the
+ * agent.
+ */
 const parallel = 16;
 const filters_per_round = 3;
 /** After so many failures with the same faults, the next attempt waits. */
@@ -41,12 +44,14 @@ export class NicWatch {
 
   /**
    * Rejects if a NIC could not be inspected, after it has dealt with all others.
-   * @param running lists the UUIDs of the NICs whose guests have a process now. It is called only if something is wrong.
+   * @param running lists the UUIDs of the NICs whose guests have a process now. It is called only if
+   * something is wrong.
    */
   async restore(running: () => Promise<ReadonlySet<string>>): Promise<void> {
     const taps = new Set(this.#nics.list().map(({ nic }) => tapName(nic.uuid)));
     for (const tap of this.#histories.keys()) if (!taps.has(tap)) this.#histories.delete(tap);
-    // The NICs are chosen before the host is read, so a NIC that is still unchanged later was complete in the listing.
+    // The NICs are chosen before the host is read, so a NIC that is still unchanged later was complete in the
+    // listing.
     const settled = this.#nics.settled();
     const due = this.#rotation.due(settled.filter(({ applied }) => applied !== null));
     const host = new Listing(host_network);

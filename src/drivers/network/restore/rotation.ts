@@ -1,6 +1,6 @@
 /**
- * Looking into a namespace costs programs, so only a few namespaces are due in each round. If two rounds cannot cover
- * them all, a change is not found promptly anyway, and a single one is due.
+ * Looking into a namespace costs programs, so only a few namespaces are due in each round. If two rounds
+ * cannot cover them all, a change is not found promptly anyway, and a single one is due.
  */
 export class Rotation {
   readonly #per_round: number;

@@ -1,4 +1,7 @@
-/** `ip link set` for many guests at once. Starting a program for each of hundreds would keep the last cut off for seconds. */
+/**
+ * `ip link set` for many guests at once. Starting a program for each of hundreds would keep the last cut off
+ * for seconds.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from '../host-commands.ts';
 import { host_network } from '../namespace.ts';

@@ -9,8 +9,8 @@ import { isUp, Listing } from '../restore/listing.ts';
 import { lan_bridge, type NetworkPlan, type NetworkSite } from './types.ts';
 
 /**
- * What is in place, as a set of phrases. A phrase that was there after the setup and is gone later names the damage, so
- * the services need not describe their work a second time.
+ * What is in place, as a set of phrases. A phrase that was there after the setup and is gone later names the
+ * damage, so the services need not describe their work a second time.
  */
 export type Inventory = ReadonlySet<string>;
 

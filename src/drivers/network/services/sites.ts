@@ -77,7 +77,10 @@ export class NetworkSites {
       });
   }
 
-  /** Keeps the networks as the previous agent left them, while this one has no current state. It never rejects. */
+  /**
+   * Keeps the networks as the previous agent left them, while this one has no current state. It never
+   * rejects.
+   */
   async repairInherited(): Promise<void> {
     const { problems, services } = this.#deps;
     for (const uuid of this.uuids())

@@ -1,4 +1,7 @@
-/** What a host provides to a network that has DHCP or is private. Each such network has a namespace on the host. */
+/**
+ * What a host provides to a network that has DHCP or is private. Each such network has a namespace on the
+ * host.
+ */
 
 import type { NetworkNamespace } from '../namespace.ts';
 import type { OverlayPlan } from '../overlay/types.ts';
@@ -8,7 +11,9 @@ import type { NicNetwork } from '../types.ts';
 export const lan_bridge = 'lan';
 /** That bridge's MAC address, which is the same on every host. Its frames never leave the host. */
 export const service_mac = '02:53:4b:00:00:01';
-/** Where guests find DHCP and DNS if their network is not private. On a private network, they use the gateway. */
+/**
+ * Where guests find DHCP and DNS if their network is not private. On a private network, they use the gateway.
+ */
 export const service_ipv4 = '169.254.53.53';
 export const service_ipv6 = 'fd53:4b00::53';
 export const service_link_local = 'fe80::53';
@@ -22,7 +27,9 @@ export interface NetworkMember {
   readonly node: string;
   /** This host owns its instance, or is the target of its migration. */
   readonly is_local: boolean;
-  /** The configuration has several versions of its instance's NICs, and `addresses` are those of the oldest. */
+  /**
+   * The configuration has several versions of its instance's NICs, and `addresses` are those of the oldest.
+   */
   readonly has_pending_change?: true;
 }
 
@@ -52,20 +59,28 @@ export interface NetworkPlan extends Omit<NicNetwork, 'mac_prefix' | 'tags'> {
 /** A network's place on this host. */
 export interface NetworkSite {
   readonly uuid: string;
-  /** It has `lo` and {@link lan_bridge}, which are up. The bridge has no address until a service gives it one. */
+  /**
+   * It has `lo` and {@link lan_bridge}, which are up. The bridge has no address until a service gives it one.
+   */
   readonly namespace: NetworkNamespace;
   /** A directory for the services' files, which is removed with the namespace. */
   readonly dir: string;
 }
 
-/** A service's calls for one network never overlap. The agent may have died at any point of an earlier call. */
+/**
+ * A service's calls for one network never overlap. The agent may have died at any point of an earlier call.
+ */
 export interface NetworkService {
   /**
-   * Makes the host match the plan, which may also mean turning the service off. It must not interrupt traffic.
+   * Makes the host match the plan, which may also mean turning the service off. It must not interrupt
+   * traffic.
    * @param previous the plan that this agent applied last, or null if the host's state is unknown
    */
   apply(site: NetworkSite, plan: NetworkPlan, previous: NetworkPlan | null): Promise<void>;
-  /** Is called every two seconds, so it must be cheap. Restores what was lost, and returns a sentence on it, or null. */
+  /**
+   * Is called every two seconds, so it must be cheap. Restores what was lost, and returns a sentence on it,
+   * or null.
+   */
   repair(site: NetworkSite, plan: NetworkPlan): Promise<string | null>;
   /** Removes what would not vanish at once with the namespace, which may already be gone. */
   remove(site: NetworkSite): Promise<void>;

@@ -1,6 +1,7 @@
 /**
- * Ganeti's out-of-band commands for a BMC that speaks IPMI or Redfish. "Off" is reported only if the BMC has said so after
- * a login; anything else is an error. The password reaches programs through their standard input or environment.
+ * Ganeti's out-of-band commands for a BMC that speaks IPMI or Redfish. "Off" is reported only if the BMC has
+ * said so after a login; anything else is an error. The password reaches programs through their standard
+ * input or environment.
  */
 import { lookup } from 'node:dns/promises';
 import { requireProgram } from '../../process/program-path.ts';

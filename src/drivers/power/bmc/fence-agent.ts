@@ -1,4 +1,7 @@
-/** What the fence agents of the package `fence-agents` have in common: options on standard input, and their answers. */
+/**
+ * What the fence agents of the package `fence-agents` have in common: options on standard input, and their
+ * answers.
+ */
 import { type CommandResult, type RunOptions, runCommand } from '../../process/run-command.ts';
 import type { DriverError } from '../../types.ts';
 
@@ -15,8 +18,8 @@ export function runAgent(
 }
 
 /**
- * Whether the host has power after the action. An agent exits with 2 for "off", but so does Python for a script that it
- * cannot read, so the status alone proves nothing.
+ * Whether the host has power after the action. An agent exits with 2 for "off", but so does Python for a
+ * script that it cannot read, so the status alone proves nothing.
  * @throws `failure` if the agent has not said it
  */
 export function poweredAfter(

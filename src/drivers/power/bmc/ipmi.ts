@@ -1,4 +1,7 @@
-/** IPMI 2.0 over the network: power through `fence_ipmilan`, and sensors through the `ipmitool` that it uses too. */
+/**
+ * IPMI 2.0 over the network: power through `fence_ipmilan`, and sensors through the `ipmitool` that it uses
+ * too.
+ */
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { default_path } from '../../process/program-path.ts';
@@ -9,12 +12,15 @@ import { agentError, type FenceAction, poweredAfter, runAgent } from './fence-ag
 
 const [agent, ipmitool] = bmc_programs.ipmi;
 
-/** SHA-256 first, and then SHA-1, which is all that older BMCs have. `ipmitool` takes seconds to find that out itself. */
+/**
+ * SHA-256 first, and then SHA-1, which is all that older BMCs have. `ipmitool` takes seconds to find that out
+ * itself.
+ */
 export const usual_ciphers = [17, 3] as const;
 
 /**
- * `fence_ipmilan` would put a password into the arguments of `ipmitool`, so it gets none. It runs this instead, which
- * takes the password from the environment, and keeps the messages that the agent drops.
+ * `fence_ipmilan` would put a password into the arguments of `ipmitool`, so it gets none. It runs this
+ * instead, which takes the password from the environment, and keeps the messages that the agent drops.
  */
 const wrapper = `#!/bin/sh\nexec ${ipmitool} "$@" -E -R 2 -v 2>messages\n`;
 
@@ -42,7 +48,10 @@ function failureIn(messages: string, otherwise: string): DriverError {
   return new DriverError('unsupported', line?.trim() ?? otherwise);
 }
 
-/** Resolves with whether the host has power afterwards. @param work_dir a directory in which programs may run */
+/**
+ * Resolves with whether the host has power afterwards.
+ * @param work_dir a directory in which programs may run
+ */
 export async function ipmiPower(
   bmc: BmcLogin,
   action: FenceAction,

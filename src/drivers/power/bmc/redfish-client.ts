@@ -1,4 +1,6 @@
-/** Reads resources of a Redfish service. The password is sent only after the certificate has been accepted. */
+/**
+ * Reads resources of a Redfish service. The password is sent only after the certificate has been accepted.
+ */
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { isIP } from 'node:net';

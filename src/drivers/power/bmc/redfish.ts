@@ -6,9 +6,9 @@ import { agentError, type FenceAction, poweredAfter, runAgent } from './fence-ag
 import { hostToCall, redfishGet } from './redfish-client.ts';
 
 /**
- * `fence_redfish` can only trust authorities or trust everybody, and the certificate of a BMC rarely names its address.
- * This runs it with requests that accept one fingerprint, follow no redirect, and fail on an HTTP error. If a later agent
- * sent its requests in another way, it would verify them as usual and fail.
+ * `fence_redfish` can only trust authorities or trust everybody, and the certificate of a BMC rarely names
+ * its address. This runs it with requests that accept one fingerprint, follow no redirect, and fail on an
+ * HTTP error. If a later agent sent its requests in another way, it would verify them as usual and fail.
  */
 const launcher = `
 import runpy, sys, requests, urllib3

@@ -1,7 +1,7 @@
 /**
- * A process keeper inside the calling process: for tests and for a single host without the separate keeper. Its
- * processes die with it (parent-death signal), which is the safe direction. It must never report a process as gone
- * while anything of its group lives.
+ * A process keeper inside the calling process: for tests and for a single host without the separate keeper.
+ * Its processes die with it (parent-death signal), which is the safe direction. It must never report a
+ * process as gone while anything of its group lives.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
@@ -115,7 +115,8 @@ export function createLocalProcessKeeper(): LocalProcessKeeper {
     code: number | null,
     signal: string | null,
   ): Promise<void> {
-    // Children of the dead leader would still be the guest: nothing of the group may remain before we say it is gone.
+    // Children of the dead leader would still be the guest: nothing of the group may remain before we say it
+    // is gone.
     killGroup(pid);
     while (groupLives(pid)) await pause(poll_ms);
     if (kept.get(spec.name)?.pid === pid) kept.delete(spec.name);

@@ -1,4 +1,7 @@
-/** The driver for block devices that the administrator manages. Skein only adopts them: it never creates, grows, zeroes or removes one. */
+/**
+ * The driver for block devices that the administrator manages. Skein only adopts them: it never creates,
+ * grows, zeroes or removes one.
+ */
 
 import { constants } from 'node:fs';
 import { normalize } from 'node:path';
@@ -21,14 +24,20 @@ function unlessMissing(error: unknown): null {
   throw error;
 }
 
-/** The kernel refuses an exclusive open of a device that is mounted, or is part of LVM, RAID or swap, also through a partition. */
+/**
+ * The kernel refuses an exclusive open of a device that is mounted, or is part of LVM, RAID or swap, also
+ * through a partition.
+ */
 function isClaimed(node: string): Promise<boolean> {
   return filesFor(node)
     .withFile(node, constants.O_RDONLY | constants.O_EXCL, () => Promise.resolve(false))
     .catch((error: NodeJS.ErrnoException) => error.code === 'EBUSY' || Promise.reject(error));
 }
 
-/** @param directory where the devices must be. As in Ganeti it is /dev/disk, whose names do not change at a reboot. */
+/**
+ * @param directory where the devices must be. As in Ganeti it is /dev/disk, whose names do not change at a
+ * reboot.
+ */
 export function createAdoptedDeviceDriver(directory = '/dev/disk'): StorageDriver {
   function checked(path: string): string {
     if (path.startsWith(`${directory}/`) && normalize(path) === path) return path;

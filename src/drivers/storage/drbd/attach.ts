@@ -28,11 +28,11 @@ function readMetadata(path: string): Promise<Metadata> {
 export async function attach({ minor, size, params }: Replica, data: string, meta: string): Promise<void> {
   await drbdmeta(minor, meta, 'apply-al');
   const { sectors, end_changed } = await readMetadata(meta);
-  // DRBD 8.4.11 clears the last word of the bitmap when it reads it (bm_count_bits), so the peer would never get those
-  // writes. The ninth field is the flag for a full resync, the only way to mark them again.
+  // DRBD 8.4.11 clears the last word of the bitmap when it reads it (bm_count_bits), so the peer would never
+  // get those writes. The ninth field is the flag for a full resync, the only way to mark them again.
   if (end_changed) await drbdmeta(minor, meta, 'set-gi', '::::::::1');
-  // With a fixed size, DRBD does not grow by itself into a part of the volume that has not been zeroed yet. The device is
-  // larger than the disk after an interrupted grow.
+  // With a fixed size, DRBD does not grow by itself into a part of the volume that has not been zeroed yet.
+  // The device is larger than the disk after an interrupted grow.
   const fixed_size = `--size=${Math.max(size * 2048, sectors)}s`;
   await drbdsetup('attach', minor, data, meta, 'flexible', fixed_size, ...diskOptions(params));
 }

@@ -1,4 +1,7 @@
-/** The `drbdsetup` commands for a device that is up. Each function gets the status that its caller has just read. */
+/**
+ * The `drbdsetup` commands for a device that is up. Each function gets the status that its caller has just
+ * read.
+ */
 
 import { DriverError } from '../../types.ts';
 import type { ReplicaLink, ReplicationStatus } from '../replication.ts';
@@ -21,7 +24,10 @@ async function endpointsOf({ resource }: Replica): Promise<readonly string[]> {
   return parseEndpoints(await drbdsetup('show', resource));
 }
 
-/** Always forced. In an orderly disconnect the secondary outdates itself, and the primary writes alone without asking. */
+/**
+ * Always forced. In an orderly disconnect the secondary outdates itself, and the primary writes alone without
+ * asking.
+ */
 export async function disconnect(replica: Replica, status: ReplicationStatus): Promise<void> {
   if (status.connection === 'standalone') return;
   const endpoints = await endpointsOf(replica);
@@ -54,7 +60,9 @@ function discardOption({ discard_local }: ReplicaLink): readonly string[] {
   return discard_local ? ['--discard-my-data=yes'] : [];
 }
 
-/** Otherwise DRBD would copy from a former primary to a replica that has not been written since they parted. */
+/**
+ * Otherwise DRBD would copy from a former primary to a replica that has not been written since they parted.
+ */
 async function markChanged(replica: Replica, { role, data }: ReplicationStatus): Promise<void> {
   if (role === 'primary' || data === 'inconsistent' || data === 'detached') return;
   if ((await generationsOf(replica)).bitmap === 0n) await drbdsetup('new-current-uuid', replica.minor);
@@ -85,7 +93,10 @@ export async function isTooSmall({ minor, size }: Replica): Promise<boolean> {
   return sectors < size * 2048;
 }
 
-/** Grows the device as far as both volumes allow. DRBD can do that only while one side is primary and no resync runs. */
+/**
+ * Grows the device as far as both volumes allow. DRBD can do that only while one side is primary and no
+ * resync runs.
+ */
 export async function resize(replica: Replica, status: ReplicationStatus): Promise<void> {
   if (status.connection !== 'connected' || (status.role !== 'primary' && status.peer_role !== 'primary'))
     return;

@@ -1,4 +1,7 @@
-/** The driver for DRBD 8.4 devices. As in Ganeti, each replica has one logical volume for its data and one for its metadata. */
+/**
+ * The driver for DRBD 8.4 devices. As in Ganeti, each replica has one logical volume for its data and one for
+ * its metadata.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { requireProgram } from '../../process/program-path.ts';
@@ -17,7 +20,10 @@ import { checkCustomOptions } from './options.ts';
 import { paramsOf, replicaOf, type VolumePart, volumeOf, volumePathOf } from './replica.ts';
 import { createReplication } from './replication.ts';
 
-/** Ganeti's 128 MiB are enough for almost 4 TiB: the bitmap has a bit for every 4 KiB, and 1 MiB is left for the rest. */
+/**
+ * Ganeti's 128 MiB are enough for almost 4 TiB: the bitmap has a bit for every 4 KiB, and 1 MiB is left for
+ * the rest.
+ */
 export function metadataSize(size_mib: number): number {
   return 128 * Math.ceil((size_mib / 32_768 + 1) / 128);
 }
@@ -42,7 +48,10 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
     };
   }
 
-  /** A disk from Ganeti can end within an extent. Its device has the size of the disk, so the guest never sees the rest. */
+  /**
+   * A disk from Ganeti can end within an extent. Its device has the size of the disk, so the guest never sees
+   * the rest.
+   */
   async function inWholeExtents(data: DiskSpec): Promise<DiskSpec> {
     const [group] = await lvm_commands.report('vgs', String(data.logical_id[0]), ['vg_extent_size']);
     const extent_mib = Math.max(1, Number(group!.vg_extent_size) / 2 ** 20);
@@ -59,7 +68,8 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
   }
 
   /**
-   * The data volume is created last and removed first. So if it exists, the metadata is complete and is never written again.
+   * The data volume is created last and removed first. So if it exists, the metadata is complete and is never
+   * written again.
    * @param has_data the replica will be the source of the first sync
    */
   function create(

@@ -1,6 +1,7 @@
 /**
- * The agent's side of DRBD's fence-peer handler, skein-drbd-helper. The kernel has one helper for all devices and passes it
- * no settings, so a file in a fixed directory says which minors are Skein's. Like the devices, it lasts until a reboot.
+ * The agent's side of DRBD's fence-peer handler, skein-drbd-helper. The kernel has one helper for all devices
+ * and passes it no settings, so a file in a fixed directory says which minors are Skein's. Like the devices,
+ * it lasts until a reboot.
  */
 
 import { once } from 'node:events';

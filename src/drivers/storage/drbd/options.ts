@@ -8,8 +8,8 @@ type Options = Record<string, unknown>;
 type CustomParam = 'disk-custom' | 'net-custom';
 
 /**
- * The options that only tune. All others decide who may write or whose data survives. This lists what is allowed, because
- * `drbdsetup` also accepts abbreviations.
+ * The options that only tune. All others decide who may write or whose data survives. This lists what is
+ * allowed, because `drbdsetup` also accepts abbreviations.
  */
 const tunable: Readonly<Record<CustomParam, readonly string[]>> = {
   'disk-custom': [
@@ -58,7 +58,9 @@ function parseCustom(params: Params, param: CustomParam): readonly (readonly [st
   return [...words].map(([word, name, value]) => [name ?? word, value ?? 'yes']);
 }
 
-/** Forbidden options are left out here, so that a wrong parameter never keeps an existing disk from coming up. */
+/**
+ * Forbidden options are left out here, so that a wrong parameter never keeps an existing disk from coming up.
+ */
 function customOptions(params: Params, param: CustomParam): Options {
   return Object.fromEntries(parseCustom(params, param).filter(([name]) => tunable[param].includes(name)));
 }
@@ -100,8 +102,9 @@ export function diskOptions(params: Params): readonly string[] {
 }
 
 /**
- * A side that overwrites or is overwritten connects only to a peer that knows of it. A peer that still waits with its
- * earlier options would otherwise accept a resync from a crashed primary that the log has out of sync.
+ * A side that overwrites or is overwritten connects only to a peer that knows of it. A peer that still waits
+ * with its earlier options would otherwise accept a resync from a crashed primary that the log has out of
+ * sync.
  */
 export function sharedSecret(secret: string, { discard_local, discard_peer }: ReplicaLink): string {
   return discard_local || discard_peer ? `${secret}-resync` : secret;
@@ -109,7 +112,8 @@ export function sharedSecret(secret: string, { discard_local, discard_peer }: Re
 
 export function netOptions(params: Params, secret: string, link: ReplicaLink): readonly string[] {
   return toArguments({
-    // DRBD then notices a dead peer within about 6 s, before a failover can begin. The timeouts are in tenths of a second.
+    // DRBD then notices a dead peer within about 6 s, before a failover can begin. The timeouts are in tenths
+    // of a second.
     'ping-int': 3,
     'ping-timeout': 30,
     'connect-int': 3,
@@ -117,7 +121,8 @@ export function netOptions(params: Params, secret: string, link: ReplicaLink): r
     ...customOptions(params, 'net-custom'),
     protocol: link.two_primaries ? 'C' : (params['protocol'] ?? 'C'),
     'allow-two-primaries': link.two_primaries,
-    // DRBD never resolves a split brain by its own rules. Only `discard-my-data`, which follows the Raft log, does.
+    // DRBD never resolves a split brain by its own rules. Only `discard-my-data`, which follows the Raft log,
+    // does.
     'after-sb-0pri': 'disconnect',
     'after-sb-1pri': 'disconnect',
     'after-sb-2pri': 'disconnect',

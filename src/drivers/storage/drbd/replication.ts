@@ -1,4 +1,7 @@
-/** {@link Replication} for DRBD 8.4. It never touches a minor that Skein has not claimed for the disk in question. */
+/**
+ * {@link Replication} for DRBD 8.4. It never touches a minor that Skein has not claimed for the disk in
+ * question.
+ */
 
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
@@ -125,7 +128,8 @@ export function createReplication(
     promote: (disk) => whileUp(disk, promote),
     demote: async (disk) => void (await ifUp(disk, demote)),
     async resume(disk) {
-      // It does not wait for its turn, because a command that has the turn may be waiting for the frozen writes.
+      // It does not wait for its turn, because a command that has the turn may be waiting for the frozen
+      // writes.
       const replica = findReplica(host, disk);
       if (replica !== null && (await statusOf(replica))?.frozen) await drbdsetup('resume-io', replica.minor);
     },

@@ -1,4 +1,7 @@
-/** The driver for volumes of external storage providers. `logical_id` is [provider, volume name], as in Ganeti. */
+/**
+ * The driver for volumes of external storage providers. `logical_id` is [provider, volume name], as in
+ * Ganeti.
+ */
 
 import { join } from 'node:path';
 import { volumePath } from '../../../config/disk-templates.ts';
@@ -32,9 +35,15 @@ interface Opened {
   readonly at_ms: number;
 }
 
-/** A copy activates its source for every block. After this time the scripts run again, because the device may have changed. */
+/**
+ * A copy activates its source for every block. After this time the scripts run again, because the device may
+ * have changed.
+ */
 const opened_max_age_ms = 10_000;
-/** After a look-up has timed out, those of other volumes fail at once for this long, instead of waiting one after the other. */
+/**
+ * After a look-up has timed out, those of other volumes fail at once for this long, instead of waiting one
+ * after the other.
+ */
 const hanging_ms = 10_000;
 /** A query waits for the `space` scripts. */
 const report_timeout_s = 3;
@@ -57,7 +66,10 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
   const records = createRecords(join(host.directories?.data ?? '/var/lib/skein', 'extstorage'));
   const turns = createTurns();
   const opened = new Map<string, Opened>();
-  /** Volumes that were announced by `checkNew` and not touched since. Ganeti never attaches a volume before it creates it. */
+  /**
+   * Volumes that were announced by `checkNew` and not touched since. Ganeti never attaches a volume before it
+   * creates it.
+   */
   const announced = new Set<string>();
   const hanging = new Map<string, { readonly error: unknown; readonly until_ms: number }>();
 
@@ -78,7 +90,8 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
   async function open(volume: Volume, disk: DiskSpec, use: DiskUse): Promise<Attachment> {
     const known = opened.get(keyOf(disk));
     if (known?.use === use && performance.now() - known.at_ms < opened_max_age_ms) return known.device;
-    // Ganeti closes the volume on the target of a migration first. A guest that uses a URI does not have the device open.
+    // Ganeti closes the volume on the target of a migration first. A guest that uses a URI does not have the
+    // device open.
     const is_target =
       use === 'migration' &&
       known === undefined &&
@@ -157,7 +170,8 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
     info: (disk) =>
       withVolume(disk, async (volume) => {
         const known = opened.get(keyOf(disk));
-        // A start looks its disks up first, and must then run `open` again: another node may have had them meanwhile.
+        // A start looks its disks up first, and must then run `open` again: another node may have had them
+        // meanwhile.
         if (known !== undefined) opened.set(keyOf(disk), { ...known, at_ms: Number.NEGATIVE_INFINITY });
         const found = await lookUp(volume);
         if (typeof found === 'string')

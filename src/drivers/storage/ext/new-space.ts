@@ -1,6 +1,7 @@
 /**
- * Zeroes the space that a volume gains when it grows. Another node may have to complete that after a failover, so the
- * unfinished work is marked in the volume itself: its last block, which the guest has not seen yet, says where to begin.
+ * Zeroes the space that a volume gains when it grows. Another node may have to complete that after a
+ * failover, so the unfinished work is marked in the volume itself: its last block, which the guest has not
+ * seen yet, says where to begin.
  */
 
 import { constants } from 'node:fs';

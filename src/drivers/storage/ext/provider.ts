@@ -1,4 +1,6 @@
-/** Finds and checks external storage providers: directories of scripts, as in Ganeti's ExtStorage interface. */
+/**
+ * Finds and checks external storage providers: directories of scripts, as in Ganeti's ExtStorage interface.
+ */
 
 import { constants } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +20,10 @@ export interface Provider extends ProviderReport {
   readonly scripts: readonly Script[];
 }
 
-/** Ganeti's directories in its order, then the providers that come with Skein. The first provider of a name is used. */
+/**
+ * Ganeti's directories in its order, then the providers that come with Skein. The first provider of a name is
+ * used.
+ */
 export const default_provider_paths: readonly string[] = [
   '/srv/ganeti/extstorage',
   '/usr/local/lib/ganeti/extstorage',

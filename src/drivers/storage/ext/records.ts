@@ -1,4 +1,7 @@
-/** What this host must remember about a provider's volumes across restarts, because a provider cannot be asked. */
+/**
+ * What this host must remember about a provider's volumes across restarts, because a provider cannot be
+ * asked.
+ */
 
 import { mkdir, open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Runs the scripts of a provider with Ganeti's environment, and with a time limit, which Ganeti does not have. */
+/**
+ * Runs the scripts of a provider with Ganeti's environment, and with a time limit, which Ganeti does not
+ * have.
+ */
 
 import { join } from 'node:path';
 import { isLimitName } from '../../../config/disks/disk-limits.ts';

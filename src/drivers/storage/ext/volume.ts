@@ -44,7 +44,10 @@ export class Volume {
     return (await this.#records.get(this.name, 'attached')) !== null;
   }
 
-  /** Rejects with `not-found` if the script fails, which is the only way in which a provider reports a missing volume. */
+  /**
+   * Rejects with `not-found` if the script fails, which is the only way in which a provider reports a missing
+   * volume.
+   */
   async attach(): Promise<Attachment> {
     const was_attached = await this.isAttached();
     if (!was_attached) await this.#records.set(this.name, 'attached');

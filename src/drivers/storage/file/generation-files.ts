@@ -1,6 +1,7 @@
 /**
- * Stores the generation of an image file in two places (docs/internals/replica-generations.md). A small file beside the
- * image survives any copy of the directory. An extended attribute of the image also reveals that it was replaced alone.
+ * Stores the generation of an image file in two places (docs/internals/replica-generations.md). A small file
+ * beside the image survives any copy of the directory. An extended attribute of the image also reveals that
+ * it was replaced alone.
  */
 
 import { constants } from 'node:fs';
@@ -31,7 +32,9 @@ interface Stored {
   /** The number that the image's attribute durably had when the file was written, or 0. */
   readonly expected: number;
   readonly on_image: Generation | null;
-  /** The file has an attribute of its own, so the directory was not copied by a program that drops attributes. */
+  /**
+   * The file has an attribute of its own, so the directory was not copied by a program that drops attributes.
+   */
   readonly keeps_attributes: boolean;
 }
 
@@ -82,7 +85,10 @@ function generationOf({ in_file, expected, on_image, keeps_attributes }: Stored)
   return on_image.id === in_file.id && on_image.number >= expected ? in_file : on_image;
 }
 
-/** The attribute is durable before the file demands it, so a crash between the two leaves the previous generation. */
+/**
+ * The attribute is durable before the file demands it, so a crash between the two leaves the previous
+ * generation.
+ */
 async function store(
   where: ImagePath,
   file: string,

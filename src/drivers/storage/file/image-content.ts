@@ -1,6 +1,6 @@
 /**
- * What is in a new image file before it gets its name: nothing, another image's bytes, or that very file. Complete and on
- * stable storage when these resolve.
+ * What is in a new image file before it gets its name: nothing, another image's bytes, or that very file.
+ * Complete and on stable storage when these resolve.
  */
 import { constants } from 'node:fs';
 import { withSource } from '../copy-source.ts';
@@ -27,8 +27,8 @@ export function makeEmpty(path: string, size_bytes: number): Promise<void> {
 }
 
 /**
- * `path` becomes another name of the file `source`, made larger if it has less than `size_bytes`. false: they are on
- * different file systems, or this one knows no second names.
+ * `path` becomes another name of the file `source`, made larger if it has less than `size_bytes`. false: they
+ * are on different file systems, or this one knows no second names.
  */
 export async function takeOver(path: string, source: string, size_bytes: number): Promise<boolean> {
   // If the source hangs, that must not be blamed on the target's directory.

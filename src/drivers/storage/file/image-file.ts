@@ -92,7 +92,9 @@ export function createImageFileDriver(
   return isLocal(template) ? driver : withFencedWrites(driver, withImage);
 }
 
-/** A driver for images in a directory of this host that is not a storage pool, such as the one for backups. */
+/**
+ * A driver for images in a directory of this host that is not a storage pool, such as the one for backups.
+ */
 export function createImageStore(directory: string): StorageDriver {
   return createImageFileDriver('file', { allowedDirs: () => [directory] });
 }

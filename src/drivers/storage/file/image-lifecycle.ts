@@ -1,4 +1,7 @@
-/** Creates and removes image files. A file gets its name only when it is complete and synced; a failure leaves nothing. */
+/**
+ * Creates and removes image files. A file gets its name only when it is complete and synced; a failure leaves
+ * nothing.
+ */
 
 import { basename, dirname, join } from 'node:path';
 import { bytes_per_mib } from '../../../text/quantities.ts';

@@ -1,6 +1,7 @@
 /**
- * Where an image file may be. No path outside the configured directories is ever touched, even through a symbolic link.
- * The storage directory itself is never created: if it is missing, a mount usually is, and writing there would hide a disk.
+ * Where an image file may be. No path outside the configured directories is ever touched, even through a
+ * symbolic link. The storage directory itself is never created: if it is missing, a mount usually is, and
+ * writing there would hide a disk.
  */
 
 import { basename, dirname, join, normalize, relative } from 'node:path';
@@ -57,7 +58,9 @@ async function checkBase({ base, label, files }: ImagePath): Promise<void> {
   if (!stat.is_directory) throw new DriverError('invalid', `${label} "${base}" is not a directory`);
 }
 
-/** Whether the instance's directory exists. Rejects if it, or a directory between it and the base, is a link. */
+/**
+ * Whether the instance's directory exists. Rejects if it, or a directory between it and the base, is a link.
+ */
 export async function hasDirectory({ base, directory, files }: ImagePath): Promise<boolean> {
   const stat = await lstatOrNull(files, directory);
   if (stat === null) return false;

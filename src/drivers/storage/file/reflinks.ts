@@ -1,4 +1,7 @@
-/** Snapshots of image files by reflinks, which XFS, Btrfs and some NFS servers have. The two files share blocks until one changes. */
+/**
+ * Snapshots of image files by reflinks, which XFS, Btrfs and some NFS servers have. The two files share
+ * blocks until one changes.
+ */
 
 import { constants } from 'node:fs';
 import { dirname, join } from 'node:path';

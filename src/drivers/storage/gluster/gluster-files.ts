@@ -1,6 +1,6 @@
 /**
- * The driver for image files on a Gluster volume. `logical_id` is [driver, path in the volume], as in Ganeti. The agent
- * always uses the FUSE mount; with `access=userspace`, QEMU connects by itself.
+ * The driver for image files on a Gluster volume. `logical_id` is [driver, path in the volume], as in Ganeti.
+ * The agent always uses the FUSE mount; with `access=userspace`, QEMU connects by itself.
  */
 
 import { basename, join } from 'node:path';

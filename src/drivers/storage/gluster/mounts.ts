@@ -1,4 +1,7 @@
-/** Mounts Gluster volumes with FUSE when they are first needed. They stay mounted, because guests outlive the agent. */
+/**
+ * Mounts Gluster volumes with FUSE when they are first needed. They stay mounted, because guests outlive the
+ * agent.
+ */
 
 import { mkdir, readFile, realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -45,7 +48,8 @@ async function mountGluster({ host, port, volume }: GlusterVolume, path: string)
     `--volfile-server=${host}`,
     `--volfile-server-port=${port}`,
     `--volfile-id=${volume}`,
-    // By default the client buffers even O_DIRECT writes, and could send those of a fenced guest after its failover.
+    // By default the client buffers even O_DIRECT writes, and could send those of a fenced guest after its
+    // failover.
     '--xlator-option=*-write-behind.strict-O_DIRECT=on',
     `--log-file=${path}.log`,
     '--log-level=WARNING',

@@ -1,4 +1,6 @@
-/** Adopts an existing logical volume. As in Ganeti, it is renamed, so that its name is unique in the cluster. */
+/**
+ * Adopts an existing logical volume. As in Ganeti, it is renamed, so that its name is unique in the cluster.
+ */
 
 import type { LogicalId } from '../../../config/value-types.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
@@ -52,7 +54,8 @@ export function createVolumeAdoption(): Adoption {
       await rename(volume, disk.logical_id);
     },
     async giveBack(disk, volume) {
-      // If the former name has been taken meanwhile, the volume keeps its new one, and `cluster verify` reports it.
+      // If the former name has been taken meanwhile, the volume keeps its new one, and `cluster verify`
+      // reports it.
       if ((await find(disk.logical_id)) !== undefined && (await find(volume)) === undefined)
         await rename(disk.logical_id, volume);
     },

@@ -1,4 +1,7 @@
-/** Stores the generation of a logical volume in a tag, which LVM keeps on the physical volumes and changes atomically. */
+/**
+ * Stores the generation of a logical volume in a tag, which LVM keeps on the physical volumes and changes
+ * atomically.
+ */
 
 import { readFile, realpath } from 'node:fs/promises';
 import { basename } from 'node:path';

@@ -1,8 +1,9 @@
 /**
  * Decides where a new or growing volume gets its space, or why it cannot. Pure.
  *
- * LVM rounds a size up to whole extents on every stripe. The guest would then use space that backups and copies leave out,
- * because they go by the size of the disk. So LVM is only ever asked for a size that it does not round.
+ * LVM rounds a size up to whole extents on every stripe. The guest would then use space that backups and
+ * copies leave out, because they go by the size of the disk. So LVM is only ever asked for a size that it
+ * does not round.
  */
 
 import { DriverError } from '../../types.ts';
@@ -34,7 +35,10 @@ export interface Layout {
   readonly thin_pool: string;
 }
 
-/** As in Ganeti, 3 % of an exclusive physical volume stay free, so that the disk also fits on a slightly smaller one. */
+/**
+ * As in Ganeti, 3 % of an exclusive physical volume stay free, so that the disk also fits on a slightly
+ * smaller one.
+ */
 const exclusive_reserve = 1.03;
 const space_hint = 'extend the volume group, choose another node, or use a smaller disk';
 

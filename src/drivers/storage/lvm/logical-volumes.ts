@@ -1,8 +1,9 @@
 /**
- * The driver for disks that are logical volumes, with Ganeti's names and tag. As in Ganeti, a volume stays active.
+ * The driver for disks that are logical volumes, with Ganeti's names and tag. As in Ganeti, a volume stays
+ * active.
  *
- * New extents hold the data of removed volumes. A new volume therefore has a temporary name until it is zeroed, and a
- * growing one has a tag with its old size until the new part is zeroed. Both survive a crash.
+ * New extents hold the data of removed volumes. A new volume therefore has a temporary name until it is
+ * zeroed, and a growing one has a tag with its old size until the new part is zeroed. Both survive a crash.
  */
 
 import type { Params } from '../../../config/model.ts';
@@ -58,7 +59,10 @@ function wishOf(disk: DiskSpec, { params, exclusive }: NodeDefaults, round: bool
   };
 }
 
-/** Without `--stripes`, LVM would take the number from its configuration or from the last segment, and round the size. */
+/**
+ * Without `--stripes`, LVM would take the number from its configuration or from the last segment, and round
+ * the size.
+ */
 function sizeArguments({ size_mib, stripes }: Layout): readonly string[] {
   return ['--size', `${size_mib}m`, ...(stripes > 0 ? ['--stripes', String(stripes)] : [])];
 }
@@ -78,7 +82,9 @@ interface SnapshotDeps {
 
 function lvmSnapshots(deps: SnapshotDeps): Snapshots {
   const { lvm, defaults, changing, changingSpace } = deps;
-  /** What {@link canSnapshot} has found, by volume, so that a paused guest does not wait for another report. */
+  /**
+   * What {@link canSnapshot} has found, by volume, so that a paused guest does not wait for another report.
+   */
   const known_thin = new Map<string, boolean>();
 
   async function canSnapshot({ disk, snapshot }: SnapshotPair): Promise<boolean> {
@@ -111,7 +117,10 @@ function lvmSnapshots(deps: SnapshotDeps): Snapshots {
   return { isPossible: canSnapshot, create: createSnapshot };
 }
 
-/** Both arguments are called each time, because the configuration can change. @param volumeGroup the cluster's, or '' */
+/**
+ * Both arguments are called each time, because the configuration can change.
+ * @param volumeGroup the cluster's, or ''
+ */
 export function createLogicalVolumeDriver(
   volumeGroup: () => string,
   defaults: () => NodeDefaults = () => ({ params: {}, exclusive: false }),
@@ -143,7 +152,9 @@ export function createLogicalVolumeDriver(
     });
   }
 
-  /** Allocations in one group take turns, so that two exclusive volumes never choose the same physical volume. */
+  /**
+   * Allocations in one group take turns, so that two exclusive volumes never choose the same physical volume.
+   */
   function allocate(disk: DiskSpec, act: (layout: Layout) => Promise<void>): Promise<Layout> {
     const { group } = nameOf(disk);
     return turns.take(group, async () => {

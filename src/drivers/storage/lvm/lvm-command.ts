@@ -1,4 +1,7 @@
-/** Runs LVM commands with a time limit, and keeps them away from devices that can hang or that belong to guests. */
+/**
+ * Runs LVM commands with a time limit, and keeps them away from devices that can hang or that belong to
+ * guests.
+ */
 
 import { runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
@@ -22,11 +25,16 @@ const change_timeout_ms = 120_000;
 /** LVM may discard the whole volume, or free each chunk of a thin one, and it reports no progress. */
 const remove_timeout_ms = 3_600_000;
 const settings_max_age_ms = 10_000;
-/** After a report has hung, others fail at once for this long, so that a job with many disks waits only once. */
+/**
+ * After a report has hung, others fail at once for this long, so that a job with many disks waits only once.
+ */
 const hung_for_ms = 10_000;
 const report_format = ['--reportformat', 'json', '--units', 'b', '--nosuffix'];
 
-/** A scan of a frozen DRBD device never returns. 147 is DRBD's major number. The last rule matches the links to guests' RBD images. */
+/**
+ * A scan of a frozen DRBD device never returns. 147 is DRBD's major number. The last rule matches the links
+ * to guests' RBD images.
+ */
 const rejected = ['"r|^/dev/drbd|"', '"r|^/dev/block/147:|"', '"r|[.]rbd[.]disk|"'];
 
 /**
@@ -35,8 +43,8 @@ const rejected = ['"r|^/dev/drbd|"', '"r|^/dev/block/147:|"', '"r|[.]rbd[.]disk|
  */
 export function deviceSettings(host_filter: string): string {
   const rules: string[] = [...(host_filter.match(/"(?:[^"\\]|\\.)*"/g) ?? [])];
-  // LVM accepts a device if any of its names is accepted, so a final "accept all" would let DRBD in by a symbolic link.
-  // A device that no rule matches is accepted anyway.
+  // LVM accepts a device if any of its names is accepted, so a final "accept all" would let DRBD in by a
+  // symbolic link. A device that no rule matches is accepted anyway.
   if (/^"a.\^?\.\*\$?."$/.test(rules.at(-1) ?? '')) rules.pop();
   return `devices { scan_lvs=0 global_filter=[${[...rejected, ...rules].join(',')}] }`;
 }

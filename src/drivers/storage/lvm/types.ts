@@ -66,7 +66,8 @@ export interface VolumeManager {
   setAllocatable(device: string, allocatable: boolean): Promise<void>;
   /**
    * Removes the missing physical volumes from a group.
-   * @param may_delete the damaged volumes that may be deleted for that; null: none, not even LVM's internal ones
+   * @param may_delete the damaged volumes that may be deleted for that; null: none, not even LVM's internal
+   * ones
    */
   removeMissing(group: string, may_delete: readonly string[] | null): Promise<void>;
 }

@@ -82,7 +82,9 @@ export async function retag(lvm: Lvm, disk: DiskSpec, { tags }: Volume): Promise
   await lvm.change('lvchange', ...former, '--addtag', wanted, idOf(nameOf(disk)));
 }
 
-/** LVM resizes the origin of a thick snapshot only while it is inactive, and the snapshot could then overflow. */
+/**
+ * LVM resizes the origin of a thick snapshot only while it is inactive, and the snapshot could then overflow.
+ */
 export async function refuseGrowthOfOrigin(lvm: Lvm, disk: DiskSpec): Promise<void> {
   const volume = nameOf(disk);
   const found = (await volumesOf(lvm, volume.group)).get(volume.name);

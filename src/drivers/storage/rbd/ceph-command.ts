@@ -1,4 +1,7 @@
-/** Runs Ceph's commands with a time limit, and explains their failures. They read /etc/ceph/ceph.conf, as QEMU does. */
+/**
+ * Runs Ceph's commands with a time limit, and explains their failures. They read /etc/ceph/ceph.conf, as QEMU
+ * does.
+ */
 
 import { printedPercent } from '../../process/progress.ts';
 import { runCommand } from '../../process/run-command.ts';

@@ -1,7 +1,8 @@
 /**
- * Fences the Ceph clients of an image (docs/internals/fencing.md, "Ceph RBD"). Ceph forgets a silent client after 30 s but
- * still accepts its writes, so each client is recorded before it may write. The records are the keys of one small object
- * beside the image. Image metadata would not do: changing it needs the image's lock, which a dead client may hold.
+ * Fences the Ceph clients of an image (docs/internals/fencing.md, "Ceph RBD"). Ceph forgets a silent client
+ * after 30 s but still accepts its writes, so each client is recorded before it may write. The records are
+ * the keys of one small object beside the image. Image metadata would not do: changing it needs the image's
+ * lock, which a dead client may hold.
  */
 
 import { DriverError } from '../../types.ts';
@@ -17,9 +18,14 @@ export interface ClientHost {
 export interface ImageClients {
   /** Records the clients that have the image open on this host. */
   record(image: Image): Promise<void>;
-  /** Blocklists all recorded clients. `confirm` runs after they were read, and rejects to leave them alone. */
+  /**
+   * Blocklists all recorded clients. `confirm` runs after they were read, and rejects to leave them alone.
+   */
   evict(image: Image, confirm: () => Promise<void>): Promise<void>;
-  /** Drops the records of this host's clients that have closed the image. Killed clients stay, because their writes may still arrive. */
+  /**
+   * Drops the records of this host's clients that have closed the image. Killed clients stay, because their
+   * writes may still arrive.
+   */
   forgetClosed(image: Image): Promise<void>;
   /** For an image that is about to be removed, which Ceph refuses while a client watches it. */
   evictAttached(image: Image): Promise<void>;

@@ -1,4 +1,7 @@
-/** RBD snapshots. The client that has the image's lock flushes its writes and takes the snapshot, so the guest need not stop. */
+/**
+ * RBD snapshots. The client that has the image's lock flushes its writes and takes the snapshot, so the guest
+ * need not stop.
+ */
 
 import type { DiskSpec, SnapshotPair, Snapshots } from '../types.ts';
 import { no_such_object, runCeph } from './ceph-command.ts';

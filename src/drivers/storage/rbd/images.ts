@@ -63,7 +63,8 @@ export async function growImage(image: Image, size_mib: number): Promise<void> {
 }
 
 export async function removeImage(image: Image): Promise<void> {
-  // This fails quickly if Ceph hangs. An image whose removal was interrupted is not found, but must still be removed.
+  // This fails quickly if Ceph hangs. An image whose removal was interrupted is not found, but must still be
+  // removed.
   await sizeOf(image);
   const deadline_ms = performance.now() + dead_client_ms;
   for (;;) {

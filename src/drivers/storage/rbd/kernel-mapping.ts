@@ -1,6 +1,7 @@
 /**
- * Maps images as block devices. By default the kernel uses one Ceph client for all images of a host, and blocklisting it
- * would cut off all of them. Each mapping therefore gets its own client (`noshare`), and other mappings are ignored.
+ * Maps images as block devices. By default the kernel uses one Ceph client for all images of a host, and
+ * blocklisting it would cut off all of them. Each mapping therefore gets its own client (`noshare`), and
+ * other mappings are ignored.
  */
 
 import { readdir, readFile } from 'node:fs/promises';

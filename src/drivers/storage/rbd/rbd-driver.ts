@@ -1,6 +1,6 @@
 /**
- * The driver for disks that are Ceph RBD images, with Ganeti's names. A guest opens its image through QEMU or through the
- * kernel. The agent's own reads and writes always go through QEMU's tools.
+ * The driver for disks that are Ceph RBD images, with Ganeti's names. A guest opens its image through QEMU or
+ * through the kernel. The agent's own reads and writes always go through QEMU's tools.
  */
 
 import { bytes_per_mib } from '../../../text/quantities.ts';

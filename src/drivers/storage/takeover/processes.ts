@@ -2,7 +2,10 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 
-/** The ID of a process whose command line contains `text`; null if there is none. A zero byte separates the arguments. */
+/**
+ * The ID of a process whose command line contains `text`; null if there is none. A zero byte separates the
+ * arguments.
+ */
 export async function processWith(text: string): Promise<string | null> {
   for (const pid of await readdir('/proc')) {
     if (!/^\d+$/.test(pid)) continue;

@@ -2,7 +2,9 @@
 
 import type { DiskSpec } from '../types.ts';
 
-/** The metadata of a DRBD replica. The generation identifiers are in hexadecimal, and '0' if there is none. */
+/**
+ * The metadata of a DRBD replica. The generation identifiers are in hexadecimal, and '0' if there is none.
+ */
 export interface ReplicaMetadata {
   /** The size that the device last had. */
   readonly device_mib: number;
@@ -32,7 +34,10 @@ export interface Takeover {
   needStopped(instance_uuid: string, name?: string): Promise<void>;
   /** Rejects if the disk is open on this host. It activates and changes nothing. */
   needUnused(template: string, disk: DiskSpec): Promise<void>;
-  /** Rejects if the volume is missing. Only a provider's volume is attached for this, and it is detached again. */
+  /**
+   * Rejects if the volume is missing. Only a provider's volume is attached for this, and it is detached
+   * again.
+   */
   measure(template: string, disk: DiskSpec): Promise<FoundVolume>;
   /** Zeroes the part of a DRBD data volume that is beyond the device, so that the disk can grow into it. */
   clearEnd(disk: DiskSpec): Promise<void>;

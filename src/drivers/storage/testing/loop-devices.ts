@@ -49,7 +49,9 @@ export interface TracedProvider {
   /** The directory that contains the provider `traced`. */
   readonly search_path: string;
   readonly volumes: string;
-  /** The calls since the last time, such as "open True". In a lab each begins with its node: "n1 open True". */
+  /**
+   * The calls since the last time, such as "open True". In a lab each begins with its node: "n1 open True".
+   */
   calls(): readonly string[];
   /** The environment of the script's last call. */
   environment(script: string): Readonly<Record<string, string>>;
@@ -68,7 +70,9 @@ case "$*" in
 esac
 `;
 
-/** Wraps the provider loopfile. It records its calls, and fills new space with earlier data, as a SAN would. */
+/**
+ * Wraps the provider loopfile. It records its calls, and fills new space with earlier data, as a SAN would.
+ */
 export function tracedProvider(directory: string): TracedProvider {
   const at = (...names: readonly string[]): string => join(directory, ...names);
   for (const name of ['providers/traced', 'volumes', 'bin']) fs.mkdirSync(at(name), { recursive: true });

@@ -1,4 +1,7 @@
-/** Translates the URI of a disk, in the form that Ganeti gives to QEMU, into the options of a QEMU block node. Pure. */
+/**
+ * Translates the URI of a disk, in the form that Ganeti gives to QEMU, into the options of a QEMU block node.
+ * Pure.
+ */
 
 import { cluster_bytes } from '../../nbd/disk-reader.ts';
 import { DriverError } from '../../types.ts';
@@ -61,7 +64,10 @@ function nbdOptions(uri: string): Options | null {
   return { driver: 'blkdebug', align: cluster_bytes, 'max-transfer': cluster_bytes, image };
 }
 
-/** The file name by which QEMU's tools open the URI as a raw image, so that they never guess a format from a guest's data. */
+/**
+ * The file name by which QEMU's tools open the URI as a raw image, so that they never guess a format from a
+ * guest's data.
+ */
 export function uriFileName(uri: string): string {
   return `json:${JSON.stringify({ driver: 'raw', file: uriBlockOptions(uri) })}`;
 }

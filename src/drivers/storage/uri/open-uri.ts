@@ -1,4 +1,7 @@
-/** Opens a disk by its URI. A qemu-nbd process talks to the storage, so storage that hangs never blocks the agent. */
+/**
+ * Opens a disk by its URI. A qemu-nbd process talks to the storage, so storage that hangs never blocks the
+ * agent.
+ */
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * Shows disks that have only a URI as regular files, for programs that need a path. QEMU serves the files through FUSE, in a
- * mount namespace of its own, so no mount is left if the agent dies.
+ * Shows disks that have only a URI as regular files, for programs that need a path. QEMU serves the files
+ * through FUSE, in a mount namespace of its own, so no mount is left if the agent dies.
  */
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -26,8 +26,8 @@ export interface DiskFiles {
 const poll_ms = 20;
 
 /**
- * QEMU 7 turns a punched hole into a discard, which need not zero anything, and reports success. So discards fail, and
- * programs write zeros instead. QEMU would hide the more fitting error `ENOTSUP`.
+ * QEMU 7 turns a punched hole into a discard, which need not zero anything, and reports success. So discards
+ * fail, and programs write zeros instead. QEMU would hide the more fitting error `ENOTSUP`.
  */
 function withoutDiscards(image: object): object {
   const rule = { event: 'none', iotype: 'discard', errno: constants.errno.EINVAL };

@@ -10,7 +10,9 @@ import { type OpenUri, openUri } from './open-uri.ts';
 type UriOf = (disk: DiskSpec) => string | Promise<string>;
 
 export interface UriIo extends VolumeIo {
-  /** A volume stays open for a moment after each call. Call this before it is deactivated, grown or removed. */
+  /**
+   * A volume stays open for a moment after each call. Call this before it is deactivated, grown or removed.
+   */
   close(disk: DiskSpec): Promise<void>;
 }
 

@@ -1,4 +1,7 @@
-/** The constants and data types that the agent shares with the clients of its local API. The CLI loads this file. */
+/**
+ * The constants and data types that the agent shares with the clients of its local API. The CLI loads this
+ * file.
+ */
 
 import { cluster_parameters } from '../../../config/cluster/cluster-parameters.ts';
 import type { Job } from '../../../config/model.ts';
@@ -45,7 +48,10 @@ export interface RecoverLook {
   /** Where this host's log ends; `time` in Unix seconds, null: of a command that is in the log no more. */
   readonly last: { readonly index: number; readonly term: number; readonly time: number | null };
   readonly commit: number;
-  /** This one first. `silent_since` in Unix seconds, null: it answers, or was not heard since this agent started. */
+  /**
+   * This one first. `silent_since` in Unix seconds, null: it answers, or was not heard since this agent
+   * started.
+   */
   readonly nodes: readonly {
     readonly name: string;
     readonly voter: boolean;
@@ -68,9 +74,14 @@ export interface HaStatus {
   readonly disarmed: { readonly left_s: number } | null;
   /** Names of nodes that were disarmed and have not said yet that they guard their guests again. */
   readonly unconfirmed: readonly string[];
-  /** Names of the nodes that are shutting down or were shut down. Agents of earlier releases leave this out. */
+  /**
+   * Names of the nodes that are shutting down or were shut down. Agents of earlier releases leave this out.
+   */
   readonly shut_down?: readonly string[];
-  /** The instances whose repair is under way or would wait for a job. Agents of earlier releases leave this out. */
+  /**
+   * The instances whose repair is under way or would wait for a job. Agents of earlier releases leave this
+   * out.
+   */
   readonly jobs?: readonly { readonly instance: string; readonly reason: string }[];
   /** Nodes without a watchdog that is proven, and why. */
   readonly time_only: readonly { readonly node: string; readonly reason: string }[];
@@ -117,7 +128,10 @@ export interface AgentStatus {
   readonly lease_valid: boolean;
   readonly master_ip_held: boolean;
   readonly keeper: boolean;
-  /** `up`: a connection is open. For a node that this host connects to only on demand, the leader's view counts too. */
+  /**
+   * `up`: a connection is open. For a node that this host connects to only on demand, the leader's view
+   * counts too.
+   */
   readonly peers: readonly {
     name: string;
     member: number;

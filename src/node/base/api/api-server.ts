@@ -1,6 +1,6 @@
 /**
- * The local API: JSON lines over a unix socket of mode 0600. It parses, bounds and answers; what methods mean is in
- * api-methods.ts. A client that sends garbage loses its connection and nothing else.
+ * The local API: JSON lines over a unix socket of mode 0600. It parses, bounds and answers; what methods mean
+ * is in api-methods.ts. A client that sends garbage loses its connection and nothing else.
  */
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -264,7 +264,10 @@ function serveConnection(
   socket.on('error', (error) => env.log('debug', 'API connection error', { error: error.message }));
 }
 
-/** Listens at `path`, replacing a socket that a former agent left. Refuses a path that is too long for a socket. */
+/**
+ * Listens at `path`, replacing a socket that a former agent left. Refuses a path that is too long for a
+ * socket.
+ */
 export async function startApiServer(
   path: string,
   methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
@@ -286,7 +289,8 @@ export async function startApiServer(
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket));
     connections += 1;
-    // Only root can connect. Each connection is a caller, so that a busy script does not delay a typed command.
+    // Only root can connect. Each connection is a caller, so that a busy script does not delay a typed
+    // command.
     const caller: RequestCaller = { key: `socket ${connections}`, is_admin: true };
     serveConnection(socket, methods, env, notice, (signal) => requests.open(caller, signal));
   });

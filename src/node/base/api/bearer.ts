@@ -27,7 +27,9 @@ export interface Bearer {
   readonly state: StateView;
 }
 
-/** Whether it has at least this role in the project. Nobody has a role for an object that is in no project. */
+/**
+ * Whether it has at least this role in the project. Nobody has a role for an object that is in no project.
+ */
 export function hasRole({ roles }: Bearer, project: string | undefined, needed: Role): boolean {
   return project !== undefined && includesRole(roles?.get(project), needed);
 }
@@ -56,8 +58,8 @@ const find = ({ state }: Bearer, kind: NamedKind, word: string) =>
     : findNamed<{ name: string; uuid: string }>(state.list(`${kind}s`), word);
 
 /**
- * Answers the UUID of the object that was judged: a word may mean another one by the time the job runs. One that is not
- * there is refused as another's is. Roles count only for instances.
+ * Answers the UUID of the object that was judged: a word may mean another one by the time the job runs. One
+ * that is not there is refused as another's is. Roles count only for instances.
  */
 export function pinned<W>(who: Bearer, kind: NamedKind, verb: RightVerb, word: W): W | string {
   if (mayAll(who, kind, verb)) return word;
@@ -86,7 +88,9 @@ export function mayRead({ token }: Bearer, kind: NamedKind): (name: string) => b
 /** Passes a call on to the method, and resolves with its result. */
 export type Pass<P> = (params: P) => Promise<unknown>;
 
-/** Refuses a call, or passes it on. It may change the parameters and the result. It runs before validation. */
+/**
+ * Refuses a call, or passes it on. It may change the parameters and the result. It runs before validation.
+ */
 export type AccessRule<P> = (who: Bearer, params: P, pass: Pass<P>) => Promise<unknown>;
 
 /** The rule that needs a right for all objects of these kinds. `what` completes the refusal. */

@@ -2,7 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FairQueue } from './fair-queue.ts';
 
-/** Submits a task for each word, whose first letter is its caller. Returns the words in the order of their ends. */
+/**
+ * Submits a task for each word, whose first letter is its caller. Returns the words in the order of their
+ * ends.
+ */
 async function endsOf(words: string, total: number, of_caller: number): Promise<string> {
   const queue = new FairQueue({ total, of_caller, refusal: () => new Error('full') });
   const ends: string[] = [];

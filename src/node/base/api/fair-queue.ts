@@ -1,4 +1,7 @@
-/** Runs costly tasks one at a time. The callers take turns, so one caller can neither delay the others for long nor lock them out. */
+/**
+ * Runs costly tasks one at a time. The callers take turns, so one caller can neither delay the others for
+ * long nor lock them out.
+ */
 
 export interface FairQueueLimits {
   /** The tasks that may wait, of all callers together. */
@@ -15,7 +18,9 @@ interface Waiting {
 
 export class FairQueue {
   readonly #limits: FairQueueLimits;
-  /** The caller whose turn is next comes first. Only the caller whose task is running may have an empty list. */
+  /**
+   * The caller whose turn is next comes first. Only the caller whose task is running may have an empty list.
+   */
   readonly #callers = new Map<string, Waiting[]>();
   #is_running = false;
 

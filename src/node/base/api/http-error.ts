@@ -45,8 +45,8 @@ const entities: Readonly<Record<string, string>> = {
 };
 
 /**
- * Clients make their exception of exactly these keys; the text is escaped as for HTML. Some tell that an object does not
- * exist by the whole body of a 404, so that never says more than Ganeti's does.
+ * Clients make their exception of exactly these keys; the text is escaped as for HTML. Some tell that an
+ * object does not exist by the whole body of a 404, so that never says more than Ganeti's does.
  */
 export function errorBody({ status, message, extras }: HttpError) {
   return {

@@ -33,7 +33,10 @@ export function subjectOf(input: OpInput): string | null {
   );
 }
 
-/** The check of rights replaces names with UUIDs. This entry of the reason trail keeps the name for when the object is gone. */
+/**
+ * The check of rights replaces names with UUIDs. This entry of the reason trail keeps the name for when the
+ * object is gone.
+ */
 export function nameEntry(state: StateView, input: OpInput | undefined, time_ns: number): Job['reason'] {
   const uuid = (input && subjectOf(input)) ?? '';
   const found = named_tables.map((table) => state.get(table, uuid)).find(Boolean);

@@ -22,7 +22,9 @@ export function jobOf(member: Member, id: number): Job {
 const clusterGone = (member: Member): ApiFailure =>
   new ApiFailure('no-cluster', `cluster ${member.file.cluster_name} was destroyed`, 'skein status');
 
-/** Resolves with the job when it has ended; shows each change, and the leader's notes of progress, meanwhile. */
+/**
+ * Resolves with the job when it has ended; shows each change, and the leader's notes of progress, meanwhile.
+ */
 export async function watchJob(
   member: Member,
   id: number,

@@ -1,11 +1,17 @@
-/** Writes lines of JSON to a client, so that neither a large value nor a slow reader costs much time or memory. */
+/**
+ * Writes lines of JSON to a client, so that neither a large value nor a slow reader costs much time or
+ * memory.
+ */
 import type { Writable } from 'node:stream';
 import type { Env } from '../../../runtime/env.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { isSmall, piece_bytes } from './paced.ts';
 import type { Pace } from './request-scheduler.ts';
 
-/** A client loses its connection when this much waits for it, or when it reads nothing of a large answer for so long. */
+/**
+ * A client loses its connection when this much waits for it, or when it reads nothing of a large answer for
+ * so long.
+ */
 export const max_unread_bytes = 16 * bytes_per_mib;
 const read_timeout_ms = 60_000;
 
@@ -58,7 +64,9 @@ export class JsonWriter {
     if (out.writableLength + this.#backlog.length > max_unread_bytes) out.destroy();
   }
 
-  /** Writes a value of any size, as fast as the client reads. If it rejects, the connection has been ended. */
+  /**
+   * Writes a value of any size, as fast as the client reads. If it rejects, the connection has been ended.
+   */
   async sendPaced(value: unknown, pace: Pace): Promise<void> {
     if (isSmall(value)) return this.send(value);
     const written = this.#queue.then(() => this.#writeLine(value, pace));

@@ -3,7 +3,10 @@ import { formatHostPort } from '../../../text/host-port.ts';
 import { manual_path } from '../../../text/runbooks.ts';
 import type { RapiOptions } from '../agent-options.ts';
 
-/** Returns null if the node has no web interface. The URL has an IP address, because a node's name need not be in the DNS. */
+/**
+ * Returns null if the node has no web interface. The URL has an IP address, because a node's name need not be
+ * in the DNS.
+ */
 export function manualUrl(
   rapi: Pick<RapiOptions, 'host' | 'port' | 'ssl'> | null | undefined,
   primary_ip: string | undefined,

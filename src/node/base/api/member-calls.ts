@@ -13,7 +13,10 @@ export const submit_timeout_ms = 30_000;
 export const knownLeader = ({ replica, leader }: Pick<Member, 'replica' | 'leader'>): number =>
   replica.status().leader || leader.relayed();
 
-/** Proposes a command once. If the leader changes before it answers, the outcome is unknown and the caller is told so. */
+/**
+ * Proposes a command once. If the leader changes before it answers, the outcome is unknown and the caller is
+ * told so.
+ */
 export const propose = (
   { leader }: Pick<Member, 'leader'>,
   command: Command,

@@ -22,7 +22,10 @@ interface Implementation<Deps, S extends z.ZodType, Result> {
 }
 
 interface Method<Deps, S extends z.ZodType, Result> extends Implementation<Deps, S, Result> {
-  /** What tokens and users need; `root` refuses them all. The socket is not checked, because only root can open it. */
+  /**
+   * What tokens and users need; `root` refuses them all. The socket is not checked, because only root can
+   * open it.
+   */
   readonly access: 'root' | NoInfer<AccessRule<Input<S>>>;
 }
 

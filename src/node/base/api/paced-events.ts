@@ -1,6 +1,6 @@
 /**
- * Hands events to a client in the slices of its request. They arise while entries are applied, where the work for
- * hundreds of clients would add up to one long turn of the event loop.
+ * Hands events to a client in the slices of its request. They arise while entries are applied, where the work
+ * for hundreds of clients would add up to one long turn of the event loop.
  */
 import { ApiFailure } from './api-server.ts';
 import type { Pace } from './request-scheduler.ts';
@@ -31,7 +31,9 @@ export class PacedEvents<Event> {
     this.#sending ??= this.#sendAll();
   }
 
-  /** Resolves with the result of `source` when all events have been sent. Rejects as soon as they cannot be. */
+  /**
+   * Resolves with the result of `source` when all events have been sent. Rejects as soon as they cannot be.
+   */
   async until<T>(source: Promise<T>): Promise<T> {
     const result = await Promise.race([source, this.#failure.promise]);
     await this.#sending;

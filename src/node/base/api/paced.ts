@@ -44,7 +44,9 @@ export async function mapPaced<T, R>(
   return results;
 }
 
-/** Work that can be done with or without pauses. It yields the memory that it has taken since it last yielded. */
+/**
+ * Work that can be done with or without pauses. It yields the memory that it has taken since it last yielded.
+ */
 export type Steps<T> = Generator<number, T, void>;
 
 export async function runPaced<T>(steps: Steps<T>, pace: Pace): Promise<T> {

@@ -1,4 +1,7 @@
-/** Checks what a client has sent against a schema. A large request may have a mistake in each of its many values. */
+/**
+ * Checks what a client has sent against a schema. A large request may have a mistake in each of its many
+ * values.
+ */
 import * as z from 'zod';
 import { isSmall } from './paced.ts';
 

@@ -1,10 +1,11 @@
 /**
- * Shares the agent's thread and memory between the requests of users (docs/internals/requests.md). Requests work in
- * slices of a few milliseconds, one at a time, and the event loop runs between any two. Raft, leases, steps and repair
- * do not use the scheduler, so they wait for one slice at most.
+ * Shares the agent's thread and memory between the requests of users (docs/internals/requests.md). Requests
+ * work in slices of a few milliseconds, one at a time, and the event loop runs between any two. Raft, leases,
+ * steps and repair do not use the scheduler, so they wait for one slice at most.
  *
- * Both API servers open a request here, pace before its method runs, and send its answer in slices. A method gets
- * `ctx.pace`, and a route gets `request.pace`. Call it before costly work that follows any other `await`, and in loops:
+ * Both API servers open a request here, pace before its method runs, and send its answer in slices. A method
+ * gets `ctx.pace`, and a route gets `request.pace`. Call it before costly work that follows any other
+ * `await`, and in loops:
  *
  *     await readState(member, false);
  *     for (const instance of member.state.list('instances')) {
@@ -14,8 +15,9 @@
  *       await ctx.pace(sizeOf(row)); // Only for what grows with the cluster and is kept until the answer is sent.
  *     }
  *
- * `mapPaced` in paced.ts is that loop. Entries are applied between slices, but an array from `state.list` and the
- * objects in it never change. Work that a user causes in another way, such as a call from a peer, opens its own request:
+ * `mapPaced` in paced.ts is that loop. Entries are applied between slices, but an array from `state.list` and
+ * the objects in it never change. Work that a user causes in another way, such as a call from a peer, opens
+ * its own request:
  *
  *     member.requests.run(peerCaller(from), signal, (pace) => ...)
  */
@@ -24,7 +26,8 @@ import { bytes_per_mib } from '../../../text/quantities.ts';
 
 /**
  * Resolves at once while the request's slice lasts, and otherwise when it is given the next one.
- * @param bytes memory that the request has taken since the last call, and keeps until it ends; negative if it has freed some
+ * @param bytes memory that the request has taken since the last call, and keeps until it ends; negative if it
+ * has freed some
  * @throws Overloaded, AnswerTooLarge, or an Error if the client has gone
  */
 export type Pace = (bytes?: number) => Promise<void>;
@@ -45,13 +48,19 @@ export interface ScheduledRequest {
   /** The key of its caller. */
   readonly caller: string;
   readonly pace: Pace;
-  /** Says that the request may wait for long. From now on it counts only while it waits for a slice or holds much memory. */
+  /**
+   * Says that the request may wait for long. From now on it counts only while it waits for a slice or holds
+   * much memory.
+   */
   mayIdle(): void;
   /** Frees its place and its memory. */
   close(): void;
 }
 
-/** docs/reference/limits.md lists these for users. The totals apply to administrators and to all others separately. */
+/**
+ * docs/reference/limits.md lists these for users. The totals apply to administrators and to all others
+ * separately.
+ */
 export const request_limits = {
   slice_ms: 4,
   /** For one slice, or for memory. */
@@ -70,7 +79,10 @@ export const request_limits = {
 };
 type Limits = typeof request_limits;
 
-/** After a full slice, requests pause for this share of its length, because a renewal needs many turns of the loop. */
+/**
+ * After a full slice, requests pause for this share of its length, because a renewal needs many turns of the
+ * loop.
+ */
 const pause_share = 0.25;
 const max_pause_ms = 50;
 const memory_poll_ms = 20;
@@ -132,7 +144,9 @@ interface Waiter {
 const gone = (): Error => new Error('the client disconnected');
 const isFirst = (request: Request, { large }: Share): boolean => large.values().next().value === request;
 
-/** Negative if `a` is served first: the class, then the caller, then the request that has had the least time. */
+/**
+ * Negative if `a` is served first: the class, then the caller, then the request that has had the least time.
+ */
 function order({ request: a }: Waiter, { request: b }: Waiter): number {
   return a.group.used_ms - b.group.used_ms || a.caller.used_ms - b.caller.used_ms || a.used_ms - b.used_ms;
 }

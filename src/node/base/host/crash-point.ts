@@ -1,13 +1,14 @@
 /**
- * A place to die, for tests: ends the agent's process by SIGKILL at the n-th log entry of a job, so that a test can
- * kill a leader in every step of a job without racing it. Exists only in agents started with SKEIN_TEST=1, and does
- * nothing until it is armed through the API (`test.crash`); once per process. It must never change what is proposed.
+ * A place to die, for tests: ends the agent's process by SIGKILL at the n-th log entry of a job, so that a
+ * test can kill a leader in every step of a job without racing it. Exists only in agents started with
+ * SKEIN_TEST=1, and does nothing until it is armed through the API (`test.crash`); once per process. It must
+ * never change what is proposed.
  */
 import type { Command } from '../../../config/commands.ts';
 
 /**
- * `before`: what the entry would record has happened, the entry has not. `during`: the entry is on its way, its fate
- * is up to the race. `after`: it is committed and applied, and nobody was told.
+ * `before`: what the entry would record has happened, the entry has not. `during`: the entry is on its way,
+ * its fate is up to the race. `after`: it is committed and applied, and nobody was told.
  */
 export type CrashMoment = 'before' | 'during' | 'after';
 

@@ -1,7 +1,7 @@
 /**
- * Notices an event loop that cannot keep up (docs/internals/fencing.md, "Rules for the leader"): a timer that comes more than a second late three
- * times running. One long pause (a frozen process, a suspended host) is no such thing: the lease and the election
- * timeout deal with that.
+ * Notices an event loop that cannot keep up (docs/internals/fencing.md, "Rules for the leader"): a timer that
+ * comes more than a second late three times running. One long pause (a frozen process, a suspended host) is
+ * no such thing: the lease and the election timeout deal with that.
  */
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -36,7 +36,9 @@ export function watchEventLoop(deps: EventLoopWatchDeps): () => void {
   return () => cancel();
 }
 
-/** Watches the event loop while this node leads, and gives up the lead when it lags. Returns what ends that. */
+/**
+ * Watches the event loop while this node leads, and gives up the lead when it lags. Returns what ends that.
+ */
 export function stepDownWhenOverloaded(
   env: Pick<Env, 'now_ms' | 'after' | 'log'>,
   replica: Pick<ReplicaApi, 'status' | 'on' | 'stepDown'>,

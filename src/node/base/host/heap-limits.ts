@@ -1,9 +1,10 @@
 /**
- * Keeps the agent's heap close to what it uses. By default V8 lets the young generation grow to more than 100 MiB and the
- * old one to four times its live data, which suits a program that has its host to itself.
+ * Keeps the agent's heap close to what it uses. By default V8 lets the young generation grow to more than 100
+ * MiB and the old one to four times its live data, which suits a program that has its host to itself.
  *
- * The flags are set here and not on the command line, because a keeper that has outlived an upgrade starts the agent with
- * the old command line. Import this file first, so that they apply while the other modules load.
+ * The flags are set here and not on the command line, because a keeper that has outlived an upgrade starts
+ * the agent with the old command line. Import this file first, so that they apply while the other modules
+ * load.
  */
 import { setFlagsFromString } from 'node:v8';
 

@@ -1,6 +1,6 @@
 /**
- * What an agent has of its host besides drivers and keeper: where it keeps things, its network, and what the machine
- * measures of itself. The real one is in real-host.ts; a simulation brings its own.
+ * What an agent has of its host besides drivers and keeper: where it keeps things, its network, and what the
+ * machine measures of itself. The real one is in real-host.ts; a simulation brings its own.
  */
 import type { LogDisk } from '../../../consensus/types.ts';
 import type { StorageProbe } from '../../../drivers/health/types.ts';
@@ -39,7 +39,9 @@ export interface Space {
 export interface Measures {
   /** Absent: storage always works, as in simulations. */
   readonly storage?: StorageProbe;
-  /** How long the facts of a lease renewal wait for storage. Absent: storage never hangs, as in simulations. */
+  /**
+   * How long the facts of a lease renewal wait for storage. Absent: storage never hangs, as in simulations.
+   */
   readonly storage_patience_ms?: number;
   /** Absent in simulations. */
   readonly facts?: HostFacts;

@@ -3,8 +3,8 @@ import type { Env } from '../../../runtime/env.ts';
 import { within } from '../../../runtime/within.ts';
 
 /**
- * Wraps `read` so that it never rejects: the last value stands until there is a new one. One reading runs at a time, and
- * only the caller that starts it waits for it.
+ * Wraps `read` so that it never rejects: the last value stands until there is a new one. One reading runs at
+ * a time, and only the caller that starts it waits for it.
  * @param patience_ms undefined: `read` cannot hang, and is returned as it is
  */
 export function lastKnown<A extends readonly unknown[], T>(

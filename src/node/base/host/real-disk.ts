@@ -1,6 +1,6 @@
 /**
- * The log store's directory on the real file system. A write to a full disk is repeated with space from the reserve.
- * Any other failure, and every failed sync, is passed on to the replica.
+ * The log store's directory on the real file system. A write to a full disk is repeated with space from the
+ * reserve. Any other failure, and every failed sync, is passed on to the replica.
  */
 import { constants, write } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';

@@ -1,4 +1,6 @@
-/** Set by the build, which adds the commit's time to a version between releases (scripts/build-version.mjs). */
+/**
+ * Set by the build, which adds the commit's time to a version between releases (scripts/build-version.mjs).
+ */
 declare const SKEIN_BUILD_VERSION: string | undefined;
 
 /** Skein's own version, as in package.json. */

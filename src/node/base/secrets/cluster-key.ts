@@ -1,11 +1,12 @@
 /**
- * What only the cluster's nodes are to read (private and secret OS parameters) is sealed by the leader before it is
- * proposed: neither the log nor the state ever has it in the clear. It is sealed to the cluster's key. The log has that
- * key's public half, and its private half once for each node, sealed to the node's own identity; so it is where the log
- * is, and no host has a file of it.
+ * What only the cluster's nodes are to read (private and secret OS parameters) is sealed by the leader before
+ * it is proposed: neither the log nor the state ever has it in the clear. It is sealed to the cluster's key.
+ * The log has that key's public half, and its private half once for each node, sealed to the node's own
+ * identity; so it is where the log is, and no host has a file of it.
  *
- * The key is made with the first secret, or when a domain secret is first needed, in one entry with all that may read it, and never replaced: what was sealed to
- * it would be lost. A node that joins later is given it by the first that has it.
+ * The key is made with the first secret, or when a domain secret is first needed, in one entry with all that
+ * may read it, and never replaced: what was sealed to it would be lost. A node that joins later is given it
+ * by the first that has it.
  */
 import { createHash } from 'node:crypto';
 import type { StateView } from '../../../config/api.ts';

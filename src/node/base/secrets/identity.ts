@@ -1,7 +1,8 @@
 /**
- * Who this host is: an Ed25519 key in one file, made once and never replaced by itself. The file is created whole and
- * synced before anyone is told the peer id, and refused, never repaired, when anyone but its owner could read it or
- * its content is not such a key: a host that silently becomes another one would lose its place in the cluster.
+ * Who this host is: an Ed25519 key in one file, made once and never replaced by itself. The file is created
+ * whole and synced before anyone is told the peer id, and refused, never repaired, when anyone but its owner
+ * could read it or its content is not such a key: a host that silently becomes another one would lose its
+ * place in the cluster.
  */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';

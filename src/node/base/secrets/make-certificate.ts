@@ -1,4 +1,7 @@
-/** Certificates for the remote API, made by openssl: the cluster's authority, and what each node shows, signed by it. */
+/**
+ * Certificates for the remote API, made by openssl: the cluster's authority, and what each node shows, signed
+ * by it.
+ */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
@@ -25,7 +28,10 @@ export function startOf(cert: string): number {
   return Date.parse(new X509Certificate(cert).validFrom) / 1000;
 }
 
-/** Why a server cannot show an operator's certificate, chain and key, in words that tell nothing of the key; '': it can. */
+/**
+ * Why a server cannot show an operator's certificate, chain and key, in words that tell nothing of the key;
+ * '': it can.
+ */
 export function pemProblem(pem: string, wall_s: number): string {
   if (!pem.includes('CERTIFICATE-----')) return 'the file contains no certificate';
   if (!pem.includes('PRIVATE KEY-----')) return 'the file contains no private key';
@@ -90,7 +96,9 @@ export function makeAuthority(dir: string, cluster_name: string): Promise<PemPai
   return authorityCalled(dir, `Remote API of ${cluster_name}`);
 }
 
-/** Ten years from now, with the same key and name: what it signs is good for who trusts either certificate. */
+/**
+ * Ten years from now, with the same key and name: what it signs is good for who trusts either certificate.
+ */
 export function renewAuthority(dir: string, { cert, key }: PemPair): Promise<PemPair> {
   return authorityCalled(dir, new X509Certificate(cert).subject.replace(/^CN=/, ''), key);
 }

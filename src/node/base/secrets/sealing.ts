@@ -1,7 +1,8 @@
 /**
- * Text that only the holder of one key can read, as in ECIES: X25519 with a key made for this text alone, HKDF-SHA-256
- * (RFC 5869), AES-256-GCM. Every host has such a key already: its identity, an Ed25519 key, stands for one of X25519
- * (the same curve; RFC 7748, section 4.1), and its public half is in its PeerId, which the configuration has.
+ * Text that only the holder of one key can read, as in ECIES: X25519 with a key made for this text alone,
+ * HKDF-SHA-256 (RFC 5869), AES-256-GCM. Every host has such a key already: its identity, an Ed25519 key,
+ * stands for one of X25519 (the same curve; RFC 7748, section 4.1), and its public half is in its PeerId,
+ * which the configuration has.
  */
 import {
   createCipheriv,

@@ -1,7 +1,8 @@
 /**
- * The node's memory of the steps it was asked to do: a key is on disk before the node acts, its outcome when it has
- * acted. A second call with the same key joins the first or gets its outcome; after a crash in between the act is done
- * again, which is safe because every verb is idempotent. Keys go when their job has ended in the applied state.
+ * The node's memory of the steps it was asked to do: a key is on disk before the node acts, its outcome when
+ * it has acted. A second call with the same key joins the first or gets its outcome; after a crash in between
+ * the act is done again, which is safe because every verb is idempotent. Keys go when their job has ended in
+ * the applied state.
  */
 import type { StepKey } from '../../../ops/types.ts';
 import type { Records } from '../host/host.ts';
@@ -26,11 +27,16 @@ interface JournalRecord {
 }
 
 export interface Journal {
-  /** Runs `act` once per key, for ever. `act` must not reject for a reason that a retry of the same key should not see. */
+  /**
+   * Runs `act` once per key, for ever. `act` must not reject for a reason that a retry of the same key should
+   * not see.
+   */
   once(key: StepKey, verb: string, act: () => Promise<Outcome>, undo?: Undo): Promise<Outcome>;
   /** What steps of a job began here, whatever became of it, that can be taken back. */
   undos(job: number): readonly Undo[];
-  /** Forgets the steps of a job that has ended. False, with nothing done, while one of them runs: ask again. */
+  /**
+   * Forgets the steps of a job that has ended. False, with nothing done, while one of them runs: ask again.
+   */
   forget(job: number): Promise<boolean>;
   /** Jobs with keys here. */
   jobs(): readonly number[];

@@ -1,7 +1,10 @@
 import type { StateView } from '../../../config/api.ts';
 import type { NodeVerbs, VerbName } from '../../../ops/verbs/node-verbs.ts';
 
-/** Returns the arguments of a matching step that is open on a member. Such a step entitles the member to another node's data. */
+/**
+ * Returns the arguments of a matching step that is open on a member. Such a step entitles the member to
+ * another node's data.
+ */
 export function findOpenStep<V extends VerbName>(
   state: StateView,
   member: number,

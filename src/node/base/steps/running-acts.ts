@@ -1,6 +1,6 @@
 /**
- * The acts that run on this node now, by step key: several callers may wait for one, each sees its progress, and an
- * act can be told to end. It never ends an act because a caller went away.
+ * The acts that run on this node now, by step key: several callers may wait for one, each sees its progress,
+ * and an act can be told to end. It never ends an act because a caller went away.
  */
 
 import type { Progress, StepKey } from '../../../ops/types.ts';

@@ -35,7 +35,10 @@ export interface ActionWorld {
   readonly boot: number;
   readonly log_dir: string;
   readonly version: string;
-  /** null: this host may start guests now. Otherwise why not (no live lease, or its replica is behind the grant). */
+  /**
+   * null: this host may start guests now. Otherwise why not (no live lease, or its replica is behind the
+   * grant).
+   */
   mayStart(): string | null;
   /** Has the watchdog reset this host; rejects when it does not. */
   fenceTest(): Promise<void>;
@@ -45,9 +48,15 @@ export interface ActionWorld {
   adopt(pid: number): Promise<void>;
   /** A guest is about to be ended from here: it does not shut itself down. */
   stopping(uuid: string): void;
-  /** Runs a step that starts or stops a guest. If the guest powers off meanwhile, its process is left to that step. */
+  /**
+   * Runs a step that starts or stops a guest. If the guest powers off meanwhile, its process is left to that
+   * step.
+   */
   controlGuest<T>(uuid: string, step: () => Promise<T>): Promise<T>;
-  /** Tells when its guest has ended, and whether by powering off, until the answer is called. That is not its user's wish. */
+  /**
+   * Tells when its guest has ended, and whether by powering off, until the answer is called. That is not its
+   * user's wish.
+   */
   watchEnd(uuid: string, onEnd: (powered_off: boolean) => void): () => void;
   /** Runs the start of a guest, so that a process which fails to start is not reported as a crash. */
   starting?<T>(uuid: string, start: () => Promise<T>): Promise<T>;

@@ -1,4 +1,7 @@
-/** Between the state and this host's archive of jobs: what leaves the one goes to the other, and queries see both. */
+/**
+ * Between the state and this host's archive of jobs: what leaves the one goes to the other, and queries see
+ * both.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { SharedArchive } from '../../services/api/shared-archive.ts';
@@ -33,8 +36,8 @@ const asksForArchived = (part: unknown): boolean =>
   Array.isArray(part) && (part[1] === 'archived' || part.some(asksForArchived));
 
 /**
- * The jobs that a query is about, by number; null: those of the state. As in Ganeti archived ones are among them where they are
- * named, or the filter has the field `archived`; and with `all`.
+ * The jobs that a query is about, by number; null: those of the state. As in Ganeti archived ones are among
+ * them where they are named, or the filter has the field `archived`; and with `all`.
  * @param search what the archive is searched with
  */
 export async function withArchived(

@@ -1,6 +1,7 @@
 /**
- * A cluster that was destroyed, as its last member sees it: the configuration is empty, but its counters are not. It is
- * told from the state alone, so that a host that dies on the way out finds it again when it has replayed its log.
+ * A cluster that was destroyed, as its last member sees it: the configuration is empty, but its counters are
+ * not. It is told from the state alone, so that a host that dies on the way out finds it again when it has
+ * replayed its log.
  */
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key, meta_key } from '../../../config/keys.ts';
@@ -13,8 +14,8 @@ export function isDestroyed(state: StateView): boolean {
 }
 
 /**
- * How a job ended that went with its cluster; null: it was not the one that destroyed it, and nothing says how far it
- * came. The job has no entry of its end: the entry that would hold it is in no cluster.
+ * How a job ended that went with its cluster; null: it was not the one that destroyed it, and nothing says
+ * how far it came. The job has no entry of its end: the entry that would hold it is in no cluster.
  *
  * @param time in seconds
  */

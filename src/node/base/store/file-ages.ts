@@ -1,6 +1,7 @@
 /**
- * How long each file of a directory has been unchanged, counted on the boot-time clock and saved across restarts. Time
- * in which no agent ran does not count, so an age is never too high, whatever the wall clock shows.
+ * How long each file of a directory has been unchanged, counted on the boot-time clock and saved across
+ * restarts. Time in which no agent ran does not count, so an age is never too high, whatever the wall clock
+ * shows.
  */
 import { readJson, writeDurableJson } from '../../../drivers/process/durable-file.ts';
 

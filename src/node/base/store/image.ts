@@ -1,10 +1,11 @@
 /**
- * The durable image of the state: one record an object in `level`, and one meta record that says what index they stand
- * for and what they hash to.
+ * The durable image of the state: one record an object in `level`, and one meta record that says what index
+ * they stand for and what they hash to.
  *
- * Guarantees: objects and meta change together, in one synced batch; what is read at open hashes to what was written,
- * or opening fails, because the store below was seen to open without an error after one flipped bit and to leave out
- * records from the middle. Must never be used by two processes at once (the store's own lock sees to it).
+ * Guarantees: objects and meta change together, in one synced batch; what is read at open hashes to what was
+ * written, or opening fails, because the store below was seen to open without an error after one flipped bit
+ * and to leave out records from the middle. Must never be used by two processes at once (the store's own lock
+ * sees to it).
  */
 import { createHash } from 'node:crypto';
 import { access, mkdir, open } from 'node:fs/promises';
@@ -31,7 +32,9 @@ export interface ImageMeta {
   readonly hash: string;
 }
 
-/** Why an image cannot be used. The member must not go on with it: its objects are not what was acknowledged. */
+/**
+ * Why an image cannot be used. The member must not go on with it: its objects are not what was acknowledged.
+ */
 export class ImageError extends Error {
   constructor(message: string, cause?: unknown) {
     super(message, { cause });
@@ -118,7 +121,8 @@ class LevelImage implements Image {
   async #commit(meta: ImageMeta, changes: readonly Change[], removed: readonly string[]): Promise<void> {
     let is_repeated = false;
     await withReserve(this.#dir, async () => {
-      // After a failed write, LevelDB's own log may end in a torn record. Opening it again recovers as after a crash.
+      // After a failed write, LevelDB's own log may end in a torn record. Opening it again recovers as after
+      // a crash.
       if (is_repeated) {
         await this.#db.close();
         await this.#db.open();

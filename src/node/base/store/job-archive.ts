@@ -1,7 +1,8 @@
 /**
- * Jobs that have left the state, on this host's disk: a line of JSON each, in files of a hundred numbers. It is history for
- * people, and nothing rests on it: so nothing is synced, nobody waits for a write, and what cannot be written is a warning.
- * One write and one read at a time: a disk that hangs keeps no more than two threads.
+ * Jobs that have left the state, on this host's disk: a line of JSON each, in files of a hundred numbers. It
+ * is history for people, and nothing rests on it: so nothing is synced, nobody waits for a write, and what
+ * cannot be written is a warning. One write and one read at a time: a disk that hangs keeps no more than two
+ * threads.
  */
 
 import { appendFile, mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises';
@@ -22,7 +23,11 @@ type InTurn = <T>(act: () => Promise<T>) => Promise<T>;
 export interface JobArchive {
   /** Returns at once, and never throws. */
   add(job: Job): void;
-  /** Those that are `wanted`, of all that was added before. @param ids null: any. @throws when they are too many, or it takes too long */
+  /**
+   * Those that are `wanted`, of all that was added before.
+   * @param ids null: any.
+   * @throws when they are too many, or it takes too long
+   */
   read(ids: readonly number[] | null, wanted: Wanted, pace?: Pace): Promise<readonly Job[]>;
   /** Writes what is left, if that is soon done. Never rejects. */
   close(): Promise<void>;

@@ -1,9 +1,9 @@
 /**
- * The replicated state machine as the replica runs it: applies entries to a `State`, tells who wants to know what
- * changed, and keeps the durable image up with it.
+ * The replicated state machine as the replica runs it: applies entries to a `State`, tells who wants to know
+ * what changed, and keeps the durable image up with it.
  *
- * Guarantees: entries are applied in index order, each once; a flush makes everything applied at its call durable in
- * one batch; a snapshot that does not hash to what it says replaces nothing.
+ * Guarantees: entries are applied in index order, each once; a flush makes everything applied at its call
+ * durable in one batch; a snapshot that does not hash to what it says replaces nothing.
  */
 import type { Change, State } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
@@ -27,7 +27,10 @@ export type MachineEnv = Pick<ReplicaEnv, 'log' | 'fatal'> & {
   readonly after?: ReplicaEnv['after'];
   /** Feature levels that this agent can be part of. Absent: those of this version. */
   readonly levels?: KnownLevels | undefined;
-  /** Instead of {@link tryDecodeCommand}, with the same answers: for a process of many replicas, which all read the same. */
+  /**
+   * Instead of {@link tryDecodeCommand}, with the same answers: for a process of many replicas, which all
+   * read the same.
+   */
   readonly decode?: typeof tryDecodeCommand;
   /** The same for snapshots. */
   readonly readSnapshot?: typeof readSnapshot;
@@ -37,7 +40,10 @@ export type ChangesHandler = (index: number, changes: readonly Change[], is_snap
 
 export interface Machine extends StateMachine {
   readonly state: State;
-  /** Called after each entry that changed something, and after a snapshot with all that it changed. Returns what ends it. */
+  /**
+   * Called after each entry that changed something, and after a snapshot with all that it changed. Returns
+   * what ends it.
+   */
   onChanges(handler: ChangesHandler): () => void;
   /** Does the work of the next `state.hash()` in short turns of the event loop. */
   prepareHash(): Promise<void>;
@@ -67,7 +73,10 @@ export async function openMachine(image: Image, env: MachineEnv): Promise<Machin
   }
 }
 
-/** A machine over any image. Throws `ImageError` when the image's objects do not hash to what its meta record says. */
+/**
+ * A machine over any image. Throws `ImageError` when the image's objects do not hash to what its meta record
+ * says.
+ */
 export function createMachine(image: Image, env: MachineEnv): Machine {
   return new ImageMachine(image, env);
 }
@@ -142,7 +151,10 @@ class ImageMachine implements Machine {
     await this.#hashing;
   }
 
-  /** All members flush at the same index, so one long turn here would delay every lease renewal and vote of the cluster. */
+  /**
+   * All members flush at the same index, so one long turn here would delay every lease renewal and vote of
+   * the cluster.
+   */
   async #hashInTurns(): Promise<void> {
     const { after } = this.#env;
     for (let turn = 0; after !== undefined && turn < most_hash_turns; turn++) {
@@ -153,7 +165,8 @@ class ImageMachine implements Machine {
 
   snapshot(chunk_bytes: number): { readonly meta: SnapshotMeta; readonly chunks: AsyncIterable<Uint8Array> } {
     const header = { index: this.state.index, hash: this.state.hash() };
-    // Objects are never changed, only replaced: what is listed here is the state as of now, however often it is read.
+    // Objects are never changed, only replaced: what is listed here is the state as of now, however often it
+    // is read.
     const objects = [...this.state.entries()];
     const chunks = { [Symbol.asyncIterator]: () => writeSnapshot(header, objects, chunk_bytes) };
     return { meta: this.#meta(), chunks };

@@ -1,6 +1,7 @@
 /**
- * A state as a stream of bytes: a header, every object, and an end that counts them; each a msgpack record behind its
- * length, cut into chunks of any size. Reading checks everything but the hash, which the machine compares.
+ * A state as a stream of bytes: a header, every object, and an end that counts them; each a msgpack record
+ * behind its length, cut into chunks of any size. Reading checks everything but the hash, which the machine
+ * compares.
  */
 import { Packr } from 'msgpackr';
 import type { Change } from '../../../config/api.ts';

@@ -1,8 +1,8 @@
 /**
- * A member's two stores, log and state image, opened together: what one of them has lost may make the other worthless.
- * Whatever is damaged, missing or contradicts the other leaves a member that listens, marked for good before anything
- * else is touched; nothing damaged is dropped or written over. And the words for people: what is wrong, what it means,
- * what to do.
+ * A member's two stores, log and state image, opened together: what one of them has lost may make the other
+ * worthless. Whatever is damaged, missing or contradicts the other leaves a member that listens, marked for
+ * good before anything else is touched; nothing damaged is dropped or written over. And the words for people:
+ * what is wrong, what it means, what to do.
  */
 import {
   type CoreStatus,
@@ -30,7 +30,9 @@ export interface StoresDeps {
   readonly known_damage?: Pick<Damage, 'file' | 'reason'> | undefined;
 }
 
-/** @throws ImageError for an image that cannot be used and is not damaged: locked, say, or of a later version. */
+/**
+ * @throws ImageError for an image that cannot be used and is not damaged: locked, say, or of a later version.
+ */
 export async function openStores(
   deps: StoresDeps,
 ): Promise<{ readonly machine: Machine; readonly log: DiskLogStore; readonly spool: SnapshotSpool }> {
@@ -69,8 +71,8 @@ export async function openStores(
 }
 
 /**
- * Without its image a member lacks what its log no longer has. Its log may be whole: it goes all the same, so that the
- * leader sees from where on to send (docs/internals/consensus.md).
+ * Without its image a member lacks what its log no longer has. Its log may be whole: it goes all the same, so
+ * that the leader sees from where on to send (docs/internals/consensus.md).
  */
 async function openImageOrNew(deps: StoresDeps, disk: LogDisk): Promise<Machine> {
   const { host, env, setImageAside } = deps;

@@ -10,7 +10,10 @@ import type { RepairJobs } from './repair/repair-jobs.ts';
 
 export interface Actions {
   act(action: HaAction): Promise<void>;
-  /** Call it when a decision contains no `hold`, so that the next `hold` is logged even if its reason is the same. */
+  /**
+   * Call it when a decision contains no `hold`, so that the next `hold` is logged even if its reason is the
+   * same.
+   */
   holdEnded(): void;
 }
 
@@ -44,9 +47,9 @@ export function createActions(
           await ports.propose(command);
           return;
         }
-        // The node must get no lease until this proposal is applied or refused, or it could keep its guests running
-        // while it is declared lost (docs/internals/fencing.md, rule 4 for the leader). If the outcome stays unknown,
-        // leases stay barred until a later proposal is decided.
+        // The node must get no lease until this proposal is applied or refused, or it could keep its guests
+        // running while it is declared lost (docs/internals/fencing.md, rule 4 for the leader). If the
+        // outcome stays unknown, leases stay barred until a later proposal is decided.
         const release = granter.bar(action.node);
         await proposeWithBar(
           { after: env.after, propose: ports.propose, stopped: ports.stopped },

@@ -1,10 +1,11 @@
 /**
- * Waits until the outcome of a proposal that depends on a node's failure is certain. Meanwhile the caller "bars" the
- * node: it grants the node no lease (docs/internals/fencing.md, rule 4 for the leader).
+ * Waits until the outcome of a proposal that depends on a node's failure is certain. Meanwhile the caller
+ * "bars" the node: it grants the node no lease (docs/internals/fencing.md, rule 4 for the leader).
  *
- * The bar is released when the proposal was applied, was refused, or never entered the Raft log. The outcome can stay
- * unknown while this node still leads, for example if a disk hangs. An empty entry is then proposed, because once that
- * is applied, all earlier entries are decided. A deposed leader grants no leases, so it need not release the bar.
+ * The bar is released when the proposal was applied, was refused, or never entered the Raft log. The outcome
+ * can stay unknown while this node still leads, for example if a disk hangs. An empty entry is then proposed,
+ * because once that is applied, all earlier entries are decided. A deposed leader grants no leases, so it
+ * need not release the bar.
  */
 import type { Command } from '../../../config/commands.ts';
 import { consensusOutcome, isRefusal } from '../../../ops/engine/session.ts';
@@ -22,7 +23,9 @@ const last_delay_ms = 10_000;
 const isDecided = (error: unknown): boolean =>
   error instanceof CommandRefused || isRefusal(error) || consensusOutcome(error) === 'not-proposed';
 
-/** Resolves or rejects as the proposal does; `release` is called when its outcome is certain, perhaps later. */
+/**
+ * Resolves or rejects as the proposal does; `release` is called when its outcome is certain, perhaps later.
+ */
 export async function proposeWithBar(
   deps: ProposeWithBarDeps,
   command: Command,

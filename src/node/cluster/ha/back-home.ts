@@ -1,9 +1,9 @@
 /**
- * Pure functions that decide when a node is back from a planned shutdown, so that the leader can undrain it and move
- * its instances back to it, their "home".
+ * Pure functions that decide when a node is back from a planned shutdown, so that the leader can undrain it
+ * and move its instances back to it, their "home".
  *
- * A host that is about to shut down also sends heartbeats. A node is therefore not back while the job that evacuates it
- * runs, or before it has been healthy for `calmMs` (60 s by default).
+ * A host that is about to shut down also sends heartbeats. A node is therefore not back while the job that
+ * evacuates it runs, or before it has been healthy for `calmMs` (60 s by default).
  */
 import type { Job, Node } from '../../../config/model.ts';
 import { goDownJob } from '../../../ops/planning/going-down.ts';
@@ -17,8 +17,8 @@ const most_calms = 10;
 const retry_s = 600;
 
 /**
- * Returns, for each node that is expected back, since when it has been continuously healthy without an evacuation job.
- * The times are on this leader's clock.
+ * Returns, for each node that is expected back, since when it has been continuously healthy without an
+ * evacuation job. The times are on this leader's clock.
  */
 export function backSince(
   before: ReadonlyMap<string, number>,
@@ -40,8 +40,8 @@ export function backSince(
 }
 
 /**
- * Whether an instance that left this node is on a node that is not healthy yet or is shutting down too, as happens when
- * a whole server room is switched off.
+ * Whether an instance that left this node is on a node that is not healthy yet or is shutting down too, as
+ * happens when a whole server room is switched off.
  */
 function awaitsOthers(world: HaWorld, { uuid }: Node): boolean {
   const ready = world.nodes.filter(
@@ -54,8 +54,8 @@ function awaitsOthers(world: HaWorld, { uuid }: Node): boolean {
 }
 
 /**
- * Returns the nodes that are back. Each has a request id that is the same on any leader within one `retry_s` period, so
- * repeated submissions create only one job.
+ * Returns the nodes that are back. Each has a request id that is the same on any leader within one `retry_s`
+ * period, so repeated submissions create only one job.
  */
 export function backHome(
   world: HaWorld,

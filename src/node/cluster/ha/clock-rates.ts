@@ -1,11 +1,12 @@
 /**
- * Finds the nodes whose clocks run too fast or too slow (docs/internals/fencing.md, "Clocks"). For each lease renewal,
- * the leader knows the sending time on the node's clock and the arrival time on its own. The smallest difference within
- * a minute is the one that delays affect least. Its change from one minute to the next shows how much the rates of the
- * two clocks differ.
+ * Finds the nodes whose clocks run too fast or too slow (docs/internals/fencing.md, "Clocks"). For each lease
+ * renewal, the leader knows the sending time on the node's clock and the arrival time on its own. The
+ * smallest difference within a minute is the one that delays affect least. Its change from one minute to the
+ * next shows how much the rates of the two clocks differ.
  *
- * The rate is the median of ten such changes, so a paused process or host does not look like a slow clock. Each rate is
- * compared with the median of all nodes, so a wrong clock on the leader is not blamed on the others.
+ * The rate is the median of ten such changes, so a paused process or host does not look like a slow clock.
+ * Each rate is compared with the median of all nodes, so a wrong clock on the leader is not blamed on the
+ * others.
  */
 
 const minute_ms = 60_000;
@@ -16,7 +17,9 @@ const least_clocks = 3;
 
 interface Least {
   readonly minute: number;
-  /** The arrival time minus the sending time. They come from different clocks, so the value can be any number. */
+  /**
+   * The arrival time minus the sending time. They come from different clocks, so the value can be any number.
+   */
   readonly late_ms: number;
 }
 
@@ -24,16 +27,22 @@ interface Clock {
   readonly boot: number;
   readonly now: Least;
   readonly before: Least | null;
-  /** For each recent minute, oldest first, the milliseconds that this clock gained per millisecond of the leader's. */
+  /**
+   * For each recent minute, oldest first, the milliseconds that this clock gained per millisecond of the
+   * leader's.
+   */
   readonly gains: readonly number[];
 }
 
 export interface ClockRates {
-  /** Records a lease renewal. `sent_at_ms` is on the node's boot-time clock, and `now_ms` is on the leader's. */
+  /**
+   * Records a lease renewal. `sent_at_ms` is on the node's boot-time clock, and `now_ms` is on the leader's.
+   */
   note(node: string, boot: number, sent_at_ms: number, now_ms: number): void;
   /**
-   * Returns the fraction by which each node's clock runs faster than the median, which is negative for a slow clock.
-   * Nodes with less than ten minutes of measurements are omitted, and the result is empty if fewer than three remain.
+   * Returns the fraction by which each node's clock runs faster than the median, which is negative for a slow
+   * clock. Nodes with less than ten minutes of measurements are omitted, and the result is empty if fewer
+   * than three remain.
    */
   off(): ReadonlyMap<string, number>;
 }
@@ -71,7 +80,8 @@ export function createClockRates(): ClockRates {
         .map(([node, { gains }]) => [node, median(gains)] as const);
       if (rates.length < least_clocks) return new Map();
       const usual = median(rates.map(([, rate]) => rate));
-      // Both rates were measured with the leader's clock, which may itself be wrong. The division cancels its error.
+      // Both rates were measured with the leader's clock, which may itself be wrong. The division cancels its
+      // error.
       return new Map(rates.map(([node, rate]) => [node, (rate - usual) / (1 + usual)]));
     },
   };

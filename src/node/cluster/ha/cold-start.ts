@@ -1,7 +1,7 @@
 /**
- * Holds guests back after the whole cluster was down: replicated ones until their other site has answered, and lower
- * priorities until the higher ones are ready. Both waits have timeouts. The progress is replicated, but a new leader
- * begins the current wait again.
+ * Holds guests back after the whole cluster was down: replicated ones until their other site has answered,
+ * and lower priorities until the higher ones are ready. Both waits have timeouts. The progress is replicated,
+ * but a new leader begins the current wait again.
  */
 
 import type { ColdStart } from '../../../config/cluster/tables.ts';
@@ -14,7 +14,10 @@ import type { LiveNode } from '../../../ops/types.ts';
 import { attemptCommand, type HaPorts } from './ha-ports.ts';
 
 export interface ColdStartDeps {
-  /** Whether this leader assumes an outage: the Raft log lacks its host's boot, or it had no leader for a long time. */
+  /**
+   * Whether this leader assumes an outage: the Raft log lacks its host's boot, or it had no leader for a long
+   * time.
+   */
   readonly is_cold: boolean;
   live(): ReadonlyMap<string, LiveNode>;
   /** Whether the site has answered this leader, and the answer has been applied. */
@@ -25,13 +28,16 @@ export interface ColdStartDeps {
 
 export interface ColdStartWatch {
   isActive(): boolean;
-  /** Call it before any new boot is recorded. Resolves to the UUIDs of the instances that repair must not start yet. */
+  /**
+   * Call it before any new boot is recorded. Resolves to the UUIDs of the instances that repair must not
+   * start yet.
+   */
   look(): Promise<readonly string[]>;
 }
 
 /**
- * The wait for a guest to become ready is counted from when it runs. If it does not run yet, the wait is counted from
- * this long after its priority became due, which leaves time for a failover.
+ * The wait for a guest to become ready is counted from when it runs. If it does not run yet, the wait is
+ * counted from this long after its priority became due, which leaves time for a failover.
  */
 const start_grace_ms = 60_000;
 const ask_interval_ms = 1_000;
@@ -60,7 +66,8 @@ export function createColdStartWatch(ports: HaPorts, deps: ColdStartDeps): ColdS
   }
 
   /**
-   * Asks a node which guests are ready. It does not wait for the answer, because a dead node must not block the loop.
+   * Asks a node which guests are ready. It does not wait for the answer, because a dead node must not block
+   * the loop.
    */
   function askNode(node: string): void {
     if (env.now_ms() < (ask_at_ms.get(node) ?? 0)) return;
@@ -104,7 +111,10 @@ export function createColdStartWatch(ports: HaPorts, deps: ColdStartDeps): ColdS
     await attemptCommand(ports, 'cold start', { type: 'cold-start', time: env.wall_s(), sites, priority });
   }
 
-  /** Whether the start must still wait. The priority order never delays the restart of a guest that has already run. */
+  /**
+   * Whether the start must still wait. The priority order never delays the restart of a guest that has
+   * already run.
+   */
   const isHeld = (instance: Instance): boolean =>
     waitForSite(state, instance) !== null ||
     (!running_since_ms.has(instance.uuid) && waitForTurn(state, instance) !== null);

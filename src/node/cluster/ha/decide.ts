@@ -1,11 +1,13 @@
 /**
- * Decides what the leader does about lost, rebooted and returning nodes, and about guests that should run but do not.
- * The same input always gives the same actions. They are only proposals: the evidence is checked again when the Raft
- * entry is proposed, and that entry is conditional on the instance's epoch, which rises with each change of owner.
+ * Decides what the leader does about lost, rebooted and returning nodes, and about guests that should run but
+ * do not. The same input always gives the same actions. They are only proposals: the evidence is checked
+ * again when the Raft entry is proposed, and that entry is conditional on the instance's epoch, which rises
+ * with each change of owner.
  *
- * An instance must never be taken from an unreachable node (its "owner") without evidence, which is proof that the
- * guest no longer runs there. It must never have two repairs at once. `horizon` is the evidence that the failover
- * timeout has passed. A "storm" is a mass failure, during which that evidence alone is not acted on.
+ * An instance must never be taken from an unreachable node (its "owner") without evidence, which is proof
+ * that the guest no longer runs there. It must never have two repairs at once. `horizon` is the evidence that
+ * the failover timeout has passed. A "storm" is a mass failure, during which that evidence alone is not acted
+ * on.
  */
 
 import { byUuid } from '../../../config/by-uuid.ts';
@@ -33,11 +35,13 @@ export { retryDelayMs } from './repair/attempts.ts';
 export type { HaWorld } from './world.ts';
 
 /**
- * Repair starts at most this many guests on one node at a time, because more would slow each other down until they time
- * out. Repairs that have no target node yet are limited only in total.
+ * Repair starts at most this many guests on one node at a time, because more would slow each other down until
+ * they time out. Repairs that have no target node yet are limited only in total.
  */
 export const max_starts_per_node = 4;
-/** This shutdown timeout is short, because a guest whose disk returns errors may never finish shutting down. */
+/**
+ * This shutdown timeout is short, because a guest whose disk returns errors may never finish shutting down.
+ */
 const failed_shutdown_s = 10;
 
 /** Sorts by priority, then by name. */
@@ -62,8 +66,8 @@ export function decide(world: HaWorld): readonly HaAction[] {
 }
 
 /**
- * Returns the node's next change of health, or null for no change. The order is `member` (healthy), `lost`, possibly
- * `fenced`, `returning`, and `member` again.
+ * Returns the node's next change of health, or null for no change. The order is `member` (healthy), `lost`,
+ * possibly `fenced`, `returning`, and `member` again.
  */
 function nodeHealth(
   world: HaWorld,
@@ -72,7 +76,8 @@ function nodeHealth(
   calm_since_ms: number | undefined,
 ): HaAction | null {
   const heard = world.heard.get(node.uuid);
-  // The node has rebooted. Its new boot number must be in the Raft log first, because each change is conditional on it.
+  // The node has rebooted. Its new boot number must be in the Raft log first, because each change is
+  // conditional on it.
   if (heard !== undefined && heard.boot > node.boot) return null;
   const become = (health: Node['health'], reason: string): HaAction => ({
     type: 'node-health',
@@ -114,8 +119,8 @@ function lossOf({ boot, power_off }: Node, { kind }: Evidence): 'lost' | 'fenced
 }
 
 /**
- * Whether a returning node has been reachable for its whole probation. Each new leader starts counting again on its own
- * clock, because the wall clocks of two leaders may be hours apart.
+ * Whether a returning node has been reachable for its whole probation. Each new leader starts counting again
+ * on its own clock, because the wall clocks of two leaders may be hours apart.
  */
 function isCalm(world: HaWorld, node: Node, calm_since_ms: number | undefined): boolean {
   if (!world.heard.has(node.uuid) || isSuspect(world, node.uuid)) return false;
@@ -130,7 +135,8 @@ function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaActi
   const count = (node: string, by: number) => starts.set(node, (starts.get(node) ?? 0) + by);
   for (const instance of world.instances)
     if (world.starting?.has(instance.uuid)) count(instance.owner.node, 1);
-  // This counts the repairs that have no target node yet. Together they may use the free start slots of healthy nodes.
+  // This counts the repairs that have no target node yet. Together they may use the free start slots of
+  // healthy nodes.
   let placed = 0;
   const free = () =>
     healthy.reduce((sum, node) => sum + Math.max(0, max_starts_per_node - (starts.get(node.uuid) ?? 0)), 0);
@@ -213,23 +219,25 @@ function actionFor(
   // The owner has rebooted. It cannot own or receive an instance until the Raft log has its new boot number.
   if (heard !== undefined && heard.boot > owner.boot) return null;
   const evidence = evidenceOn(world, instance);
-  // `released` means that the owner stopped the guest and gave it up. If that node is healthy again, it restarts the
-  // guest itself, under a new epoch.
+  // `released` means that the owner stopped the guest and gave it up. If that node is healthy again, it
+  // restarts the guest itself, under a new epoch.
   if (evidence === null || evidence.kind === 'released') {
     if (waitsForHost(instance, owner)) return null;
     if (isHealthy(world, owner) && needsStart(world, instance, owner)) return start(instance, owner);
     if (evidence === null) return null;
   }
   const reason = evidence.text;
-  // A rebooted, healthy owner takes the instance again. That includes an instance that it released in an earlier boot,
-  // because all other possible nodes may be drained.
+  // A rebooted, healthy owner takes the instance again. That includes an instance that it released in an
+  // earlier boot, because all other possible nodes may be drained.
   if (instance.owner.boot < owner.boot && isHealthy(world, owner)) {
     return { type: 'failover', instance: instance.uuid, target: owner.uuid, reason };
   }
-  // A host without a lease stops only its HA-managed (`guarded`) guests, so the timeout proves nothing about others.
+  // A host without a lease stops only its HA-managed (`guarded`) guests, so the timeout proves nothing about
+  // others.
   if (evidence.kind === 'horizon' && !instance.guarded) return null;
   if (!isMovable(world, instance, owner)) {
-    // Re-creating an instance abandons its data. That never happens in a mass failure, whatever the evidence is.
+    // Re-creating an instance abandons its data. That never happens in a mass failure, whatever the evidence
+    // is.
     if (storm || waitsForHost(instance, owner) || remakeProblem(world, instance, world.wall_s) !== null)
       return null;
     return {
@@ -248,8 +256,8 @@ function actionFor(
 }
 
 /**
- * Handles an instance whose primary replica has failed. Whether or not its guest runs, it fails over to `sound`, the
- * node with the intact replica. If it may not move, nothing is done.
+ * Handles an instance whose primary replica has failed. Whether or not its guest runs, it fails over to
+ * `sound`, the node with the intact replica. If it may not move, nothing is done.
  */
 function leaveFailedReplica(world: HaWorld, instance: Instance, owner: Node, sound: Node): Repair | null {
   if (!isMovable(world, instance, owner)) return null;
@@ -266,7 +274,10 @@ function leaveFailedReplica(world: HaWorld, instance: Instance, owner: Node, sou
   };
 }
 
-/** A guest that its own node has failed to start is tried elsewhere. That belongs to the same attempt, so it has no delay. */
+/**
+ * A guest that its own node has failed to start is tried elsewhere. That belongs to the same attempt, so it
+ * has no delay.
+ */
 function leaveUnableNode(world: HaWorld, instance: Instance, owner: Node): Repair | null {
   if (world.failures.get(instance.uuid)?.try_elsewhere !== true) return null;
   if (!levelHas(world.cluster.feature_level, 'the repair of partial failures')) return null;

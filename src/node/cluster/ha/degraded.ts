@@ -1,9 +1,9 @@
 /**
- * Pure functions for degraded (`ailing`) nodes, which report a fault or have a wrong clock rate. They decide what the
- * Raft log records, and which guest migrates away next (docs/reference/repair.md, "Degraded nodes").
+ * Pure functions for degraded (`ailing`) nodes, which report a fault or have a wrong clock rate. They decide
+ * what the Raft log records, and which guest migrates away next (docs/reference/repair.md, "Degraded nodes").
  *
- * Only one guest migrates at a time. None does during a mass failure, or if many nodes are degraded at once. The
- * back-off after a failed migration also holds across a change of leader.
+ * Only one guest migrates at a time. None does during a mass failure, or if many nodes are degraded at once.
+ * The back-off after a failed migration also holds across a change of leader.
  */
 
 import { byUuid } from '../../../config/by-uuid.ts';
@@ -17,11 +17,13 @@ import { calmMs } from './observe.ts';
 import { isReportedDown } from './repair/attempts.ts';
 import type { HaWorld } from './world.ts';
 
-/** A node is healthy again after this many times `calmMs` without a fault: ten minutes with the default lease. */
+/**
+ * A node is healthy again after this many times `calmMs` without a fault: ten minutes with the default lease.
+ */
 const calms_until_healthy = 10;
 /**
- * Guests leave a node after it has been degraded for this many times `calmMs`. By then the other hosts should have
- * checked themselves too, so a fault that affects all of them is noticed before any guest moves.
+ * Guests leave a node after it has been degraded for this many times `calmMs`. By then the other hosts should
+ * have checked themselves too, so a fault that affects all of them is noticed before any guest moves.
  */
 const calms_until_evacuation = 2;
 /** A wrong clock is accepted again when its rate error falls below this fraction of the allowed error. */
@@ -33,7 +35,8 @@ const last_retry_s = 3_600;
 type Found = Omit<Ailing, 'since'>;
 
 /**
- * Returns, for each node that is still recorded as degraded, since when it has had no fault, on this leader's clock.
+ * Returns, for each node that is still recorded as degraded, since when it has had no fault, on this leader's
+ * clock.
  */
 export function healthySince(
   before: ReadonlyMap<string, number>,
@@ -47,7 +50,10 @@ export function healthySince(
   );
 }
 
-/** Returns the changed faults that the Raft log should record. `text` is empty for a node that is healthy again. */
+/**
+ * Returns the changed faults that the Raft log should record. `text` is empty for a node that is healthy
+ * again.
+ */
 export function degradedChanges(
   world: HaWorld,
   healthy_since_ms: ReadonlyMap<string, number>,
@@ -76,8 +82,9 @@ function faultOf(world: HaWorld, node: Node): Found | null {
 }
 
 /**
- * Returns the rate error of the node's clock as a fraction, or 0 if it is tolerable. The recorded value is kept until
- * this leader has measured a clearly different one, so that a clock near the limit does not make the node flap.
+ * Returns the rate error of the node's clock as a fraction, or 0 if it is tolerable. The recorded value is
+ * kept until this leader has measured a clearly different one, so that a clock near the limit does not make
+ * the node flap.
  */
 function clockOff({ clocks_off, ha, nodes }: HaWorld, { uuid, ailing }: Node): number {
   const recorded = ailing?.clock_off ?? 0;
@@ -98,7 +105,10 @@ export interface Leaving {
   readonly count: number;
 }
 
-/** Returns the guest that should migrate off a degraded node now, highest priority first, or null if none should. */
+/**
+ * Returns the guest that should migrate off a degraded node now, highest priority first, or null if none
+ * should.
+ */
 export function nextToMigrate(world: HaWorld, jobs: readonly Job[]): Leaving | null {
   if (world.memory?.storm.on !== false) return null;
   const ailing = ailingNodes(world.nodes);
@@ -135,7 +145,10 @@ function isDegradedForLong({ ha, wall_s }: HaWorld, { ailing }: Node): boolean {
   );
 }
 
-/** Whether the guest runs on a node that can still migrate it, no job uses it, and its repair policy allows that. */
+/**
+ * Whether the guest runs on a node that can still migrate it, no job uses it, and its repair policy allows
+ * that.
+ */
 function mayLeave(world: HaWorld, instance: Instance): boolean {
   const owner = byUuid(world.nodes, instance.owner.node);
   const live = world.live.get(instance.owner.node);
@@ -155,8 +168,8 @@ const isMigration = ({ ops }: Job): boolean =>
   ops[0]?.input.OP_ID === 'OP_INSTANCE_MIGRATE' && ops[0].input['skein_repair'] === true;
 
 /**
- * Returns how many of the instance's repair migrations have failed since the last successful one, or null if it is too
- * early to retry. It reads the replicated jobs, so that a new leader keeps the same back-off.
+ * Returns how many of the instance's repair migrations have failed since the last successful one, or null if
+ * it is too early to retry. It reads the replicated jobs, so that a new leader keeps the same back-off.
  */
 function failuresInARow(repairs: readonly Job[], name: string, wall_s: number): number | null {
   const own = repairs

@@ -1,10 +1,11 @@
 /**
- * Pure functions that judge whether a node is healthy, and whether there is evidence: proof that its guests have
- * stopped, so that they may start elsewhere (docs/internals/fencing.md, "Evidence"). The `offline` flag, a closed
- * connection and a failed call are never evidence.
+ * Pure functions that judge whether a node is healthy, and whether there is evidence: proof that its guests
+ * have stopped, so that they may start elsewhere (docs/internals/fencing.md, "Evidence"). The `offline` flag,
+ * a closed connection and a failed call are never evidence.
  *
- * A heartbeat is a renewal of the node's lease. Unless it is disarmed, a host stops its HA-managed guests when its
- * lease expires, and the failover timeout is long enough for that. A node's `boot` number rises with each reboot.
+ * A heartbeat is a renewal of the node's lease. Unless it is disarmed, a host stops its HA-managed guests
+ * when its lease expires, and the failover timeout is long enough for that. A node's `boot` number rises with
+ * each reboot.
  */
 import { byUuid } from '../../../config/by-uuid.ts';
 import { type HeldLease, horizonMs } from '../../../config/ha/failover-timeout.ts';
@@ -30,19 +31,20 @@ export type EvidenceView = Pick<
 >;
 
 /**
- * Returns evidence that the guests which the node ran in `boot` have stopped, or null. `boot` defaults to the boot
- * number in the Raft log. `horizon` covers only HA-managed guests, which the caller must check. The kinds are:
+ * Returns evidence that the guests which the node ran in `boot` have stopped, or null. `boot` defaults to the
+ * boot number in the Raft log. `horizon` covers only HA-managed guests, which the caller must check. The
+ * kinds are:
  *
  * - `boot`: The leader has accepted a higher boot number of the node. See {@link successionRefusal}.
- * - `horizon`: The failover timeout has passed since the last renewal that may have been granted, by an earlier leader
- *   if this one has received none.
+ * - `horizon`: The failover timeout has passed since the last renewal that may have been granted, by an
+ *   earlier leader if this one has received none.
  * - `word`: An administrator confirmed that the node is off, and the failover timeout has passed.
- * - `power`: The node's out-of-band program reported no power while the node was unreachable. This is valid for any
- *   node, because a host without power runs nothing.
+ * - `power`: The node's out-of-band program reported no power while the node was unreachable. This is valid
+ *   for any node, because a host without power runs nothing.
  *
- * A node that has not been seen since a `cluster recover` gives neither `boot` nor `horizon`, because the lost voters
- * may have given it leases, boots and instances that this Raft log lacks (docs/internals/consensus.md). If it was
- * confirmed off for that recovery, `word` is valid at once.
+ * A node that has not been seen since a `cluster recover` gives neither `boot` nor `horizon`, because the
+ * lost voters may have given it leases, boots and instances that this Raft log lacks
+ * (docs/internals/consensus.md). If it was confirmed off for that recovery, `word` is valid at once.
  */
 export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number): Evidence | null {
   const node = byUuid(view.nodes, node_uuid);
@@ -55,7 +57,8 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
   if (confirmed !== null) return confirmed;
   const word = view.unseen?.get(node_uuid);
   if (word !== undefined) {
-    // A heartbeat refutes the confirmation that the node is off. The Raft log will soon record that it was seen.
+    // A heartbeat refutes the confirmation that the node is off. The Raft log will soon record that it was
+    // seen.
     if (!word || heard?.heard_at_ms != null) return null;
     return {
       kind: 'word',
@@ -67,7 +70,8 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
   if (seen_boot > of_boot) {
     return { kind: 'boot', text: `${node.name} has rebooted (boot ${of_boot}, now ${seen_boot})` };
   }
-  // While HA is disarmed, the node may keep its guests running without a lease, so the timeout proves nothing.
+  // While HA is disarmed, the node may keep its guests running without a lease, so the timeout proves
+  // nothing.
   if (node.disarmed !== undefined) return null;
   // The next renewal of the waiting boot ends the matter, so the rebooted host need not be declared lost.
   if (hasWaitingBoot(view, node_uuid)) return null;
@@ -82,8 +86,8 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
 }
 
 /**
- * Returns why a higher boot number may not count yet, or null. It proves that the earlier boot has ended only if it
- * comes from the same machine, because a copy of the host's disks reports one too.
+ * Returns why a higher boot number may not count yet, or null. It proves that the earlier boot has ended only
+ * if it comes from the same machine, because a copy of the host's disks reports one too.
  */
 export function successionRefusal(
   view: EvidenceView,
@@ -109,9 +113,9 @@ export function hasWaitingBoot(
 }
 
 /**
- * Like {@link evidenceFor}, for one instance. It also accepts `released`: the keeper (the host's supervisor process)
- * has signed that it stopped the guest of the current ownership epoch. That is ignored for a node that has not been
- * seen since a recovery, because the recovered Raft log may be out of date.
+ * Like {@link evidenceFor}, for one instance. It also accepts `released`: the keeper (the host's supervisor
+ * process) has signed that it stopped the guest of the current ownership epoch. That is ignored for a node
+ * that has not been seen since a recovery, because the recovered Raft log may be out of date.
  */
 export function evidenceOn(view: EvidenceView, instance: Instance): Evidence | null {
   const { owner, released } = instance;
@@ -121,10 +125,10 @@ export function evidenceOn(view: EvidenceView, instance: Instance): Evidence | n
 }
 
 /**
- * Returns evidence if an administrator confirmed that the node is off in this boot or a later one, and it has been
- * unreachable for the failover timeout. If the confirmation was a mistake, the host has by then either come back or
- * stopped its HA-managed guests, unless it is disarmed. For a disarmed host, and for guests that are not HA-managed,
- * safety depends on the confirmation alone.
+ * Returns evidence if an administrator confirmed that the node is off in this boot or a later one, and it has
+ * been unreachable for the failover timeout. If the confirmation was a mistake, the host has by then either
+ * come back or stopped its HA-managed guests, unless it is disarmed. For a disarmed host, and for guests that
+ * are not HA-managed, safety depends on the confirmation alone.
  */
 export function confirmedOff(view: EvidenceView, node: Node, of_boot: number): Evidence | null {
   const { uuid, name, word } = node;
@@ -139,8 +143,8 @@ export function confirmedOff(view: EvidenceView, node: Node, of_boot: number): E
 }
 
 /**
- * Whether the node may run guests, is neither offline nor lost, and has a recent heartbeat from the boot in the Raft
- * log. It may still be drained or degraded.
+ * Whether the node may run guests, is neither offline nor lost, and has a recent heartbeat from the boot in
+ * the Raft log. It may still be drained or degraded.
  */
 export function isHealthy(view: EvidenceView, node: Node): boolean {
   if (node.offline || !node.vm_capable) return false;
@@ -154,7 +158,10 @@ export function isSuspect(view: EvidenceView, node_uuid: string): boolean {
   return view.now_ms - since_ms > suspect_at * view.ha.lease_ms;
 }
 
-/** Returns the time since the node's last heartbeat. Without one, it counts from the election or the node's joining. */
+/**
+ * Returns the time since the node's last heartbeat. Without one, it counts from the election or the node's
+ * joining.
+ */
 export function silentMs(view: EvidenceView, node_uuid: string): number {
   return view.now_ms - heardSinceMs(view, node_uuid);
 }
@@ -165,8 +172,8 @@ function withoutGrantMs(view: EvidenceView, node_uuid: string): number {
 }
 
 /**
- * For how long before its election this leader knows that a node got no lease. The limit leaves live nodes the time to
- * report after a long period without a leader.
+ * For how long before its election this leader knows that a node got no lease. The limit leaves live nodes
+ * the time to report after a long period without a leader.
  */
 function silentBeforeElectionMs(view: EvidenceView, node_uuid: string): number {
   const { leader_since_ms, earlier_grants_ms = leader_since_ms } = view;
@@ -182,8 +189,8 @@ function heardSinceMs(view: EvidenceView, node_uuid: string): number {
 }
 
 /**
- * Returns the node's failover timeout on the leader's clock. If that clock is known to run faster than the node's, the
- * timeout grows by the same ratio, so that it cannot end before the node has stopped its guests.
+ * Returns the node's failover timeout on the leader's clock. If that clock is known to run faster than the
+ * node's, the timeout grows by the same ratio, so that it cannot end before the node has stopped its guests.
  */
 function waitFor({ ha, heard, nodes, leader }: EvidenceView, node: Node): number {
   const rateOf = ({ ailing }: Node) => 1 + (ailing?.clock_off ?? 0);
@@ -193,7 +200,8 @@ function waitFor({ ha, heard, nodes, leader }: EvidenceView, node: Node): number
 }
 
 /**
- * For each lease duration, returns the larger of the current setting and the value that the node may still be using.
+ * For each lease duration, returns the larger of the current setting and the value that the node may still be
+ * using.
  */
 function longestLease(ha: HaParams, node: Node, heard: HeardNode | undefined): HeldLease {
   const logged = loggedLease(ha, node);

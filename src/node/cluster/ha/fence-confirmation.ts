@@ -1,7 +1,7 @@
 /**
- * In a manual fence confirmation, an administrator states that an unreachable host is off (docs/internals/fencing.md,
- * "Manual confirmation"). This file decides whether one is accepted, and previews its effect. evidence.ts decides when
- * it allows a failover.
+ * In a manual fence confirmation, an administrator states that an unreachable host is off
+ * (docs/internals/fencing.md, "Manual confirmation"). This file decides whether one is accepted, and previews
+ * its effect. evidence.ts decides when it allows a failover.
  */
 import type { StateView } from '../../../config/api.ts';
 import { switchedTo } from '../../../config/disks/switched.ts';
@@ -12,7 +12,10 @@ import type { VouchLook } from '../../base/api/api-data.ts';
 import { durationText } from './duration-text.ts';
 import { type EvidenceView, silentMs } from './evidence.ts';
 
-/** Returns why the confirmation is refused now, or null. A node with a heartbeat within the last lease is not off. */
+/**
+ * Returns why the confirmation is refused now, or null. A node with a heartbeat within the last lease is not
+ * off.
+ */
 export function confirmationRefusal(view: EvidenceView, node: Node): string | null {
   const { lease_ms } = view.ha;
   const silent_ms = Math.round(silentMs(view, node.uuid));

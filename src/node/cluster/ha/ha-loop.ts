@@ -1,6 +1,6 @@
 /**
- * The leader's HA loop. Each pass shows the pure decider (decide.ts) what the leader knows and has its actions carried
- * out. This file fixes the order of the steps; one pass runs at a time.
+ * The leader's HA loop. Each pass shows the pure decider (decide.ts) what the leader knows and has its
+ * actions carried out. This file fixes the order of the steps; one pass runs at a time.
  */
 
 import { byUuid } from '../../../config/by-uuid.ts';
@@ -49,25 +49,30 @@ import { createRepairJobs } from './repair/repair-jobs.ts';
 import { createRepairWaves } from './repair/repair-waves.ts';
 
 export interface HaLoop {
-  /** Returns why an administrator's confirmation that the node is off is refused now, or null if it is accepted. */
+  /**
+   * Returns why an administrator's confirmation that the node is off is refused now, or null if it is
+   * accepted.
+   */
   confirmationRefusal(node: Node): string | null;
   /**
-   * Returns proof that the node's guests have stopped, or null. The kind `horizon` covers only HA-managed guests. With
-   * `instance_uuid`, the node's statement that it has stopped and released that instance is also proof.
+   * Returns proof that the node's guests have stopped, or null. The kind `horizon` covers only HA-managed
+   * guests. With `instance_uuid`, the node's statement that it has stopped and released that instance is also
+   * proof.
    */
   evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
   /**
-   * Whether this host is the only voter, has rebooted, and must reach a peer before it starts guests (lone-voter.ts).
+   * Whether this host is the only voter, has rebooted, and must reach a peer before it starts guests
+   * (lone-voter.ts).
    */
   awaitsPeer(): boolean;
   /**
-   * Returns a message with the next steps if mass-failure protection or a single voter's wait for a peer holds repairs
-   * back, and otherwise ''.
+   * Returns a message with the next steps if mass-failure protection or a single voter's wait for a peer
+   * holds repairs back, and otherwise ''.
    */
   held(): string;
   /**
-   * Ends mass-failure protection, which suspends failovers by timeout when many nodes fail together. Resolves with the
-   * names of the nodes that this declares lost, or with null if the protection was not active.
+   * Ends mass-failure protection, which suspends failovers by timeout when many nodes fail together. Resolves
+   * with the names of the nodes that this declares lost, or with null if the protection was not active.
    * @throws CommandRefused if too many unreachable nodes may still be running guests.
    */
   liftBrake(): Promise<readonly string[] | null>;
@@ -93,15 +98,22 @@ export interface HaLoopDeps {
   readonly term: number;
   /** When this leader applied the first Raft entry of its term. */
   readonly since_ms: number;
-  /** Earlier leaders granted no lease renewal that was sent after this time. See {@link HaView.earlier_grants_ms}. */
+  /**
+   * Earlier leaders granted no lease renewal that was sent after this time. See
+   * {@link HaView.earlier_grants_ms}.
+   */
   readonly earlier_grants_ms?: number | undefined;
   propose(command: Command): Promise<{ index: number; value: unknown }>;
   /** Asks an out-of-band program whether another host has power. It ends in bounded time. */
   isPowered(program: string, node: string): Promise<boolean>;
-  /** Switches another host off, by an out-of-band program. Ends in bounded time; rejects when the program fails. */
+  /**
+   * Switches another host off, by an out-of-band program. Ends in bounded time; rejects when the program
+   * fails.
+   */
   powerOff(program: string, node: string): Promise<void>;
   /**
-   * Is called in each pass while a node is unreachable, because its failover timeout can pass without any other event.
+   * Is called in each pass while a node is unreachable, because its failover timeout can pass without any
+   * other event.
    */
   onSilence?(): void;
   /** Is called for each renewal that is refused until the node's former machine is confirmed to be off. */
@@ -216,8 +228,8 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     if (!actions.some((action) => action.type === 'hold')) holdEnded();
     const perform = (action: HaAction): Promise<void> => attempt(ports, action.type, () => act(action));
     if (stopped) return;
-    // These actions start together, so that each lost node is barred from new leases in the same event-loop turn in
-    // which it was judged lost. Otherwise it could renew its lease in between.
+    // These actions start together, so that each lost node is barred from new leases in the same event-loop
+    // turn in which it was judged lost. Otherwise it could renew its lease in between.
     await Promise.all(actions.filter((action) => !('instance' in action)).map(perform));
     if (stopped) return;
     // During the wait above, another job may have moved an instance, which makes its repair obsolete.
@@ -230,7 +242,8 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       ha: cluster.ha,
       is_overloaded: deps.isOverloaded?.() === true,
     });
-    // Only a limited number of repairs may begin. Those that keep failing go last, or they would crowd out the others.
+    // Only a limited number of repairs may begin. Those that keep failing go last, or they would crowd out
+    // the others.
     const failures = (uuid: string): number => seen.failures.get(uuid)?.count ?? 0;
     if (admitted < wanted.length) wanted.sort((a, b) => failures(a.instance) - failures(b.instance));
     await Promise.all(wanted.slice(0, admitted).map(perform));
@@ -294,7 +307,8 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       if (!cluster || !memory.storm.on) return null;
       const losses = lossesToLift({ ...view.world(cluster), failures: new Map() });
       if (typeof losses === 'string') throw new CommandRefused('denied', losses);
-      // These actions start together, so that no node can renew its lease between being judged lost and being barred.
+      // These actions start together, so that no node can renew its lease between being judged lost and being
+      // barred.
       await Promise.all(losses.map(act));
       memory = { ...memory, storm: no_memory.storm };
       const lost = losses.map(({ node }) => nodeName(state, node)).sort();

@@ -1,4 +1,7 @@
-/** The interface through which the parts of the HA loop read the state and propose changes during one leader's term. */
+/**
+ * The interface through which the parts of the HA loop read the state and propose changes during one leader's
+ * term.
+ */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -12,7 +15,10 @@ export interface HaPorts {
   stopped(): boolean;
 }
 
-/** Logs a failure and goes on, so that it does not hold up other actions. The next pass of the loop tries again. */
+/**
+ * Logs a failure and goes on, so that it does not hold up other actions. The next pass of the loop tries
+ * again.
+ */
 export async function attempt(ports: HaPorts, what: string, work: () => Promise<void>): Promise<void> {
   try {
     await work();

@@ -1,9 +1,10 @@
 /**
- * The inputs and outputs of the pure functions that decide on leases and repairs (docs/internals/fencing.md). A thin
- * loop in the agent calls those functions.
+ * The inputs and outputs of the pure functions that decide on leases and repairs (docs/internals/fencing.md).
+ * A thin loop in the agent calls those functions.
  *
- * A lease is a node's permission to run HA-managed guests. The node asks for a renewal, and the leader answers with a
- * grant. If the lease expires, the keeper (the host's supervisor process) stops those guests, unless HA is disarmed.
+ * A lease is a node's permission to run HA-managed guests. The node asks for a renewal, and the leader
+ * answers with a grant. If the lease expires, the keeper (the host's supervisor process) stops those guests,
+ * unless HA is disarmed.
  */
 import type { HaParams, Instance, Node } from '../../../config/model.ts';
 import type { Machine } from '../../../config/nodes/tables.ts';
@@ -14,11 +15,14 @@ import type { PowerProof } from './power/power-watch.ts';
 export interface LeaseRenewal {
   /** How late the timer of the last routine renewal was. Earlier releases do not send it. */
   readonly timer_delay_ms?: number;
-  /** The node's applied Raft index when it began to collect `live`, its report. Earlier releases do not send it. */
+  /**
+   * The node's applied Raft index when it began to collect `live`, its report. Earlier releases do not send
+   * it.
+   */
   readonly report_index?: number;
   /**
-   * The node's wall-clock time, which is used to report wrong clocks and the age of the node's checks, but not for
-   * leases. Earlier releases do not send it.
+   * The node's wall-clock time, which is used to report wrong clocks and the age of the node's checks, but
+   * not for leases. Earlier releases do not send it.
    */
   readonly wall_s?: number;
   readonly node: string;
@@ -30,25 +34,28 @@ export interface LeaseRenewal {
   readonly sent_at_ms: number;
   readonly applied: number;
   /**
-   * Whether the grant is wanted at once: the lease is late, or an event such as a new leader caused this renewal. Other
-   * renewals may be delayed to share one quorum round.
+   * Whether the grant is wanted at once: the lease is late, or an event such as a new leader caused this
+   * renewal. Other renewals may be delayed to share one quorum round.
    */
   readonly urgent: boolean;
   /**
-   * The lease length and grace period (`guard_slack_ms`) of the node's last grant or of its settings, whichever are
-   * larger. The leader computes the failover timeout from the largest values that may be in force.
+   * The lease length and grace period (`guard_slack_ms`) of the node's last grant or of its settings,
+   * whichever are larger. The leader computes the failover timeout from the largest values that may be in
+   * force.
    */
   readonly lease_ms: number;
   readonly guard_slack_ms: number;
   readonly live: Omit<LiveNode, 'age_ms' | 'boot'>;
 }
 
-/** A renewal as it is sent. From feature level 3 it omits a report that the leader of this term already has. */
+/**
+ * A renewal as it is sent. From feature level 3 it omits a report that the leader of this term already has.
+ */
 export type SentRenewal = Omit<LeaseRenewal, 'live'> & Partial<Pick<LeaseRenewal, 'live'>>;
 
 /**
- * The leader's answer. It lets the node start or resume guests only after it has applied the Raft log up to `index`.
- * Until then, a recent earlier grant may still allow that.
+ * The leader's answer. It lets the node start or resume guests only after it has applied the Raft log up to
+ * `index`. Until then, a recent earlier grant may still allow that.
  */
 export interface LeaseGrant {
   readonly sequence: number;
@@ -60,12 +67,13 @@ export interface LeaseGrant {
 }
 
 /**
- * A node's record of its last grant. This and the time decide whether it may start guests, or must pause or kill them.
+ * A node's record of its last grant. This and the time decide whether it may start guests, or must pause or
+ * kill them.
  */
 export interface LeaseState {
   /**
-   * When the lease expires: the sending time of the last granted renewal plus `lease_ms`. It is 0 until this agent's
-   * first grant.
+   * When the lease expires: the sending time of the last granted renewal plus `lease_ms`. It is 0 until this
+   * agent's first grant.
    */
   readonly deadline_ms: number;
   readonly index: number;
@@ -81,8 +89,8 @@ export interface HeardNode {
   readonly report_index?: number;
   readonly uuid: string;
   /**
-   * When the last renewal that was or may have been granted arrived, on the leader's clock. A node without one in this
-   * term has no record at all, or null here.
+   * When the last renewal that was or may have been granted arrived, on the leader's clock. A node without
+   * one in this term has no record at all, or null here.
    */
   readonly heard_at_ms: number | null;
   readonly boot: number;
@@ -100,9 +108,13 @@ export interface HaView {
   readonly leader_since_ms: number;
   /** Earlier leaders granted no renewal that was sent after this time. The default is `leader_since_ms`. */
   readonly earlier_grants_ms?: number;
-  /** When this leader first saw each node that has joined since its election. It may be absent if none has. */
+  /**
+   * When this leader first saw each node that has joined since its election. It may be absent if none has.
+   */
   readonly joined_ms?: ReadonlyMap<string, number>;
-  /** The UUID of the leader's node. If it is absent, the leader's clock is assumed to run at the correct rate. */
+  /**
+   * The UUID of the leader's node. If it is absent, the leader's clock is assumed to run at the correct rate.
+   */
   readonly leader?: string;
   readonly ha: HaParams;
   readonly nodes: readonly Node[];
@@ -110,25 +122,28 @@ export interface HaView {
   readonly instances: readonly Instance[];
   readonly heard: ReadonlyMap<string, HeardNode>;
   /**
-   * The nodes not seen since a `cluster recover`, by UUID. The value is true if an administrator confirmed the node
-   * off.
+   * The nodes not seen since a `cluster recover`, by UUID. The value is true if an administrator confirmed
+   * the node off.
    */
   readonly unseen?: ReadonlyMap<string, boolean>;
-  /** When each node last asked for a lease in a new boot that has to wait for the failover timeout, by UUID. */
+  /**
+   * When each node last asked for a lease in a new boot that has to wait for the failover timeout, by UUID.
+   */
   readonly waiting_boots_ms?: ReadonlyMap<string, number>;
   /** The unreachable nodes whose out-of-band programs have reported that they have no power, by UUID. */
   readonly no_power?: ReadonlyMap<string, PowerProof>;
   readonly live: ReadonlyMap<string, LiveNode>;
   /**
-   * The instances to leave alone. For `decide`, they have a pending job that restarts the guest or records its
-   * shutdown, are locked by a job that repair must wait for, or are waiting after a cold start. For migrations and new
-   * secondary replicas, they are all that a job has locked or that have an unfinished repair job.
+   * The instances to leave alone. For `decide`, they have a pending job that restarts the guest or records
+   * its shutdown, are locked by a job that repair must wait for, or are waiting after a cold start. For
+   * migrations and new secondary replicas, they are all that a job has locked or that have an unfinished
+   * repair job.
    */
   readonly busy: ReadonlySet<string>;
   /**
-   * The instances whose last repair failed, or whose guest stopped again soon, with the number of attempts in a row.
-   * `at_ms` is when the leader noticed that, or -Infinity if the back-off was canceled. With `try_elsewhere`, the
-   * instance's node seems unable to run the guest.
+   * The instances whose last repair failed, or whose guest stopped again soon, with the number of attempts in
+   * a row. `at_ms` is when the leader noticed that, or -Infinity if the back-off was canceled. With
+   * `try_elsewhere`, the instance's node seems unable to run the guest.
    */
   readonly failures: ReadonlyMap<
     string,
@@ -145,8 +160,8 @@ export type HaAction =
       readonly if_boot: number;
     }
   /**
-   * Submits a failover job, for example because the node is lost or has rebooted. If `target` is null, placement
-   * chooses.
+   * Submits a failover job, for example because the node is lost or has rebooted. If `target` is null,
+   * placement chooses.
    */
   | {
       readonly type: 'failover';

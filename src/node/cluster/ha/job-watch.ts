@@ -1,7 +1,8 @@
 /**
- * Tracks, for each instance, the job that holds its lock and its unfinished repair jobs. Other queued jobs are ignored,
- * because repair jobs overtake them. It also records when a job may last have started or stopped the guest, on this
- * leader's clock. A node's report from before that time does not show whether the guest runs.
+ * Tracks, for each instance, the job that holds its lock and its unfinished repair jobs. Other queued jobs
+ * are ignored, because repair jobs overtake them. It also records when a job may last have started or stopped
+ * the guest, on this leader's clock. A node's report from before that time does not show whether the guest
+ * runs.
  */
 import type { StateView } from '../../../config/api.ts';
 import { jobKey } from '../../../config/keys.ts';
@@ -21,7 +22,10 @@ export interface Holder {
 export interface InstanceJobs {
   /** The running job that holds the instance's lock. */
   readonly holders: ReadonlyMap<string, Holder>;
-  /** The queued or running repair job that starts the guest, or that records that the guest has shut itself down. */
+  /**
+   * The queued or running repair job that starts the guest, or that records that the guest has shut itself
+   * down.
+   */
   readonly repairs: ReadonlyMap<string, Job>;
   /** The instances that a running job has locked, or that have any unfinished repair job. */
   readonly occupied: ReadonlySet<string>;
@@ -30,15 +34,16 @@ export interface InstanceJobs {
 export interface JobWatch {
   now(): InstanceJobs;
   /**
-   * Returns when a job may last have started or stopped each instance's guest, including jobs that began and ended
-   * since the last call. Call it before each decision. A busy node sends reports that it collected long before, so a
-   * job is treated as just ended until the node's report is from after its end.
+   * Returns when a job may last have started or stopped each instance's guest, including jobs that began and
+   * ended since the last call. Call it before each decision. A busy node sends reports that it collected long
+   * before, so a job is treated as just ended until the node's report is from after its end.
    */
   look(now_ms: number, heard: ReadonlyMap<string, HeardNode>): ReadonlyMap<string, number>;
 }
 
 /**
- * Drops removed instances from a map that is keyed by UUID. To save time, it scans only when most keys must be stale.
+ * Drops removed instances from a map that is keyed by UUID. To save time, it scans only when most keys must
+ * be stale.
  */
 export function forgetRemoved(state: Pick<StateView, 'get' | 'count'>, noted: Map<string, number>): void {
   if (noted.size <= 2 * state.count('instances')) return;
@@ -85,8 +90,8 @@ export function createJobWatch(state: StateView): JobWatch {
   }
 
   /**
-   * For each instance whose lock holder may have started or stopped its guest, returns a text that changes when the job
-   * or its effect does.
+   * For each instance whose lock holder may have started or stopped its guest, returns a text that changes
+   * when the job or its effect does.
    */
   function powerHolders(): ReadonlyMap<string, string> {
     const found = [...now().holders].filter(([uuid, { job }]) =>

@@ -1,4 +1,7 @@
-/** Collects what the leader knows at this moment into the views that the pure deciders take. It proposes nothing. */
+/**
+ * Collects what the leader knows at this moment into the views that the pure deciders take. It proposes
+ * nothing.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
 import { jobKey, meta_key } from '../../../config/keys.ts';
@@ -22,7 +25,10 @@ export interface LeaderViewDeps {
   readonly self_member: number;
   /** When this leader applied the first Raft entry of its term. */
   readonly since_ms: number;
-  /** Earlier leaders granted no lease renewal that was sent after this time. See {@link HaView.earlier_grants_ms}. */
+  /**
+   * Earlier leaders granted no lease renewal that was sent after this time. See
+   * {@link HaView.earlier_grants_ms}.
+   */
   readonly earlier_grants_ms?: number | undefined;
   clocksOff(): ReadonlyMap<string, number>;
   powerProofs(): NonNullable<EvidenceView['no_power']>;
@@ -33,15 +39,17 @@ export interface LeaderViewDeps {
 }
 
 export interface LeaderView {
-  /** Returns the facts about nodes that show whether a node's guests must have stopped. It reads no instances. */
+  /**
+   * Returns the facts about nodes that show whether a node's guests must have stopped. It reads no instances.
+   */
   nodes(cluster: Cluster): EvidenceView;
   /** Returns the view of `nodes`, plus the instances that may need repair and their jobs. */
   world(cluster: Cluster): AttemptsView & Omit<HaWorld, 'failures'>;
   /** The nodes that miss heartbeats, each with its out-of-band script. */
   silentNodes(cluster: Cluster): readonly SilentNode[];
   /**
-   * UUIDs of the instances that a running job has locked, or that have an unfinished repair job. Repairs that are not
-   * urgent wait for these.
+   * UUIDs of the instances that a running job has locked, or that have an unfinished repair job. Repairs that
+   * are not urgent wait for these.
    */
   occupied(): ReadonlySet<string>;
 }

@@ -1,8 +1,9 @@
 /**
- * Mass-failure protection (the "brake") keeps nodes from being declared lost by timeout when many become unreachable
- * together (docs/reference/repair.md). An administrator ends it by having those nodes declared lost. Lost nodes are not
- * counted towards a mass failure, so the decision also holds under later leaders, but does not disable the protection
- * for a later failure. Each node still needs the usual proof that its guests have stopped. This file is pure.
+ * Mass-failure protection (the "brake") keeps nodes from being declared lost by timeout when many become
+ * unreachable together (docs/reference/repair.md). An administrator ends it by having those nodes declared
+ * lost. Lost nodes are not counted towards a mass failure, so the decision also holds under later leaders,
+ * but does not disable the protection for a later failure. Each node still needs the usual proof that its
+ * guests have stopped. This file is pure.
  */
 import { isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
@@ -13,8 +14,8 @@ import type { HaAction } from './ha-types.ts';
 type Loss = Extract<HaAction, { type: 'node-health' }>;
 
 /**
- * Returns the node losses to record, or an error message if so many unreachable nodes cannot be declared lost yet that
- * the protection would resume. It counts the same nodes as `nextStorm` in observe.ts.
+ * Returns the node losses to record, or an error message if so many unreachable nodes cannot be declared lost
+ * yet that the protection would resume. It counts the same nodes as `nextStorm` in observe.ts.
  */
 export function lossesToLift(world: HaWorld): readonly Loss[] | string {
   const counted = world.nodes.filter((node) => !node.offline);

@@ -1,4 +1,6 @@
-/** Why automatic repair would not even try to start a guest elsewhere. The rules are those of decide.ts. Pure. */
+/**
+ * Why automatic repair would not even try to start a guest elsewhere. The rules are those of decide.ts. Pure.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { switchedTo } from '../../../config/disks/switched.ts';
 import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
@@ -27,7 +29,10 @@ function whyUnguarded(state: StateView, { name }: Node): string {
   );
 }
 
-/** Returns what blocks the failover of an instance that passes {@link shouldFailOver}, or null if nothing does. */
+/**
+ * Returns what blocks the failover of an instance that passes {@link shouldFailOver}, or null if nothing
+ * does.
+ */
 export function whyHeldBack(state: StateView, instance: Instance, node: Node, wall_s: number): string | null {
   if (!instance.guarded) return whyUnguarded(state, node);
   if (waitsForHost(instance, node))
@@ -38,7 +43,10 @@ export function whyHeldBack(state: StateView, instance: Instance, node: Node, wa
   return isWatcherPaused(clusterOf(state).tags, wall_s) ? 'the watcher is paused' : null;
 }
 
-/** Returns why the instance would stay down in a cluster that keeps its quorum, or null if repair would try to move it. */
+/**
+ * Returns why the instance would stay down in a cluster that keeps its quorum, or null if repair would try to
+ * move it.
+ */
 export function whyNoFailover(
   state: StateView,
   instance: Instance,

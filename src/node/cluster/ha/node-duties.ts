@@ -1,6 +1,7 @@
 /**
- * The steps of the HA loop that concern nodes and need no proof that a node has failed. Each factory returns a step, to
- * be run once in each pass of the loop, and owns what that step remembers during the leader's term.
+ * The steps of the HA loop that concern nodes and need no proof that a node has failed. Each factory returns
+ * a step, to be run once in each pass of the loop, and owns what that step remembers during the leader's
+ * term.
  */
 
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
@@ -23,22 +24,31 @@ export interface HeartbeatSource {
   awaitsPeer(): boolean;
 }
 
-/** After an upgrade every node's machine is new to the log, and repairs must not wait for all those entries. */
+/**
+ * After an upgrade every node's machine is new to the log, and repairs must not wait for all those entries.
+ */
 const max_first_records = 8;
 
-/** Records what heartbeats prove: a node is back after a recovery, is not powered off after all, or has rebooted. */
+/**
+ * Records what heartbeats prove: a node is back after a recovery, is not powered off after all, or has
+ * rebooted.
+ */
 export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource): () => Promise<void> {
   const { env, state } = ports;
-  /** The manual fence confirmation of each reachable node ('' for none), and since when this leader knows it. */
+  /**
+   * The manual fence confirmation of each reachable node ('' for none), and since when this leader knows it.
+   */
   const confirmations = new Map<string, { readonly key: string; readonly since_ms: number }>();
 
   /**
-   * Drops an administrator's confirmation that the node is off (`word`) if a later heartbeat comes from the same boot.
+   * Drops an administrator's confirmation that the node is off (`word`) if a later heartbeat comes from the
+   * same boot.
    */
   async function dropConfirmation({ uuid, word }: Node, heard: HeardNode): Promise<void> {
     const key = word === undefined ? '' : `${word.boot} ${word.by} ${word.time}`;
     const known = confirmations.get(uuid);
-    // A confirmation that an earlier leader recorded is dated at this leader's election. A new one is dated now.
+    // A confirmation that an earlier leader recorded is dated at this leader's election. A new one is dated
+    // now.
     if (known?.key !== key)
       confirmations.set(uuid, { key, since_ms: known === undefined ? source.since_ms : env.now_ms() });
     if (word === undefined || word.boot !== heard.boot) return;
@@ -80,9 +90,9 @@ export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource)
 }
 
 /**
- * Arms HA again when the disarm period ends. The leader reads the remaining time from the wall clock once, when it
- * first sees the period, and then counts it down on its own monotonic clock. The period also ends when its replicated
- * count of elapsed time (`lifetimes`) is over.
+ * Arms HA again when the disarm period ends. The leader reads the remaining time from the wall clock once,
+ * when it first sees the period, and then counts it down on its own monotonic clock. The period also ends
+ * when its replicated count of elapsed time (`lifetimes`) is over.
  */
 export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
   const { env, state } = ports;
@@ -92,8 +102,8 @@ export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
     if (disarmed === undefined) return;
     const { id, time, for_s } = disarmed;
     if (disarming?.id !== id) {
-      // A wall clock that is more than a day past the period's end is taken to be wrong, and the whole period is
-      // counted from now. Otherwise it would arm HA in the middle of the administrator's work.
+      // A wall clock that is more than a day past the period's end is taken to be wrong, and the whole period
+      // is counted from now. Otherwise it would arm HA in the middle of the administrator's work.
       const wall_passed_s = env.wall_s() - time;
       const passed_s = wall_passed_s > for_s + 86_400 ? 0 : Math.min(for_s, Math.max(0, wall_passed_s));
       disarming = { id, until_ms: env.now_ms() + (for_s - passed_s) * 1_000 };
@@ -107,7 +117,10 @@ export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
   };
 }
 
-/** Records what hosts report of their health and clocks, then migrates one guest at a time off the degraded ones. */
+/**
+ * Records what hosts report of their health and clocks, then migrates one guest at a time off the degraded
+ * ones.
+ */
 export function createDegradedHandler(
   ports: HaPorts,
   jobs: Pick<RepairJobs, 'submit'>,

@@ -1,7 +1,8 @@
 /**
  * Records the node conditions `suspect`, `heard` (reachable again) and `repaired` in the Raft log
- * (docs/reference/repair.md, "Node conditions"). No repair waits for these entries. One entry, which covers all nodes,
- * is proposed at a time. Even if a node's link flaps, one leader records it as suspect at most once per `calmMs`.
+ * (docs/reference/repair.md, "Node conditions"). No repair waits for these entries. One entry, which covers
+ * all nodes, is proposed at a time. Even if a node's link flaps, one leader records it as suspect at most
+ * once per `calmMs`.
  */
 import { type Command, levelHasCommand } from '../../../config/commands.ts';
 import type { Instance, Node, NodeNote } from '../../../config/model.ts';
@@ -12,12 +13,15 @@ import { isSuspect, silentMs } from './evidence.ts';
 import { calmMs } from './observe.ts';
 import type { HaWorld } from './world.ts';
 
-/** Whether the instance failed over from `lost_node` and should run, but its new node does not report the guest. */
+/**
+ * Whether the instance failed over from `lost_node` and should run, but its new node does not report the
+ * guest.
+ */
 export function isDownAfter(lost_node: string, instance: Instance, live: HaWorld['live']): boolean {
   const { uuid, admin_state, owner, owner_log } = instance;
   if (admin_state !== 'up') return false;
-  // This skips the further moves after a failed start, which have the evidence `stopped`, to find the original
-  // failover.
+  // This skips the further moves after a failed start, which have the evidence `stopped`, to find the
+  // original failover.
   const last = owner_log.findLast(({ evidence }) => evidence.kind !== 'stopped');
   if (last?.from?.node !== lost_node || last.evidence.kind === 'migrated') return false;
   return live.get(owner.node)?.guests.some((guest) => guest.uuid === uuid) !== true;
@@ -47,7 +51,8 @@ function noteOf(world: HaWorld, node: Node): NodeNote | null {
         }
       : null;
   const silent_ms = Math.round(silentMs(world, uuid));
-  // An outage that ends before the node pauses its guests, such as a restart of its agent, is not worth an entry.
+  // An outage that ends before the node pauses its guests, such as a restart of its agent, is not worth an
+  // entry.
   if (last !== 'suspect' && silent_ms > pause_at * world.ha.lease_ms)
     return { uuid, condition: 'suspect', reason: `no heartbeat for ${durationText(silent_ms)}` };
   return last !== 'heard' && world.heard.has(uuid) && !isSuspect(world, uuid)

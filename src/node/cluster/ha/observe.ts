@@ -1,8 +1,9 @@
 /**
- * Computes what the leader remembers between two repair decisions: since when each node has been suspect (missing
- * heartbeats) or calm (reachable without a gap), and whether there is a storm. A storm is a mass failure, during which
- * no instance fails over merely because the failover timeout has passed (docs/reference/repair.md). Other proof, such
- * as a reboot, still counts. The functions are pure, and a new leader remembers nothing.
+ * Computes what the leader remembers between two repair decisions: since when each node has been suspect
+ * (missing heartbeats) or calm (reachable without a gap), and whether there is a storm. A storm is a mass
+ * failure, during which no instance fails over merely because the failover timeout has passed
+ * (docs/reference/repair.md). Other proof, such as a reboot, still counts. The functions are pure, and a new
+ * leader remembers nothing.
  */
 
 import { isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
@@ -12,15 +13,15 @@ import type { HaView } from './ha-types.ts';
 export interface HaMemory {
   readonly suspect_since_ms: ReadonlyMap<string, number>;
   /**
-   * Since when each returning node has been reachable, on this leader's clock. The time in the Raft log is not used,
-   * because it may come from another leader's clock.
+   * Since when each returning node has been reachable, on this leader's clock. The time in the Raft log is
+   * not used, because it may come from another leader's clock.
    */
   readonly calm_since_ms: ReadonlyMap<string, number>;
   readonly storm: {
     readonly on: boolean;
     /**
-     * Since when the number of suspect nodes has been back within the threshold. It is null while there are more, and
-     * means nothing outside a storm.
+     * Since when the number of suspect nodes has been back within the threshold. It is null while there are
+     * more, and means nothing outside a storm.
      */
     readonly below_since_ms: number | null;
   };
@@ -33,16 +34,16 @@ export const no_memory: HaMemory = {
 };
 
 /**
- * The time within which failures count as one mass failure: 60 s with the default lease of 10 s. The waits for a storm
- * to end and for nodes to be stable derive from it too.
+ * The time within which failures count as one mass failure: 60 s with the default lease of 10 s. The waits
+ * for a storm to end and for nodes to be stable derive from it too.
  */
 export function calmMs(ha: HaView['ha']): number {
   return 6 * ha.lease_ms;
 }
 
 /**
- * How long a returning node must be stable before it takes instances. It is no failover target meanwhile, and every new
- * leader starts counting again, so a long lease does not lengthen this in proportion.
+ * How long a returning node must be stable before it takes instances. It is no failover target meanwhile, and
+ * every new leader starts counting again, so a long lease does not lengthen this in proportion.
  */
 export function probationMs(ha: HaView['ha']): number {
   return Math.min(calmMs(ha), Math.max(60_000, 2 * ha.lease_ms));
@@ -66,9 +67,10 @@ export function observe(memory: HaMemory, view: HaView): HaMemory {
 }
 
 /**
- * A storm begins when more nodes than the threshold become suspect within `calmMs`. It ends when their number has been
- * within the threshold for the same time. Nodes that are offline, lost, rebooted or in a planned shutdown are not counted. During
- * a storm no node is declared lost by timeout, so a new leader detects it again if enough nodes are still suspect.
+ * A storm begins when more nodes than the threshold become suspect within `calmMs`. It ends when their number
+ * has been within the threshold for the same time. Nodes that are offline, lost, rebooted or in a planned
+ * shutdown are not counted. During a storm no node is declared lost by timeout, so a new leader detects it
+ * again if enough nodes are still suspect.
  */
 function nextStorm(
   storm: HaMemory['storm'],

@@ -1,6 +1,6 @@
 /**
- * What a failure would do, as far as it follows without placement: the quorum, and which guests repair would try to move.
- * The rules are those of decide.ts. Every prediction begins here. Pure.
+ * What a failure would do, as far as it follows without placement: the quorum, and which guests repair would
+ * try to move. The rules are those of decide.ts. Every prediction begins here. Pure.
  */
 import { lastResort } from '../../../config/ha/last-resort.ts';
 import { nodesInSync, outlivesItsHost } from '../../../config/ha/protected.ts';
@@ -80,7 +80,10 @@ export function whyUnreachable(
   return `its target ${target.name} has no connection to ${leader}, which may be the leader then`;
 }
 
-/** Returns a warning if the instance would go to a secondary node that placement normally avoids, and otherwise null. */
+/**
+ * Returns a warning if the instance would go to a secondary node that placement normally avoids, and
+ * otherwise null.
+ */
 export function lastResortWarning(state: QuorumView['state'], instance: Instance): string | null {
   const uuid = disksOf(state, instance)[0]?.mirror?.nodes.find((one) => one !== instance.owner.node);
   const secondary = state.get('nodes', uuid ?? '');

@@ -1,4 +1,7 @@
-/** Makes the failures in a report of capacity, which has counted only free space, say what repair would do. Pure. */
+/**
+ * Makes the failures in a report of capacity, which has counted only free space, say what repair would do.
+ * Pure.
+ */
 import type { Node } from '../../../config/model.ts';
 import type { FailureForecast } from '../../../ops/planning/failure-forecast.ts';
 import type { ClusterReport, LossReport } from '../../../placement/capacity/cluster-report.ts';

@@ -1,6 +1,6 @@
 /**
- * The leader's part when planned shutdowns end the quorum (docs/internals/shutdown.md). It reports what it can reach,
- * and the Raft log decides, because several hosts may be leaving at once. Pure.
+ * The leader's part when planned shutdowns end the quorum (docs/internals/shutdown.md). It reports what it
+ * can reach, and the Raft log decides, because several hosts may be leaving at once. Pure.
  */
 
 import type { Command } from '../../../config/commands.ts';
@@ -25,8 +25,9 @@ export const knowsAllNodes = (view: EvidenceView): boolean =>
   view.nodes.every(({ uuid }) => view.heard.has(uuid) || isSuspect(view, uuid));
 
 /**
- * Returns the nodes to disarm, which lets their guests run without a lease. An unreachable node is left out, because it
- * may be dead, and its guests could then never fail over. So is a node that has already stopped its guests.
+ * Returns the nodes to disarm, which lets their guests run without a lease. An unreachable node is left out,
+ * because it may be dead, and its guests could then never fail over. So is a node that has already stopped
+ * its guests.
  */
 export function nodesToDisarm(view: EvidenceView, live: HaView['live']): readonly string[] {
   return view.nodes

@@ -1,4 +1,7 @@
-/** Whether the nodes that are left after a failure would have a leader, and which of them it might not reach. Pure. */
+/**
+ * Whether the nodes that are left after a failure would have a leader, and which of them it might not reach.
+ * Pure.
+ */
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
 import { cutsAgents } from '../../../ops/host-problems.ts';

@@ -1,10 +1,11 @@
 /**
- * Pure functions that choose the mirrored instances that need a new secondary replica, because they have none, or the
- * node of the present one is lost or cannot write it (docs/reference/repair.md, "Lost replicas").
+ * Pure functions that choose the mirrored instances that need a new secondary replica, because they have
+ * none, or the node of the present one is lost or cannot write it (docs/reference/repair.md, "Lost
+ * replicas").
  *
- * A reboot must not cause a replacement, so a lost node must be proven down and have been unreachable for a long time.
- * Nothing is replaced during a mass failure. The primary node is the source of the data, so it must be healthy and
- * below its limit of concurrent resyncs.
+ * A reboot must not cause a replacement, so a lost node must be proven down and have been unreachable for a
+ * long time. Nothing is replaced during a mass failure. The primary node is the source of the data, so it
+ * must be healthy and below its limit of concurrent resyncs.
  */
 import { byUuid } from '../../../config/by-uuid.ts';
 import { isReusable } from '../../../config/disks/kept-replicas.ts';
@@ -19,8 +20,8 @@ import { isReportedDown, retryDelayMs } from './repair/attempts.ts';
 import type { HaWorld } from './world.ts';
 
 /**
- * No replacement begins while this many instances of its primary node are resyncing, because each disk is read and sent
- * in full.
+ * No replacement begins while this many instances of its primary node are resyncing, because each disk is
+ * read and sent in full.
  */
 export const most_copies_per_node = 2;
 
@@ -103,7 +104,10 @@ function secondOf({ owner }: Instance, copies: readonly DiskMirror[]): string | 
   return copies[0]?.nodes.find((uuid) => uuid !== owner.node);
 }
 
-/** Returns why a new secondary replica is needed, or null if the present one's node is up or may still come back. */
+/**
+ * Returns why a new secondary replica is needed, or null if the present one's node is up or may still come
+ * back.
+ */
 function reasonFor(
   world: HaWorld,
   second: string | undefined,
@@ -117,8 +121,8 @@ function reasonFor(
 }
 
 /**
- * Whether the guest runs on a healthy node, no job uses it, its policy allows the repair, and a node can take the
- * replica.
+ * Whether the guest runs on a healthy node, no job uses it, its policy allows the repair, and a node can take
+ * the replica.
  */
 function mayBegin(
   world: HaWorld,
@@ -135,8 +139,8 @@ function mayBegin(
   // If the primary replica has failed, the secondary may have the only good data, so it must not be replaced.
   if (soundNode(instance, diskOf, (uuid) => nodes.get(uuid)) !== null) return false;
   if (contestedCopy(instance, diskOf) !== null) return false;
-  // The instance has reverted to a former replica that was kept as a fallback. A new secondary would cause the other
-  // kept replicas to be deleted before an administrator has checked the data.
+  // The instance has reverted to a former replica that was kept as a fallback. A new secondary would cause
+  // the other kept replicas to be deleted before an administrator has checked the data.
   if (copies.some(({ nodes: all, kept }) => all.length === 1 && kept !== undefined)) return false;
   const group = world.groups.find(({ uuid }) => uuid === owner.group) ?? null;
   if (!permitsFixStorage(autorepairPolicy(world.cluster, group, instance, world.wall_s, owner))) return false;

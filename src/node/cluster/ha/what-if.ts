@@ -1,7 +1,8 @@
 /**
- * Predicts what automatic repair would do if a node failed now. The rules are those of decide.ts, and the targets come
- * from the placement that a failover uses, in the order in which repair submits its jobs. `ha what-if` shows the
- * prediction for one node, and `cluster capacity`, `cluster verify` and the health report sum it up for all.
+ * Predicts what automatic repair would do if a node failed now. The rules are those of decide.ts, and the
+ * targets come from the placement that a failover uses, in the order in which repair submits its jobs.
+ * `ha what-if` shows the prediction for one node, and `cluster capacity`, `cluster verify` and the health
+ * report sum it up for all.
  */
 import type { StateView } from '../../../config/api.ts';
 import { nodesInSync } from '../../../config/ha/protected.ts';

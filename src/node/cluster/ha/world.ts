@@ -1,6 +1,6 @@
 /**
- * The input of the repair decider: the leader's view of the nodes, the configuration that decides whether an instance
- * may fail over, and what the leader remembers of its term.
+ * The input of the repair decider: the leader's view of the nodes, the configuration that decides whether an
+ * instance may fail over, and what the leader remembers of its term.
  */
 import type { Cluster, Disk, NodeGroup } from '../../../config/model.ts';
 import type { HaView } from './ha-types.ts';
@@ -13,20 +13,24 @@ export interface HaWorld extends HaView {
   readonly groups: readonly NodeGroup[];
   /** This includes at least the disks of all `instances`. */
   readonly disks: readonly Disk[];
-  /** The instances whose repair job is starting their guest, or is about to. It may be absent if there are none. */
+  /**
+   * The instances whose repair job is starting their guest, or is about to. It may be absent if there are
+   * none.
+   */
   readonly starting?: ReadonlySet<string>;
   /**
-   * The result of {@link observe}, which runs before every decision. Without it, mass-failure protection has no history
-   * and judges only the present moment.
+   * The result of {@link observe}, which runs before every decision. Without it, mass-failure protection has
+   * no history and judges only the present moment.
    */
   readonly memory?: HaMemory;
   /**
-   * The fraction by which each node's clock runs faster than the median, where that has been measured (clock-rates.ts).
+   * The fraction by which each node's clock runs faster than the median, where that has been measured
+   * (clock-rates.ts).
    */
   readonly clocks_off?: ReadonlyMap<string, number>;
   /**
-   * When a job may last have started or stopped each instance's guest. The time keeps advancing until the node's report
-   * covers that job. A report from before this time does not show whether the guest runs.
+   * When a job may last have started or stopped each instance's guest. The time keeps advancing until the
+   * node's report covers that job. A report from before this time does not show whether the guest runs.
    */
   readonly job_ended_at_ms?: ReadonlyMap<string, number>;
 }

@@ -1,6 +1,7 @@
 /**
- * Bounds the memory of jobs, which every node holds. The state limits only their number, which is enough for ordinary
- * ones. The leader also refuses large jobs while too many are unfinished, and archives large finished ones early.
+ * Bounds the memory of jobs, which every node holds. The state limits only their number, which is enough for
+ * ordinary ones. The leader also refuses large jobs while too many are unfinished, and archives large
+ * finished ones early.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -47,7 +48,10 @@ function largeSize(job: AnyJob): number {
 
 const totalOf = (jobs: readonly AnyJob[]): number => jobs.reduce((sum, job) => sum + largeSize(job), 0);
 
-/** @throws CommandRefused `full` if these jobs are large, and would exceed a limit together with the unfinished ones */
+/**
+ * @throws CommandRefused `full` if these jobs are large, and would exceed a limit together with the
+ * unfinished ones
+ */
 export function checkJobMemory(state: StateView, submitted: readonly SubmittedJob[]): void {
   const large = submitted.filter((job) => largeSize(job) > 0);
   if (large.length === 0) return;

@@ -1,7 +1,7 @@
 /**
- * Any node will do: whatever only the leader can answer is passed on to it, across elections, until a deadline.
- * What is passed on more than once must be safe to do twice: reads, renewals, and commands with a condition or a
- * request id. A proposal whose outcome is unknown is not repeated here; the caller is told.
+ * Any node will do: whatever only the leader can answer is passed on to it, across elections, until a
+ * deadline. What is passed on more than once must be safe to do twice: reads, renewals, and commands with a
+ * condition or a request id. A proposal whose outcome is unknown is not repeated here; the caller is told.
  */
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import { RpcError } from '../../../mesh/mesh-types.ts';
@@ -11,8 +11,8 @@ import type { LeaseGrant } from '../ha/ha-types.ts';
 
 export interface LeaderClient {
   /**
-   * @param repeat whether a lost answer may be asked for again (the method is idempotent).
-   * Rejects with RpcError `no-quorum` when no leader answered before the deadline, or with the handler's own error.
+   * @param repeat whether a lost answer may be asked for again (the method is idempotent). Rejects with
+   * RpcError `no-quorum` when no leader answered before the deadline, or with the handler's own error.
    */
   call<M extends PeerMethod>(
     method: M,
@@ -77,8 +77,9 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
   }
 
   /**
-   * One call to `leader`. When another member turns out to lead meanwhile, the old one may be frozen and never answer:
-   * what may be repeated is asked of the new one at once, anything else gets a last chance to be answered.
+   * One call to `leader`. When another member turns out to lead meanwhile, the old one may be frozen and
+   * never answer: what may be repeated is asked of the new one at once, anything else gets a last chance to
+   * be answered.
    */
   async function ask<M extends PeerMethod>(
     leader: number,

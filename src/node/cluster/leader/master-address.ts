@@ -1,4 +1,7 @@
-/** Brings the master IP up and takes it down, with hooks, the keeper's deadline and back-off. master-role.ts decides when. */
+/**
+ * Brings the master IP up and takes it down, with hooks, the keeper's deadline and back-off. master-role.ts
+ * decides when.
+ */
 import type { MasterIpDriver, MasterIpParams } from '../../../drivers/master-ip/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { within } from '../../../runtime/within.ts';
@@ -61,7 +64,10 @@ export function createMasterAddress(
   let stop_trouble = '';
   let retry_at_ms = 0;
   let retry_ms = first_retry_ms;
-  /** A start under way: it must not keep the address up beside the next leader's, however long its script hangs. */
+  /**
+   * A start under way: it must not keep the address up beside the next leader's, however long its script
+   * hangs.
+   */
   let starting: { readonly params: MasterIpParams; readonly abort: AbortController } | null = null;
   let pending_stop: MasterIpParams | null = null;
   let announced = false;

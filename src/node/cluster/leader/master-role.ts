@@ -1,12 +1,13 @@
 /**
  * The master's address: held while this member leads, and only then.
  *
- * `start` runs after the term's own entry is applied here (`established`) and the keeper has been given a deadline;
- * the deadline is extended only from quorum rounds, counted from their beginning. On losing either, `stop` runs. A
- * `stop` that fails is followed by removing the address directly (the driver's part) and keeps this host from taking
- * the address again until a `stop` has succeeded; it leads on without it, loudly.
+ * `start` runs after the term's own entry is applied here (`established`) and the keeper has been given a
+ * deadline; the deadline is extended only from quorum rounds, counted from their beginning. On losing either,
+ * `stop` runs. A `stop` that fails is followed by removing the address directly (the driver's part) and keeps
+ * this host from taking the address again until a `stop` has succeeded; it leads on without it, loudly.
  *
- * The operator's pre hooks may refuse a `start`, or hold it up. A `stop` they can only delay, and not for long.
+ * The operator's pre hooks may refuse a `start`, or hold it up. A `stop` they can only delay, and not for
+ * long.
  */
 import type { MasterIpParams } from '../../../drivers/master-ip/types.ts';
 import { sleep } from '../../../runtime/sleep.ts';
@@ -27,9 +28,15 @@ export interface MasterRole {
   /** The keeper took the address down by itself. */
   dropped(): void;
   held(): boolean;
-  /** Identifies the start after which the address should be on this host now. Null if it should not, or is changing. */
+  /**
+   * Identifies the start after which the address should be on this host now. Null if it should not, or is
+   * changing.
+   */
   standing(): number | null;
-  /** Runs the start script again, because the address of that start is gone. False if that is outdated, and nothing is done. */
+  /**
+   * Runs the start script again, because the address of that start is gone. False if that is outdated, and
+   * nothing is done.
+   */
   restore(standing: number): boolean;
   /** The cause of the last failure is gone. */
   retryNow(): void;
@@ -37,7 +44,10 @@ export interface MasterRole {
   pending(): Promise<void> | null;
   /** Why the address is not held although this member leads; '' if nothing is wrong. */
   trouble(): string;
-  /** Like `trouble`, but also looks whether the address is really there. A new leader is given a moment to take it. */
+  /**
+   * Like `trouble`, but also looks whether the address is really there. A new leader is given a moment to
+   * take it.
+   */
   check(): Promise<string>;
   /** Takes the address down and stays down. */
   close(): Promise<void>;
@@ -133,7 +143,8 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
     standing,
     restore(seen) {
       if (standing() !== seen) return false;
-      // No stop comes first: an operator's script may fail to remove an address that is gone, which would bar this host.
+      // No stop comes first: an operator's script may fail to remove an address that is gone, which would bar
+      // this host.
       address.dropped();
       wake();
       return true;

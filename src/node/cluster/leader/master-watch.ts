@@ -1,9 +1,11 @@
 /**
- * Watches whether this host can serve the master IP. As the leader it restores an address that has disappeared, and
- * finds the voters that could take over when it cannot serve. `voters/adjust.ts` then hands the lead over.
+ * Watches whether this host can serve the master IP. As the leader it restores an address that has
+ * disappeared, and finds the voters that could take over when it cannot serve. `voters/adjust.ts` then hands
+ * the lead over.
  *
- * The lead does not go back and forth, because a host that has failed says so when it is asked: for a minute if its
- * interface was at fault, which the next answer tests again, and until a start succeeds if its script was.
+ * The lead does not go back and forth, because a host that has failed says so when it is asked: for a minute
+ * if its interface was at fault, which the next answer tests again, and until a start succeeds if its script
+ * was.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
@@ -48,7 +50,10 @@ export interface MasterWatchDeps {
 export interface MasterWatch {
   /** Undefined unless this member leads and has just asked the voters. */
   view(): MasterIpView | undefined;
-  /** Why the address is of no use to clients although this leader may hold it; '' if nothing is known against it. */
+  /**
+   * Why the address is of no use to clients although this leader may hold it; '' if nothing is known against
+   * it.
+   */
   problem(): string;
   stop(): void;
 }
@@ -80,7 +85,10 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
   let failed: { readonly params: MasterIpParams; readonly until_ms: number } | null = null;
   let is_stopped = false;
 
-  /** Those of these members that answer on the interface's network. Null if no address of the node is in that network. */
+  /**
+   * Those of these members that answer on the interface's network. Null if no address of the node is in that
+   * network.
+   */
   function reach(
     { addresses }: NetdevState,
     members: readonly MemberId[],

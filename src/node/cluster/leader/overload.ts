@@ -1,6 +1,7 @@
 /**
- * Tells the leader when many agents get too little CPU time, so that it can slow down before they lose their leases. It
- * goes by the delays that they report, because a silent node may as well be dead, and then repair must hurry.
+ * Tells the leader when many agents get too little CPU time, so that it can slow down before they lose their
+ * leases. It goes by the delays that they report, because a silent node may as well be dead, and then repair
+ * must hurry.
  */
 import type { LeaseRenewal } from '../ha/ha-types.ts';
 

@@ -1,7 +1,7 @@
 /**
- * What a placement worker is sent, and the copy of the cluster that it keeps. A viewer hands out the same row, and the
- * same list of a node's instances, as long as nothing of it has changed (placement-view.ts): only what is another object than
- * that sent last goes over. Pure.
+ * What a placement worker is sent, and the copy of the cluster that it keeps. A viewer hands out the same
+ * row, and the same list of a node's instances, as long as nothing of it has changed (placement-view.ts):
+ * only what is another object than that sent last goes over. Pure.
  *
  * Whoever lost the copy begins anew with {@link createMirrorSender}.
  */

@@ -1,4 +1,7 @@
-/** The program of a placement thread: keeps a copy of the cluster, answers what is asked of it, one after the other. */
+/**
+ * The program of a placement thread: keeps a copy of the cluster, answers what is asked of it, one after the
+ * other.
+ */
 import { parentPort } from 'node:worker_threads';
 import { answerAsk } from '../../../placement/answer-ask.ts';
 import { makeReport } from '../../../placement/reports.ts';

@@ -1,11 +1,11 @@
 /**
- * Placement on worker threads, so that a search never holds up leases, the log or the mesh. One thread answers questions
- * for nodes, one after the other, and keeps a copy of the cluster that is told only what has changed; each report has a
- * thread of its own, which ends with it.
+ * Placement on worker threads, so that a search never holds up leases, the log or the mesh. One thread
+ * answers questions for nodes, one after the other, and keeps a copy of the cluster that is told only what
+ * has changed; each report has a thread of its own, which ends with it.
  *
- * Guarantees: every question ends, with an answer or an error: after {@link answer_timeout_ms} the thread is ended and
- * what it had before it is refused. A thread that died is started anew for the next question, later each time it dies
- * without having answered one.
+ * Guarantees: every question ends, with an answer or an error: after {@link answer_timeout_ms} the thread is
+ * ended and what it had before it is refused. A thread that died is started anew for the next question, later
+ * each time it dies without having answered one.
  */
 import { Worker } from 'node:worker_threads';
 import type { PlacementAnswer, PlacementView } from '../../../placement/placement-ask.ts';

@@ -1,6 +1,6 @@
 /**
- * The leader's own checks before a reinstalled host takes a node's place. That entry lets the node's guests start again,
- * so it needs what a failover needs (docs/internals/fencing.md, rule 4 for the leader).
+ * The leader's own checks before a reinstalled host takes a node's place. That entry lets the node's guests
+ * start again, so it needs what a failover needs (docs/internals/fencing.md, rule 4 for the leader).
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -30,7 +30,8 @@ export function proposeJoin(
         ? `the confirmation that node ${node.name} is powered off takes effect after the failover timeout; try again then`
         : `node ${node.name} has sent a heartbeat since it was confirmed to be powered off; switch its old system off, and run skein node confirm-off ${node.name} again`,
     );
-  // A dead host looks healthy until the failover timeout, and must not be left with the only replica that is in sync.
+  // A dead host looks healthy until the failover timeout, and must not be left with the only replica that is
+  // in sync.
   const silent = replicaPartners(state, node).find(
     ({ uuid }) => (duties.granter.liveOf(uuid)?.age_ms ?? Infinity) > suspect_at * haParams(state).lease_ms,
   );

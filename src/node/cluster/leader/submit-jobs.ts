@@ -29,7 +29,10 @@ type Submission = PeerParams<'lead.submit'>;
 type Jobs = Submission['jobs'];
 type Propose = LeaderDuties['propose'];
 
-/** Every node applies an entry in one turn of its event loop, so larger submissions are proposed one at a time. */
+/**
+ * Every node applies an entry in one turn of its event loop, so larger submissions are proposed one at a
+ * time.
+ */
 const large_bytes = 128 * 1024;
 const pause_ms = 20;
 
@@ -71,7 +74,8 @@ async function readJobs(
   const checked = isSmall(jobs)
     ? jobs.map(read)
     : await requests.run(peerCaller(from), signal, (pace) => mapPaced(jobs, pace, read));
-  // Encryption comes before the checks: it may need a log entry, and the leader or the queue may change meanwhile.
+  // Encryption comes before the checks: it may need a log entry, and the leader or the queue may change
+  // meanwhile.
   return secrets.sealJobs(checked);
 }
 

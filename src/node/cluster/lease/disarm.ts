@@ -1,10 +1,10 @@
 /**
- * This host's part in `skein ha disarm`, and in a planned loss of the quorum (docs/internals/fencing.md, "Disarming").
- * While the host is disarmed, its agent and its keeper let guests run without a lease, so the leader must not fail them
- * over merely because the host is unreachable.
+ * This host's part in `skein ha disarm`, and in a planned loss of the quorum (docs/internals/fencing.md,
+ * "Disarming"). While the host is disarmed, its agent and its keeper let guests run without a lease, so the
+ * leader must not fail them over merely because the host is unreachable.
  *
- * The host therefore disarms only after the Raft log has marked it as disarmed, and that mark is removed only after the
- * keeper is armed again. A host that is unreachable when the period ends stays disarmed and marked.
+ * The host therefore disarms only after the Raft log has marked it as disarmed, and that mark is removed only
+ * after the keeper is armed again. A host that is unreachable when the period ends stays disarmed and marked.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -19,8 +19,8 @@ export interface DisarmDeps {
   readonly keeper: Pick<KeeperClient, 'armed' | 'setArmed'>;
   readonly node_uuid: string;
   /**
-   * Whether the local state is current: the lease is valid, and every entry that was committed at its grant has been
-   * applied.
+   * Whether the local state is current: the lease is valid, and every entry that was committed at its grant
+   * has been applied.
    */
   isCurrent(): boolean;
   propose(command: Command): Promise<void>;
@@ -38,7 +38,10 @@ const retry_ms = 1_000;
 export function createDisarm(deps: DisarmDeps): Disarm {
   const { env, state, keeper } = deps;
   let armed = keeper.armed;
-  /** A request that failed may have left the keeper armed, and it would then end the guests when the lease expires. */
+  /**
+   * A request that failed may have left the keeper armed, and it would then end the guests when the lease
+   * expires.
+   */
   let is_keeper_disarmed = !keeper.armed;
   let busy = false;
   let cancel: () => void = () => undefined;
@@ -54,8 +57,8 @@ export function createDisarm(deps: DisarmDeps): Disarm {
       return;
     }
     is_keeper_disarmed = false;
-    // This needs a valid lease, which `wake` has checked. Without one, the keeper would kill all HA-managed guests at
-    // once.
+    // This needs a valid lease, which `wake` has checked. Without one, the keeper would kill all HA-managed
+    // guests at once.
     await keeper.setArmed(true);
     armed = true;
     if (since === undefined) return;

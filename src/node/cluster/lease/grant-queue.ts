@@ -1,13 +1,14 @@
 /**
- * The leader's bookkeeping for leases, without timers or I/O. Nodes send renewals, the leader confirms its leadership
- * in a quorum round, and then it grants them (docs/internals/fencing.md, "Rules for the leader").
+ * The leader's bookkeeping for leases, without timers or I/O. Nodes send renewals, the leader confirms its
+ * leadership in a quorum round, and then it grants them (docs/internals/fencing.md, "Rules for the leader").
  *
  * - A grant needs a round that began after its renewal arrived, so a deposed leader cannot grant.
- * - A grant names the Raft index at the end of that round, which the node must apply before it starts a guest.
+ * - A grant names the Raft index at the end of that round, which the node must apply before it starts a
+ *   guest.
  * - A barred node gets no grant. The leader bars a node while it acts on that node's failure.
  * - Heartbeats are remembered only in memory, and only for this term.
- * - A renewal from an earlier boot of the node is refused. So is one from a later boot, until it is known that
- *   the earlier one has ended.
+ * - A renewal from an earlier boot of the node is refused. So is one from a later boot, until it is known
+ *   that the earlier one has ended.
  */
 
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
@@ -27,8 +28,8 @@ interface Waiting {
 }
 
 /**
- * Lease timings from an earlier grant or renewal. The node may still use them until `until_ms`, even if the cluster's
- * are shorter by now.
+ * Lease timings from an earlier grant or renewal. The node may still use them until `until_ms`, even if the
+ * cluster's are shorter by now.
  */
 interface Held {
   readonly lease_ms: number;
@@ -47,7 +48,9 @@ interface Known {
   report_index: number | undefined;
   wall_s: number | undefined;
   applied: number;
-  /** When the node's applied index last advanced or was up to date, or this leader first heard from this boot. */
+  /**
+   * When the node's applied index last advanced or was up to date, or this leader first heard from this boot.
+   */
   progressed_at_ms: number;
 }
 
@@ -64,7 +67,10 @@ export interface GrantInput {
   readonly successionRefusal?: (earlier: Machine, later: Machine) => string | null;
 }
 
-/** No cluster has this many nodes. If more renewals are waiting, something is broken, and the oldest is refused. */
+/**
+ * No cluster has this many nodes. If more renewals are waiting, something is broken, and the oldest is
+ * refused.
+ */
 export const max_waiting = 1024;
 
 export class GrantQueue {
@@ -85,8 +91,8 @@ export class GrantQueue {
     const fresh = this.#note(renewal, known, input);
     this.#known.set(node, fresh);
     if (input.now_ms - fresh.progressed_at_ms > horizonMs(input.ha, largest(fresh))) {
-      // The node sends heartbeats but no longer applies the Raft log. It acts on an outdated state, so its lease must
-      // expire.
+      // The node sends heartbeats but no longer applies the Raft log. It acts on an outdated state, so its
+      // lease must expire.
       answer({
         ok: false,
         reason: `the node has been stuck at Raft log entry ${renewal.applied} for too long`,
@@ -109,13 +115,15 @@ export class GrantQueue {
     if (this.#bars.has(node)) return 'the node is being declared lost';
     const earlier = known?.boot === highest ? known.machine : input.logged_machine;
     if (earlier !== undefined && renewal.machine !== undefined) {
-      // A copy counts its boots from the same number as the original, and would inherit the epochs of this boot.
+      // A copy counts its boots from the same number as the original, and would inherit the epochs of this
+      // boot.
       if (boot === highest && earlier.boot_id !== renewal.machine.boot_id)
         return `boot number ${boot} belongs to another boot of the node`;
       const refusal = input.successionRefusal?.(earlier, renewal.machine) ?? null;
       if (refusal !== null) return refusal;
     }
-    // The order is judged by the sender's clock, because the sequence number begins again at 1 when its agent restarts.
+    // The order is judged by the sender's clock, because the sequence number begins again at 1 when its agent
+    // restarts.
     if (known !== undefined && known.boot === boot && sent_at_ms < known.sent_at_ms)
       return 'the renewal arrived out of order';
     return null;
@@ -153,7 +161,10 @@ export class GrantQueue {
     }
   }
 
-  /** Returns true if renewals are waiting and no round is in progress. The caller must then start a quorum round. */
+  /**
+   * Returns true if renewals are waiting and no round is in progress. The caller must then start a quorum
+   * round.
+   */
   beginRound(): boolean {
     if (this.#round !== null || this.#waiting.size === 0) return false;
     this.#round = this.#waiting;
@@ -180,8 +191,8 @@ export class GrantQueue {
   }
 
   /**
-   * Refuses all grants to the node until the returned function is called. If there are several bars, all must be
-   * lifted.
+   * Refuses all grants to the node until the returned function is called. If there are several bars, all must
+   * be lifted.
    */
   bar(node: string): () => void {
     this.#bars.set(node, (this.#bars.get(node) ?? 0) + 1);
@@ -240,8 +251,8 @@ export class GrantQueue {
 }
 
 /**
- * Reuses the previous array of guests if its contents are equal, because repair and placement cache results by its
- * identity.
+ * Reuses the previous array of guests if its contents are equal, because repair and placement cache results
+ * by its identity.
  */
 function withKnownGuests(live: LeaseRenewal['live'], known: LeaseRenewal['live']): LeaseRenewal['live'] {
   return live !== known && sameData(known.guests, live.guests) ? { ...live, guests: known.guests } : live;
@@ -252,8 +263,8 @@ function liveNode({ live, boot, heard_at_ms, wall_s }: Known, now_ms: number): L
 }
 
 /**
- * After the failover timeout that follows from these timings, the node can no longer be using them, even if its clock
- * is slow.
+ * After the failover timeout that follows from these timings, the node can no longer be using them, even if
+ * its clock is slow.
  */
 function holdUntil(now_ms: number, ha: HaParams, lease_ms: number, guard_slack_ms: number): Held {
   const held = { lease_ms, guard_slack_ms, kill_ms: ha.kill_ms };

@@ -519,7 +519,10 @@ function lease(rig: Rig) {
   };
 }
 
-/** After the first grant: what comes when, and when `web` is to be paused and `deaf`, whose pause hangs, to be killed. */
+/**
+ * After the first grant: what comes when, and when `web` is to be paused and `deaf`, whose pause hangs, to be
+ * killed.
+ */
 for (const { what, before, paused_ms, killed_ms, late_ms = 2 } of [
   { what: 'no renewal is granted any more', before: [], paused_ms: 6_500, killed_ms: 10_000 },
   {

@@ -1,8 +1,8 @@
 /**
- * Enforces the lease on this host's guests. In each pass, the guard lists the guests and acts by the stage of the
- * lease: it pauses or kills HA-managed guests if the lease is late and HA is armed, and resumes them when the lease is
- * renewed. Under a valid lease, it also kills guests that this node no longer owns. This file decides when a pass runs,
- * and guest-fencer.ts acts.
+ * Enforces the lease on this host's guests. In each pass, the guard lists the guests and acts by the stage of
+ * the lease: it pauses or kills HA-managed guests if the lease is late and HA is armed, and resumes them when
+ * the lease is renewed. Under a valid lease, it also kills guests that this node no longer owns. This file
+ * decides when a pass runs, and guest-fencer.ts acts.
  */
 
 import type { Instance } from '../../../config/model.ts';
@@ -15,7 +15,8 @@ export interface GuardDeps extends FencerDeps {
   readonly drivers: Pick<Drivers, 'hypervisors' | 'storage'>;
   stage(): LeaseStage;
   /**
-   * The time until guests must next be paused or killed if the lease is not renewed, or null if no such stage is ahead.
+   * The time until guests must next be paused or killed if the lease is not renewed, or null if no such stage
+   * is ahead.
    */
   nextFence_ms(): number | null;
   /** It returns false while HA is disarmed, when guests keep running without a lease. */
@@ -24,15 +25,15 @@ export interface GuardDeps extends FencerDeps {
 
 export interface Guard {
   /**
-   * Call it after a renewal, a grant or an applied entry. It starts a pass if the lease's stage, the permission to
-   * start guests or an instance has changed, or if the last pass left work to retry.
+   * Call it after a renewal, a grant or an applied entry. It starts a pass if the lease's stage, the
+   * permission to start guests or an instance has changed, or if the last pass left work to retry.
    */
   wake(): void;
   /** Starts a pass now if the next one is due within this time anyway, which saves the host a wake-up. */
   runEarly(within_ms: number): void;
   /**
-   * Call it when a step of a job has ended on this node. The step may have started a guest that the last pass did not
-   * see.
+   * Call it when a step of a job has ended on this node. The step may have started a guest that the last pass
+   * did not see.
    */
   acted(): void;
   /** Whether the guard has paused the guest, or has yet to find out who has. */
@@ -46,8 +47,8 @@ const proof_ms = 50;
 /** The delay before a pass that has failed is repeated. */
 const retry_ms = 250;
 /**
- * How often the clock and the Raft log are polled while a pass may soon be due. Timers stop while the host is suspended
- * but the lease keeps expiring, and an entry that changes nothing does not wake the guard.
+ * How often the clock and the Raft log are polled while a pass may soon be due. Timers stop while the host is
+ * suspended but the lease keeps expiring, and an entry that changes nothing does not wake the guard.
  */
 const poll_ms = 50;
 /** A timer can fire this much too early, so a pass counts as due within this time. */
@@ -71,7 +72,8 @@ export function createGuard(deps: GuardDeps): Guard {
   /** The inputs of the latest pass, or null before the first. */
   let seen: PassInputs | null = null;
   /**
-   * When the next pass is due even if no input changes: a routine pass, a retry, or the check after a pause or kill.
+   * When the next pass is due even if no input changes: a routine pass, a retry, or the check after a pause
+   * or kill.
    */
   let due_ms = 0;
 
@@ -82,8 +84,8 @@ export function createGuard(deps: GuardDeps): Guard {
   });
 
   /**
-   * Whether the inputs are unchanged. A pass could then find only guests that have started or ended, which the routine
-   * pass finds too.
+   * Whether the inputs are unchanged. A pass could then find only guests that have started or ended, which
+   * the routine pass finds too.
    */
   function nothingNew(): boolean {
     if (seen === null) return false;
@@ -117,7 +119,10 @@ export function createGuard(deps: GuardDeps): Guard {
   }
 
   let cancel: () => void = () => undefined;
-  /** Sleeps until the next routine pass, the next stage that pauses or kills guests, or the next poll for changes. */
+  /**
+   * Sleeps until the next routine pass, the next stage that pauses or kills guests, or the next poll for
+   * changes.
+   */
   function wait(): void {
     cancel();
     const fence_ms = deps.nextFence_ms();
@@ -158,7 +163,8 @@ export function createGuard(deps: GuardDeps): Guard {
   return {
     wake() {
       if (sweep.failed || !nothingNew()) run();
-      // The timer is set again, because a new lease may be shorter and expire before the previous one would have.
+      // The timer is set again, because a new lease may be shorter and expire before the previous one would
+      // have.
       else if (!acting) wait();
     },
     runEarly(within_ms) {

@@ -1,11 +1,11 @@
 /**
- * Pauses, resumes and kills the guests of this host, with a timeout on each call. The guard (guard.ts) decides when,
- * and calls these functions in passes over all guests.
+ * Pauses, resumes and kills the guests of this host, with a timeout on each call. The guard (guard.ts)
+ * decides when, and calls these functions in passes over all guests.
  *
- * The keeper is the supervisor process. When the lease expires while HA is armed, it freezes the HA-managed guests that
- * are proven to be paused or held, and kills the other HA-managed ones. A guest is "held" if the keeper has frozen its
- * process at the agent's request or because the agent was missing. A process is "needed" if it is the source of a
- * post-copy migration, and still has part of the guest's memory.
+ * The keeper is the supervisor process. When the lease expires while HA is armed, it freezes the HA-managed
+ * guests that are proven to be paused or held, and kills the other HA-managed ones. A guest is "held" if the
+ * keeper has frozen its process at the agent's request or because the agent was missing. A process is
+ * "needed" if it is the source of a post-copy migration, and still has part of the guest's memory.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -31,12 +31,15 @@ export interface FencerDeps {
   /** The time until the lease expires. */
   left_ms(): number;
   /**
-   * Returns null if the lease was renewed recently (the stage `ok`) and the local state is current. Otherwise it
-   * returns the reason.
+   * Returns null if the lease was renewed recently (the stage `ok`) and the local state is current. Otherwise
+   * it returns the reason.
    */
   mayStart(): string | null;
   isProtected(instance: Instance): boolean;
-  /** Tells the keeper whether the guest is proven to be paused, and resolves when the keeper has recorded that. */
+  /**
+   * Tells the keeper whether the guest is proven to be paused, and resolves when the keeper has recorded
+   * that.
+   */
   setPaused(name: string, proven: boolean): Promise<void>;
   /** Freezes the guest's process without draining its I/O. It resolves when none of its threads runs. */
   hold(name: string): Promise<void>;
@@ -48,8 +51,8 @@ export interface FencerDeps {
 
 export interface GuestFencer {
   /**
-   * The names of the guests to resume under a valid lease: those that this agent paused or tried to pause, those that
-   * `adoptPaused` found, and those that were still paused after a thaw.
+   * The names of the guests to resume under a valid lease: those that this agent paused or tried to pause,
+   * those that `adoptPaused` found, and those that were still paused after a thaw.
    */
   readonly paused: ReadonlySet<string>;
   /** This pass found a guest that must be paused or gone, and is not proven to be. */
@@ -68,7 +71,9 @@ export interface GuestFencer {
 /** The timeout for pausing a guest. It is shorter if the lease expires sooner. */
 const pause_timeout_ms = 1_000;
 const pause_least_ms = 50;
-/** The timeout for a kill, a resume or a request to the keeper. The next pass retries whatever has timed out. */
+/**
+ * The timeout for a kill, a resume or a request to the keeper. The next pass retries whatever has timed out.
+ */
 const driver_timeout_ms = 10_000;
 
 async function isPausedByAdministrator({ driver, guest }: Found): Promise<boolean> {
@@ -82,13 +87,15 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   const limited = <T>(act: Promise<T>, timeout_ms: number, what: string) =>
     within(env.after, act, timeout_ms, what);
   const paused = new Set<string>();
-  /** The sources of post-copy migrations, as `UUID:EPOCH`, that were already reported to the keeper as paused. */
+  /**
+   * The sources of post-copy migrations, as `UUID:EPOCH`, that were already reported to the keeper as paused.
+   */
   const needed = new Set<string>();
   /** Guests that this agent has held without stopping them first. They run as soon as they are thawed. */
   const only_held = new Set<string>();
   /**
-   * Guests that may have been stopped before they were held, or by an earlier agent. Each pass that may resume guests
-   * checks them, until the hypervisor has reported their state.
+   * Guests that may have been stopped before they were held, or by an earlier agent. Each pass that may
+   * resume guests checks them, until the hypervisor has reported their state.
    */
   const maybe_stopped = new Set<string>();
   let adopted = false;
@@ -112,8 +119,9 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   }
 
   /**
-   * Kills each guest whose instance was removed, or belongs to another node, boot or epoch, unless a migration still
-   * needs the process. It acts only on a current state, because an outdated one could kill a rightful guest.
+   * Kills each guest whose instance was removed, or belongs to another node, boot or epoch, unless a
+   * migration still needs the process. It acts only on a current state, because an outdated one could kill a
+   * rightful guest.
    */
   async function endSuperseded(found: readonly Found[]): Promise<void> {
     if (deps.mayStart() !== null) return;
@@ -125,15 +133,16 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
 
   async function pause({ driver, guest }: Found): Promise<void> {
     const timeout_ms = Math.min(pause_timeout_ms, Math.max(pause_least_ms, deps.left_ms()));
-    // This is recorded first. A pause that takes effect after its timeout must also be undone when the lease returns.
+    // This is recorded first. A pause that takes effect after its timeout must also be undone when the lease
+    // returns.
     paused.add(guest.name);
     const may_stop = !isMirrored(guest) || isAwaited(guest);
     if (may_stop) only_held.delete(guest.name);
     else if (!guest.held && !maybe_stopped.has(guest.name)) only_held.add(guest.name);
     const stands =
       may_stop && (await limited(driver.pause(guest.name, timeout_ms), timeout_ms, 'pausing the guest'));
-    // A guest that is not reliably paused is frozen. For example, QEMU resumes a guest when its migration fails, and it
-    // would then run before this node has checked that it still owns it.
+    // A guest that is not reliably paused is frozen. For example, QEMU resumes a guest when its migration
+    // fails, and it would then run before this node has checked that it still owns it.
     if (!stands) await limited(deps.hold(guest.name), timeout_ms, 'freezing the guest');
     env.log('warn', 'paused a guest: the lease was not renewed', { guest: guest.name });
     deps.changed();
@@ -141,8 +150,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   }
 
   /**
-   * Reports the source of a post-copy migration as paused. If the lease expires, the keeper then freezes it instead of
-   * killing it, which would lose the guest's memory.
+   * Reports the source of a post-copy migration as paused. If the lease expires, the keeper then freezes it
+   * instead of killing it, which would lose the guest's memory.
    */
   async function keepNeeded(found: readonly Found[]): Promise<void> {
     const now = new Map(
@@ -177,8 +186,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   async function resume(one: Found): Promise<void> {
     const { driver, guest } = one;
     if (!ours(guest)) return end(one, 'it was reassigned while this node had no lease');
-    // The keeper must judge this request by the lease under which the epoch was checked, so nothing may be awaited
-    // between the last check in `resumeOurs` and this call.
+    // The keeper must judge this request by the lease under which the epoch was checked, so nothing may be
+    // awaited between the last check in `resumeOurs` and this call.
     if (guest.held && (await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest'))) {
       if (!only_held.delete(guest.name)) {
         maybe_stopped.add(guest.name);
@@ -186,14 +195,16 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
       }
       return resumed(guest);
     }
-    // A guest that is being migrated stays paused. The migration's outcome in the Raft log decides where it resumes.
+    // A guest that is being migrated stays paused. The migration's outcome in the Raft log decides where it
+    // resumes.
     if (isMigrating(guest)) return;
     const instance = state.get('instances', guest.uuid);
     const jobs = usesDiskGate(instance?.disk_template ?? '')
       ? await limited(mirrorJobs(driver, guest.name), list_timeout_ms, 'querying the disk mirrors')
       : null;
     const stays_paused = await limited(isPausedByAdministrator(one), list_timeout_ms, 'querying the guest');
-    // The keeper is told first, because it must never take a running guest for one that is proven to be paused.
+    // The keeper is told first, because it must never take a running guest for one that is proven to be
+    // paused.
     await limited(deps.setPaused(guest.name, false), driver_timeout_ms, 'notifying the keeper');
     // The conditions are checked again, because the lease or the ownership may have ended during the wait.
     if (deps.mayStart() !== null || !ours(guest) || isMigrating(guest)) {
@@ -201,7 +212,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
       await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'notifying the keeper');
       return;
     }
-    // If the disks are not mirrored yet, the guest has just migrated here. The migration resumes it once they are.
+    // If the disks are not mirrored yet, the guest has just migrated here. The migration resumes it once they
+    // are.
     if (stays_paused || (instance && jobs !== null && !writesAllCopies(state, instance, jobs))) {
       paused.delete(guest.name);
       return;
@@ -217,8 +229,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   }
 
   /**
-   * Thaws a held process that runs no guest code, because its migration waits for it. It is the target of a migration,
-   * or the source of a post-copy migration.
+   * Thaws a held process that runs no guest code, because its migration waits for it. It is the target of a
+   * migration, or the source of a post-copy migration.
    */
   async function thawForMigration({ guest }: Found): Promise<void> {
     await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest');
@@ -254,8 +266,9 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   }
 
   /**
-   * Takes over all paused guests in the first complete list, because an earlier agent of this boot may have paused
-   * them. Held guests are taken over in every pass, because the keeper and the start guard can hold them at any time.
+   * Takes over all paused guests in the first complete list, because an earlier agent of this boot may have
+   * paused them. Held guests are taken over in every pass, because the keeper and the start guard can hold
+   * them at any time.
    */
   function adoptPaused(found: readonly Found[]): void {
     for (const { guest } of found) if (guest.held) paused.add(guest.name);

@@ -1,4 +1,7 @@
-/** What the configuration says about a guest process on this host. Each answer is read from the state at the time of the call. */
+/**
+ * What the configuration says about a guest process on this host. Each answer is read from the state at the
+ * time of the call.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { isReplicated } from '../../../config/disk-templates.ts';
@@ -10,8 +13,8 @@ import type { GuestInfo } from '../../../drivers/hypervisor/types.ts';
 
 export interface GuestRoles {
   /**
-   * Returns the guest's instance if it is assigned to this node, boot and epoch, and is active at this site (see
-   * `inactiveReason`).
+   * Returns the guest's instance if it is assigned to this node, boot and epoch, and is active at this site
+   * (see `inactiveReason`).
    */
   ours(guest: GuestInfo): Instance | null;
   isAwaited(guest: GuestInfo): boolean;
@@ -29,24 +32,25 @@ export function guestRoles(state: StateView, node_uuid: string, boot: number): G
   };
 
   /**
-   * Whether the process is the target of a migration in progress. It runs no guest code yet, so it need not be killed.
+   * Whether the process is the target of a migration in progress. It runs no guest code yet, so it need not
+   * be killed.
    */
   const isAwaited = (guest: GuestInfo): boolean => {
     const migration = state.get('instances', guest.uuid)?.migration;
     return migration?.node === node_uuid && migration.boot === boot && migration.epoch === guest.epoch;
   };
   /**
-   * Whether the guest has replicated disks. Pausing it would wait for its writes, which the same network failure may
-   * have stalled, so its process is frozen instead. That is safe, because a node that takes the instance over first
-   * blocks these writes to its own replica.
+   * Whether the guest has replicated disks. Pausing it would wait for its writes, which the same network
+   * failure may have stalled, so its process is frozen instead. That is safe, because a node that takes the
+   * instance over first blocks these writes to its own replica.
    */
   const isMirrored = (guest: GuestInfo): boolean =>
     isReplicated(state.get('instances', guest.uuid)?.disk_template ?? '');
   const isMigrating = (guest: GuestInfo): boolean =>
     state.get('instances', guest.uuid)?.migration !== undefined;
   /**
-   * Whether the process is the source of a post-copy migration. It can no longer run the guest, but the target still
-   * needs part of its memory.
+   * Whether the process is the source of a post-copy migration. It can no longer run the guest, but the
+   * target still needs part of its memory.
    */
   const isNeeded = (guest: GuestInfo): boolean => {
     const from = state.get('instances', guest.uuid)?.memory_from;

@@ -1,4 +1,7 @@
-/** Lists this host's guests and acts on them for the lease guard. A failure with one guest does not affect the others. */
+/**
+ * Lists this host's guests and acts on them for the lease guard. A failure with one guest does not affect the
+ * others.
+ */
 
 import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -14,8 +17,8 @@ export interface Found {
 
 export interface GuestSweep {
   /**
-   * Something has failed since the guard last cleared this flag. The list may then be incomplete, and the guard must
-   * try again.
+   * Something has failed since the guard last cleared this flag. The list may then be incomplete, and the
+   * guard must try again.
    */
   failed: boolean;
   list(): Promise<readonly Found[]>;
@@ -26,8 +29,8 @@ export function createGuestSweep(env: Env, drivers: Pick<Drivers, 'hypervisors'>
   const sweep: GuestSweep = { failed: false, list, forEach };
 
   /**
-   * Lists the guests of all hypervisors. If one driver fails, its guests are unknown, but those of the others are still
-   * returned.
+   * Lists the guests of all hypervisors. If one driver fails, its guests are unknown, but those of the others
+   * are still returned.
    */
   async function list(): Promise<readonly Found[]> {
     const lists = await Promise.all(
@@ -54,7 +57,10 @@ export function createGuestSweep(env: Env, drivers: Pick<Drivers, 'hypervisors'>
     return lists.flat();
   }
 
-  /** Runs `act` for all guests concurrently. An error is logged and sets `failed`, so that the guard tries again. */
+  /**
+   * Runs `act` for all guests concurrently. An error is logged and sets `failed`, so that the guard tries
+   * again.
+   */
   async function forEach(found: readonly Found[], act: (one: Found) => Promise<void>): Promise<void> {
     await Promise.all(
       found.map(async (one) => {

@@ -1,6 +1,6 @@
 /**
- * Collects the report of resources and guests that a host sends with its lease renewals. Only one collection runs at a
- * time.
+ * Collects the report of resources and guests that a host sends with its lease renewals. Only one collection
+ * runs at a time.
  */
 
 import { sameData } from '../../../config/store/canonical.ts';
@@ -11,7 +11,8 @@ export interface HostReportDeps {
   readonly env: Env;
   applied(): number;
   /**
-   * @param thorough if false, values that change slowly, such as free memory, may be reused from an earlier collection
+   * @param thorough if false, values that change slowly, such as free memory, may be reused from an earlier
+   * collection
    */
   facts(thorough: boolean): Promise<LeaseRenewal['live']>;
 }
@@ -22,8 +23,8 @@ export interface HostReport {
   /** The Raft index that this node had applied when it began to collect the last report. */
   index(): number;
   /**
-   * Updates the report, unless that takes too long, as it does on storage that hangs. A host that can renew its lease
-   * must not lose its guests to a slow report.
+   * Updates the report, unless that takes too long, as it does on storage that hangs. A host that can renew
+   * its lease must not lose its guests to a slow report.
    */
   refresh(patience_ms: number): Promise<void>;
   makeNextThorough(): void;
@@ -56,7 +57,8 @@ export function createHostReport(deps: HostReportDeps): HostReport {
   }
 
   /**
-   * Resolves after a collection that begins after this call, because one in progress may have missed the latest change.
+   * Resolves after a collection that begins after this call, because one in progress may have missed the
+   * latest change.
    */
   function collectAgain(): Promise<void> {
     if (collecting === null) {

@@ -1,10 +1,10 @@
 /**
- * Grants leases on the leader, for one term. Each renewal waits for a quorum round that begins after it arrived. Only
- * one round runs at a time, and it serves all renewals that were waiting. Routine renewals wait briefly for others, so
- * that the leader of a large cluster needs only a few rounds a second.
+ * Grants leases on the leader, for one term. Each renewal waits for a quorum round that begins after it
+ * arrived. Only one round runs at a time, and it serves all renewals that were waiting. Routine renewals wait
+ * briefly for others, so that the leader of a large cluster needs only a few rounds a second.
  *
- * It is created when the first entry of the term is applied, and stopped when the leadership is lost. After `stop` it
- * grants nothing.
+ * It is created when the first entry of the term is applied, and stopped when the leadership is lost. After
+ * `stop` it grants nothing.
  */
 import type { HaParams } from '../../../config/model.ts';
 import type { Machine } from '../../../config/nodes/tables.ts';
@@ -17,7 +17,10 @@ export interface LeaseGranterPorts {
   /** The boot-time clock, which also counts the time in which the host is suspended. */
   now_ms(): number;
   after(delay_ms: number, fn: () => void): () => void;
-  /** Resolves with the commit index once a quorum round that began after the call has confirmed the leadership. */
+  /**
+   * Resolves with the commit index once a quorum round that began after the call has confirmed the
+   * leadership.
+   */
   readIndex(): Promise<{ readonly index: number; readonly term: number }>;
   /** The leader's own applied index. */
   applied(): number;
@@ -30,7 +33,10 @@ export interface LeaseGranterPorts {
   successionRefusal?(node_uuid: string, earlier: Machine, later: Machine): string | null;
   /** It is called when a renewal arrives, before the queue accepts or refuses it. */
   heard?(renewal: LeaseRenewal, now_ms: number): void;
-  /** While this returns true, renewals count as heartbeats but none is granted (recover-hold.ts, ha/lone-voter.ts). */
+  /**
+   * While this returns true, renewals count as heartbeats but none is granted (recover-hold.ts,
+   * ha/lone-voter.ts).
+   */
   hold?(): boolean;
   log(level: 'debug' | 'info' | 'warn' | 'error', message: string, fields?: Record<string, unknown>): void;
 }
@@ -47,7 +53,10 @@ export class LeaseRefused extends Error {
 export interface LeaseGranter {
   /** @throws LeaseRefused */
   renew(renewal: SentRenewal): Promise<LeaseGrant>;
-  /** From now until the returned function is called, the node is granted nothing (docs/internals/fencing.md, rule 4 for the leader). */
+  /**
+   * From now until the returned function is called, the node is granted nothing (docs/internals/fencing.md,
+   * rule 4 for the leader).
+   */
   bar(node_uuid: string): () => void;
   heard(): ReadonlyMap<string, HeardNode>;
   live(): ReadonlyMap<string, LiveNode>;
@@ -61,7 +70,10 @@ export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
   let term: number | null = null;
   let stopGathering: (() => void) | null = null;
 
-  /** This delay must stay well below 30 % of the lease, after which a node without a grant stops starting guests. */
+  /**
+   * This delay must stay well below 30 % of the lease, after which a node without a grant stops starting
+   * guests.
+   */
   const gatherMs = () => 0.4 * renewalIntervalMs(ports.ha());
 
   function gather(): void {

@@ -1,6 +1,7 @@
 /**
- * The node's side of its lease. It renews the lease every `renew_ms`, directly or through a peer that still reaches the
- * leader. It tells the keeper, which fences the guests, each new deadline, and it says whether a guest may start now.
+ * The node's side of its lease. It renews the lease every `renew_ms`, directly or through a peer that still
+ * reaches the leader. It tells the keeper, which fences the guests, each new deadline, and it says whether a
+ * guest may start now.
  */
 
 import type { HaParams } from '../../../config/model.ts';
@@ -23,15 +24,20 @@ export interface LeaseLoopDeps extends HostReportDeps {
   /** Whether every possible leader accepts a renewal without the host's report. The default is false. */
   mayOmitReport?(): boolean;
   /**
-   * Whether the cluster's feature level has adaptive timing, which sends fewer extra renewals. The default is false.
+   * Whether the cluster's feature level has adaptive timing, which sends fewer extra renewals. The default is
+   * false.
    */
   isAdaptive?(): boolean;
   setLease(deadline_ms: number, guard_slack_ms: number): void;
   /**
-   * It is called when a renewal begins and when a grant is accepted. The stage also changes with time, without a call.
+   * It is called when a renewal begins and when a grant is accepted. The stage also changes with time,
+   * without a call.
    */
   changed(): void;
-  /** A routine renewal begins, and the next one follows after `interval_ms`. Other periodic work may share this wake-up. */
+  /**
+   * A routine renewal begins, and the next one follows after `interval_ms`. Other periodic work may share
+   * this wake-up.
+   */
   onRoutine?(interval_ms: number): void;
   /** A renewal that the peer `via` has forwarded to `leader` was granted. */
   onRelayed?(leader: number, via: number, grant: LeaseGrant): void;
@@ -43,14 +49,17 @@ export interface LeaseLoop {
   mayStart(): string | null;
   left_ms(): number;
   /**
-   * The time until guests must next be paused or killed if the lease is not renewed, or null if no such stage is ahead.
+   * The time until guests must next be paused or killed if the lease is not renewed, or null if no such stage
+   * is ahead.
    */
   nextFence_ms(): number | null;
   /** What this host has last reported about itself; null before the first report. */
   lastReport(): LeaseRenewal['live'] | null;
   /** Renews at once, so that the leader learns of a change in the host's report. */
   renewSoon(): void;
-  /** Entries were applied. Renews now if they have shortened the interval, as the first ones after a join may. */
+  /**
+   * Entries were applied. Renews now if they have shortened the interval, as the first ones after a join may.
+   */
   wake(): void;
   stop(): void;
 }
@@ -65,8 +74,8 @@ const max_calls_per_member = 3;
 /** The number of peers that are asked at once to relay a renewal to the leader. */
 const max_relays = 4;
 /**
- * With adaptive timing and more peers than this, only one is asked, because many late nodes would otherwise flood an
- * overloaded cluster.
+ * With adaptive timing and more peers than this, only one is asked, because many late nodes would otherwise
+ * flood an overloaded cluster.
  */
 const many_peers = 32;
 
@@ -84,8 +93,8 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   let interval_ms = 0;
   let timer_delay_ms = 0;
   /**
-   * The report that was sent last, and the term of the leader that is known to have it. Any failed renewal of that
-   * report resets the term to null.
+   * The report that was sent last, and the term of the leader that is known to have it. Any failed renewal of
+   * that report resets the term to null.
    */
   let reported: { readonly live: LeaseRenewal['live']; term: number | null } | null = null;
 
@@ -122,8 +131,8 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   }
 
   /**
-   * Chooses where to send a renewal. If the lease is late or the leader is not connected, some connected peers are also
-   * asked to relay it, and the choice of peers rotates.
+   * Chooses where to send a renewal. If the lease is late or the leader is not connected, some connected
+   * peers are also asked to relay it, and the choice of peers rotates.
    */
   function targets(): readonly { member: number; method: 'lead.renew' | 'relay.renew' }[] {
     const { leader } = replica.status();
@@ -137,9 +146,9 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   }
 
   /**
-   * Reserves one of the calls that a member may have outstanding. It returns null if all are in use and the oldest is
-   * younger than one renewal interval. An older call, for example to a frozen leader, is aborted, so that it does not
-   * delay the next renewal.
+   * Reserves one of the calls that a member may have outstanding. It returns null if all are in use and the
+   * oldest is younger than one renewal interval. An older call, for example to a frozen leader, is aborted,
+   * so that it does not delay the next renewal.
    */
   function reserveCall(member: number): AbortController | null {
     const calls = in_flight.get(member) ?? [];
@@ -195,8 +204,8 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     }
   }
 
-  // Before its first grant, a restarted agent does not know the lease of its predecessor. The stage `suspect` starts
-  // nothing and stops nothing. The keeper still enforces the earlier deadline.
+  // Before its first grant, a restarted agent does not know the lease of its predecessor. The stage `suspect`
+  // starts nothing and stops nothing. The keeper still enforces the earlier deadline.
   const stage = (): LeaseStage => (lease.state().deadline_ms === 0 ? 'suspect' : lease.stage(env.now_ms()));
 
   function tick(urgent: boolean, thorough = urgent): void {
@@ -213,8 +222,8 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     if (!urgent) deps.onRoutine?.(interval_ms);
     deps.changed();
   }
-  // A new leader gets a renewal at once, but the host need not be measured again. While there is no leader, the routine
-  // renewals are enough.
+  // A new leader gets a renewal at once, but the host need not be measured again. While there is no leader,
+  // the routine renewals are enough.
   const off = replica.on('role', ({ leader }) => {
     if (leader !== 0 || !deps.isAdaptive?.()) tick(true, false);
   });

@@ -1,6 +1,6 @@
 /**
- * The node's view of its lease, as pure functions of its grants and the time (docs/internals/fencing.md, "Rules for the
- * node").
+ * The node's view of its lease, as pure functions of its grants and the time (docs/internals/fencing.md,
+ * "Rules for the node").
  *
  * - A lease is counted from when its renewal was sent, so a delayed answer cannot extend it.
  * - A late grant for an older renewal or term changes nothing.
@@ -11,11 +11,16 @@ import type { HaParams } from '../../../config/model.ts';
 import { catching_up } from '../../base/steps/types.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, LeaseState } from '../ha/ha-types.ts';
 
-/** The stages begin at these fractions of the lease's length, counted from when the last granted renewal was sent. */
+/**
+ * The stages begin at these fractions of the lease's length, counted from when the last granted renewal was
+ * sent.
+ */
 export const suspect_at = 0.3;
 export const pause_at = 0.65;
 
-/** With a longer interval than a fifth of the lease, a healthy node could become suspect between two renewals. */
+/**
+ * With a longer interval than a fifth of the lease, a healthy node could become suspect between two renewals.
+ */
 export function renewalIntervalMs({ renew_ms, lease_ms }: Pick<HaParams, 'renew_ms' | 'lease_ms'>): number {
   return Math.min(renew_ms, lease_ms / 5);
 }
@@ -35,7 +40,8 @@ export const no_node_lease: NodeLeaseMemory = {
 
 /**
  * Applies a grant. It returns the same object if the grant must be ignored.
- * @param sent the renewal that it should answer. A grant for another one, such as one from an earlier boot, is ignored.
+ * @param sent the renewal that it should answer. A grant for another one, such as one from an earlier boot,
+ * is ignored.
  */
 export function takeGrant(
   memory: NodeLeaseMemory,
@@ -66,8 +72,8 @@ export function stageOf(now_ms: number, lease: LeaseState): LeaseStage {
 }
 
 /**
- * The time at which guests must next be paused or killed if the lease is not renewed. It is null if the lease has
- * expired.
+ * The time at which guests must next be paused or killed if the lease is not renewed. It is null if the lease
+ * has expired.
  */
 export function nextFenceAtMs(now_ms: number, lease: LeaseState): number | null {
   switch (stageOf(now_ms, lease)) {
@@ -82,8 +88,8 @@ export function nextFenceAtMs(now_ms: number, lease: LeaseState): number | null 
 }
 
 /**
- * Returns why no guest may be started or resumed now, or null. The caller must also check that this node and boot own
- * the instance, and must not await anything between these checks and the action.
+ * Returns why no guest may be started or resumed now, or null. The caller must also check that this node and
+ * boot own the instance, and must not await anything between these checks and the action.
  */
 export function startRefusal(now_ms: number, lease: LeaseState, applied: number): string | null {
   if (lease.deadline_ms === 0) return 'this node has no lease yet';
@@ -104,17 +110,17 @@ export interface NodeLease {
 }
 
 /**
- * This many leases are remembered, which normally covers all that are still in the stage `ok`. Forgetting one can only
- * delay a start.
+ * This many leases are remembered, which normally covers all that are still in the stage `ok`. Forgetting one
+ * can only delay a start.
  */
 const most_recent = 8;
 
 export function createNodeLease(): NodeLease {
   let memory = no_node_lease;
   /**
-   * The latest leases. Any of them that is still in the stage `ok` allows a start if its own index is applied, just as
-   * if the later grants were still in transit. Otherwise a busy cluster would refuse starts whenever the newest grant
-   * is one entry ahead of this node.
+   * The latest leases. Any of them that is still in the stage `ok` allows a start if its own index is
+   * applied, just as if the later grants were still in transit. Otherwise a busy cluster would refuse starts
+   * whenever the newest grant is one entry ahead of this node.
    */
   let recent: readonly LeaseState[] = [];
   return {
@@ -128,7 +134,8 @@ export function createNodeLease(): NodeLease {
     stage: (now_ms) => stageOf(now_ms, memory.lease),
     mayStart(now_ms, applied) {
       const refusal = startRefusal(now_ms, memory.lease, applied);
-      // The newest lease must be in the stage `ok` in any case, because it may be shorter than the earlier ones.
+      // The newest lease must be in the stage `ok` in any case, because it may be shorter than the earlier
+      // ones.
       if (refusal === null || stageOf(now_ms, memory.lease) !== 'ok') return refusal;
       return recent.some((lease) => startRefusal(now_ms, lease, applied) === null) ? null : refusal;
     },

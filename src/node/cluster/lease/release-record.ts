@@ -1,9 +1,11 @@
 /**
- * Records in the Raft log which guests a keeper has released, that is, killed with the promise never to start their
- * epochs again (docs/internals/fencing.md, "Release by the keeper"). Other nodes may then start them at once.
+ * Records in the Raft log which guests a keeper has released, that is, killed with the promise never to start
+ * their epochs again (docs/internals/fencing.md, "Release by the keeper"). Other nodes may then start them at
+ * once.
  *
- * It records the releases of this host's keeper, and those that keepers without an agent send here. This host's own are
- * retried until the log has them, because the guests cannot run here again without a new epoch.
+ * It records the releases of this host's keeper, and those that keepers without an agent send here. This
+ * host's own are retried until the log has them, because the guests cannot run here again without a new
+ * epoch.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -41,7 +43,9 @@ export function createReleaseRecord(deps: ReleaseRecordDeps): ReleaseRecord {
     return deps.propose({ type: 'instances-released', time: env.wall_s(), node, boot, epochs, text });
   };
 
-  /** The instances that this host's keeper has released, and that the Raft log does not mark as released yet. */
+  /**
+   * The instances that this host's keeper has released, and that the Raft log does not mark as released yet.
+   */
   function unrecorded(): Release['epochs'] {
     const { released } = keeper;
     if (Object.keys(released).length === 0) return [];

@@ -1,4 +1,6 @@
-/** Starts this node's lease, and the records that keep the Raft log and the keeper in agreement about fencing. */
+/**
+ * Starts this node's lease, and the records that keep the Raft log and the keeper in agreement about fencing.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -66,7 +68,8 @@ export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
 
   function updateKeeperPeers(): void {
     const others = state.list('nodes').filter(({ uuid }) => uuid !== node_uuid);
-    // The keeper tries them in this order and in growing waves, so each secondary address follows its primary one.
+    // The keeper tries them in this order and in growing waves, so each secondary address follows its primary
+    // one.
     const ips = others.flatMap(({ member, primary_ip, secondary_ip }) =>
       mesh.networksTo(member).secondary === null ? [primary_ip] : [primary_ip, secondary_ip],
     );

@@ -1,7 +1,7 @@
 /**
- * Records this host's watchdog in the Raft log (docs/internals/fencing.md, "Watchdog"). If its timeout is longer than
- * the cluster's `kill_ms`, the leader must wait longer before it fails this node's guests over. No guest may start here
- * until the log has that timeout.
+ * Records this host's watchdog in the Raft log (docs/internals/fencing.md, "Watchdog"). If its timeout is
+ * longer than the cluster's `kill_ms`, the leader must wait longer before it fails this node's guests over.
+ * No guest may start here until the log has that timeout.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -38,8 +38,8 @@ export function createWatchdogRecord(deps: WatchdogRecordDeps): WatchdogRecord {
 
   function isRecorded(): boolean {
     const node = state.get('nodes', deps.node_uuid);
-    // The Raft log still has an earlier boot of this node. The watchdog is recorded after the leader has recorded this
-    // boot.
+    // The Raft log still has an earlier boot of this node. The watchdog is recorded after the leader has
+    // recorded this boot.
     if (node === undefined || node.boot !== boot) return true;
     const known = node.watchdog;
     if (watchdog === null) return known === undefined || (known.boot === boot && known.identity === '');

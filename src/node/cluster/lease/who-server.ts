@@ -1,10 +1,10 @@
 /**
- * A small HTTP server, normally on every address of the host, including the master IP. It says which node answers and
- * whether that node is the leader, for health checks and for curl. It needs no quorum, and limits its connections and
- * requests.
+ * A small HTTP server, normally on every address of the host, including the master IP. It says which node
+ * answers and whether that node is the leader, for health checks and for curl. It needs no quorum, and limits
+ * its connections and requests.
  *
- * It has only one request that changes anything. The keeper of a host whose agent has died posts its signed release
- * here, which says that its guests may fail over (src/keeper/release.ts).
+ * It has only one request that changes anything. The keeper of a host whose agent has died posts its signed
+ * release here, which says that its guests may fail over (src/keeper/release.ts).
  */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { who_port } from '../../base/host/ports.ts';
@@ -15,7 +15,10 @@ export interface WhoAnswer {
   readonly role: string;
   readonly term: number;
   readonly leader: string;
-  /** Whether this node is the leader and has applied an entry of its own term. It may not hold the master IP yet. */
+  /**
+   * Whether this node is the leader and has applied an entry of its own term. It may not hold the master IP
+   * yet.
+   */
   readonly master: boolean;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Counts how long each token, session, timed tag and disarm period has existed, on the boot-time clock. Every member
- * notes when it saw a count, so that a change of leader loses no time. Only the leader records counts, and no timer
- * runs while there is nothing to count.
+ * Counts how long each token, session, timed tag and disarm period has existed, on the boot-time clock. Every
+ * member notes when it saw a count, so that a change of leader loses no time. Only the leader records counts,
+ * and no timer runs while there is nothing to count.
  */
 import type { Change, StateView } from '../../../config/api.ts';
 import { type Command, levelHasCommand } from '../../../config/commands.ts';

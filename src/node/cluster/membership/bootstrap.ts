@@ -1,6 +1,6 @@
 /**
- * Founding a cluster on this host: everything is checked before anything is written, and `member.json` comes last, so
- * that a crash on the way leaves a host that is in no cluster.
+ * Founding a cluster on this host: everything is checked before anything is written, and `member.json` comes
+ * last, so that a crash on the way leaves a host that is in no cluster.
  */
 
 import * as z from 'zod';
@@ -27,7 +27,10 @@ export interface FoundingDeps {
   readonly drivers?: Pick<Drivers, 'switches'>;
 }
 
-/** Writes what makes this host the first member. @throws ApiFailure `invalid` naming the parameter, with nothing changed. */
+/**
+ * Writes what makes this host the first member.
+ * @throws ApiFailure `invalid` naming the parameter, with nothing changed.
+ */
 export async function found(deps: FoundingDeps, params: unknown): Promise<MemberFile> {
   const { options, env, host } = deps;
   const parsed = init_schema.safeParse(params);

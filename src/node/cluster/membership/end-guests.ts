@@ -1,6 +1,6 @@
 /**
- * Ends every guest of this host, whoever it belongs to: what a host does before it forgets the cluster that it was in.
- * Never believes a stop: it looks again until nothing is left.
+ * Ends every guest of this host, whoever it belongs to: what a host does before it forgets the cluster that
+ * it was in. Never believes a stop: it looks again until nothing is left.
  */
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { Env } from '../../../runtime/env.ts';

@@ -1,4 +1,6 @@
-/** What a cluster is founded with, and a node joins with: read by the opcodes that would set it later. Pure. */
+/**
+ * What a cluster is founded with, and a node joins with: read by the opcodes that would set it later. Pure.
+ */
 import type { Cluster, JoinSettings } from '../../../config/model.ts';
 import { changesOf, clusterSetParams } from '../../../ops/opcodes/cluster/cluster-set-params.ts';
 import { mergeParams } from '../../../ops/opcodes/common/param-check.ts';

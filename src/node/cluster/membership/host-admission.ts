@@ -1,7 +1,7 @@
 /**
- * Decides which host may speak for a node in the mesh. A copy of a node's disks has the node's key, so the handshake
- * cannot tell it from the original (docs/internals/fencing.md, "Reboots and copies"). A host that is refused here
- * sends no Raft frame and no call, so it gets neither a vote nor a lease.
+ * Decides which host may speak for a node in the mesh. A copy of a node's disks has the node's key, so the
+ * handshake cannot tell it from the original (docs/internals/fencing.md, "Reboots and copies"). A host that
+ * is refused here sends no Raft frame and no call, so it gets neither a vote nor a lease.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
@@ -24,7 +24,10 @@ export interface HostAdmissionDeps {
 export interface HostAdmission extends MeshHosts {
   /** The refused hosts that are known not to be a reboot of their node. This host may be one of them. */
   copies(): readonly NodeCopy[];
-  /** The leader has refused this node a lease because it is on another machine, so `copies` lists it for a while. */
+  /**
+   * The leader has refused this node a lease because it is on another machine, so `copies` lists it for a
+   * while.
+   */
   noteUnconfirmed(node_uuid: string): void;
   /** Whether the state has another machine for this host's own node. */
   isOnOtherMachine(): boolean;
@@ -60,7 +63,10 @@ function copyOf({ uuid }: Node, { claim, address }: Arrival): NodeCopy {
 
 export function createHostAdmission(deps: HostAdmissionDeps): HostAdmission {
   const { env, state, node_uuid, machine } = deps;
-  /** The host that was last admitted for each key. Below feature level 6 nothing else is known about a node's machine. */
+  /**
+   * The host that was last admitted for each key. Below feature level 6 nothing else is known about a node's
+   * machine.
+   */
   const admitted = new Map<string, { readonly machine: Machine; readonly copy: NodeCopy }>();
   /** By the kernel's boot ID. */
   const refused = new Map<string, Refused>();

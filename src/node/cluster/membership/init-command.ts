@@ -1,5 +1,6 @@
 /**
- * The first command of a cluster, from what the operator asked for. Pure but for the ids and the time handed in.
+ * The first command of a cluster, from what the operator asked for. Pure but for the ids and the time handed
+ * in.
  */
 
 import { isIP } from 'node:net';

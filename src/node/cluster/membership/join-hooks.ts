@@ -1,6 +1,6 @@
 /**
- * Pre hooks of `node-add`. A join is no operation, so they are a job that the joiner waits for. It is the same job however often,
- * and whomever, the joiner asks: scripts may take longer than one request.
+ * Pre hooks of `node-add`. A join is no operation, so they are a job that the joiner waits for. It is the
+ * same job however often, and whomever, the joiner asks: scripts may take longer than one request.
  */
 
 import { hash } from 'node:crypto';

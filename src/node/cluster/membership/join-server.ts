@@ -1,8 +1,8 @@
 /**
- * The member's side of joining: any member takes a joiner's request on the join-only protocol and has it committed.
- * The token is consumed by one conditional entry bound to the joiner's PeerId, so that its retry works and nobody
- * else's does. Whether a host that is a node already is let in anew is decided by that entry too
- * (src/config/nodes/apply-join.ts).
+ * The member's side of joining: any member takes a joiner's request on the join-only protocol and has it
+ * committed. The token is consumed by one conditional entry bound to the joiner's PeerId, so that its retry
+ * works and nobody else's does. Whether a host that is a node already is let in anew is decided by that entry
+ * too (src/config/nodes/apply-join.ts).
  */
 
 import { isIP } from 'node:net';
@@ -56,7 +56,10 @@ export function joinIsOpen(state: StateView, wall_s: number): boolean {
   return state.list('tokens').some((token) => isValidNow(state, 'join-token', token, wall_s));
 }
 
-/** @throws Error with code `denied`, `invalid`, `exists`, `in-use`, `busy` or `no-quorum`, fit for the joiner's eyes. */
+/**
+ * @throws Error with code `denied`, `invalid`, `exists`, `in-use`, `busy` or `no-quorum`, fit for the
+ * joiner's eyes.
+ */
 export async function admitJoiner(
   deps: {
     readonly state: StateView;
@@ -112,7 +115,8 @@ export async function admitJoiner(
     cluster_uuid: cluster.uuid,
     cluster_name: cluster.cluster_name,
     generation: cluster.generation,
-    // As this replica knows them, perhaps without what it was just told: under its former number the joiner is nobody.
+    // As this replica knows them, perhaps without what it was just told: under its former number the joiner
+    // is nobody.
     peers: deps.state
       .list('nodes')
       .filter((node) => node.peer_id !== peer_id && node.name !== value.name)

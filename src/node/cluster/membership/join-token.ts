@@ -1,7 +1,7 @@
 /**
- * The one-time join token: where the cluster is, which peer ids to expect there, and a secret of 256 bits. The text
- * is for a human to carry; a checksum tells a damaged paste from a wrong token. Only the secret's hash goes into the
- * log. Pure: time and randomness come in.
+ * The one-time join token: where the cluster is, which peer ids to expect there, and a secret of 256 bits.
+ * The text is for a human to carry; a checksum tells a damaged paste from a wrong token. Only the secret's
+ * hash goes into the log. Pure: time and randomness come in.
  */
 import { createHash } from 'node:crypto';
 import * as z from 'zod';
@@ -62,7 +62,10 @@ export function peersToJoin(
     .map(({ peer_id, addresses }) => ({ peer_id, addresses }));
 }
 
-/** The text for the new host, and the hash for the log. Throws {@link JoinTokenError} `malformed` naming the field. */
+/**
+ * The text for the new host, and the hash for the log. Throws {@link JoinTokenError} `malformed` naming the
+ * field.
+ */
 export function createJoinToken(input: NewJoinToken): { text: string; secret_hash: string } {
   if (input.secret.byteLength !== join_secret_bytes) {
     throw new JoinTokenError(
@@ -89,7 +92,10 @@ export function createJoinToken(input: NewJoinToken): { text: string; secret_has
   return { text, secret_hash: hashJoinSecret(secret) };
 }
 
-/** Throws {@link JoinTokenError}. White space around and line breaks within, as terminals make them, are ignored. */
+/**
+ * Throws {@link JoinTokenError}. White space around and line breaks within, as terminals make them, are
+ * ignored.
+ */
 export function parseJoinToken(text: string, now_unix_ms: number): JoinToken {
   const compact = text.replace(/\s+/g, '');
   if (!compact.startsWith(join_token_prefix)) {
@@ -114,7 +120,8 @@ export function parseJoinToken(text: string, now_unix_ms: number): JoinToken {
   const bytes = Buffer.from(body, 'base64url');
   const payload = bytes.subarray(0, Math.max(0, bytes.byteLength - checksum_bytes));
   if (bytes.byteLength <= checksum_bytes || !checksum(payload).equals(bytes.subarray(payload.byteLength))) {
-    // The payload is one JSON object: without its end, the rest is missing, otherwise something in it changed.
+    // The payload is one JSON object: without its end, the rest is missing, otherwise something in it
+    // changed.
     const whole = payload.at(-1) === 0x7d && count(payload, 0x7b) === count(payload, 0x7d);
     if (!whole)
       throw new JoinTokenError(

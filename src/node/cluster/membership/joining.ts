@@ -1,6 +1,6 @@
 /**
- * The joiner's side: asks the members that a token names, one after the other, to be let in, and writes what makes
- * this host a member that waits for the log. `member.json` comes last.
+ * The joiner's side: asks the members that a token names, one after the other, to be let in, and writes what
+ * makes this host a member that waits for the log. `member.json` comes last.
  */
 
 import { isIP } from 'node:net';
@@ -20,7 +20,10 @@ import { chooseAddress } from './own-address.ts';
 
 /** One member may take this long to answer before the next is asked. */
 const request_timeout_ms = 15_000;
-/** Up to twice as long each, so that many hosts do not come back together; fewer than a member allows in a minute. */
+/**
+ * Up to twice as long each, so that many hosts do not come back together; fewer than a member allows in a
+ * minute.
+ */
 const busy_pauses_ms = [250, 500, 1_000, 2_000, 4_000];
 const new_token = 'create a new token on any cluster node: skein node add';
 const nodes_there = 'on a cluster node: skein node list';
@@ -49,8 +52,8 @@ export interface JoiningDeps {
   readonly boot: number;
   readonly boot_id: string;
   /**
-   * Names this life of the agent as long as it has begun as no member. Who asks again in the same life has said nothing under
-   * the number it was given; in another one it may have, and lost its log since.
+   * Names this life of the agent as long as it has begun as no member. Who asks again in the same life has
+   * said nothing under the number it was given; in another one it may have, and lost its log since.
    */
   readonly life: string;
 }
@@ -83,7 +86,10 @@ export function parseJoining(deps: Pick<JoiningDeps, 'options' | 'env'>, params:
   }
 }
 
-/** Asks each member that the token names until one answers; a refusal by any is final. Busy ones are asked again. */
+/**
+ * Asks each member that the token names until one answers; a refusal by any is final. Busy ones are asked
+ * again.
+ */
 async function askMembers(deps: JoiningDeps, { token, name, primary_ip }: Joining): Promise<JoinAnswer> {
   const { options, env } = deps;
   const own = chooseAddress(options.listen, deps.host.addresses?.() ?? [], {
@@ -137,7 +143,8 @@ async function askMembers(deps: JoiningDeps, { token, name, primary_ip }: Joinin
 
 /**
  * Resolves with what makes this host a member; whoever asks after that is in another life.
- * @throws ApiFailure with nothing changed here, or what a disk answers, with this host in the configuration: it may ask again
+ * @throws ApiFailure with nothing changed here, or what a disk answers, with this host in the configuration:
+ * it may ask again
  */
 export async function joinCluster(deps: JoiningDeps, joining: Joining): Promise<MemberFile> {
   const { host } = deps;

@@ -8,7 +8,8 @@ import type { Member } from '../../base/member-types.ts';
 const leave_ask_timeout_ms = 3_000;
 
 /**
- * Leaving is for a host that its cluster has removed; as long as the cluster knows it, it is removed from there.
+ * Leaving is for a host that its cluster has removed; as long as the cluster knows it, it is removed from
+ * there.
  * @throws ApiFailure `refused`, also when the cluster cannot be asked.
  */
 export async function refuseWhileKnown(member: Member): Promise<void> {

@@ -1,6 +1,7 @@
 /**
- * Where a member listens if `--listen` names certain addresses. The keeper repeats its options until it is restarted,
- * which ends the guests. The agent therefore also listens on the address that the cluster has for its node.
+ * Where a member listens if `--listen` names certain addresses. The keeper repeats its options until it is
+ * restarted, which ends the guests. The agent therefore also listens on the address that the cluster has for
+ * its node.
  */
 
 import { ipOfMultiaddr, isSameIp } from '../../../config/nodes/node-addresses.ts';
@@ -13,8 +14,8 @@ import { ownAddresses } from './own-address.ts';
 type ListeningHost = Pick<Host, 'membership' | 'peer_id' | 'measures'>;
 
 /**
- * The multiaddrs to listen on now. Those that the host does not have are left out, so that the agent can start and
- * say what is wrong.
+ * The multiaddrs to listen on now. Those that the host does not have are left out, so that the agent can
+ * start and say what is wrong.
  */
 export async function listenAddresses(
   given: readonly string[],

@@ -1,6 +1,7 @@
 /**
- * `member.json`: what this host must know of its membership before its replica can tell it: its number, its name, and
- * where its peers are. Written, synced, before the member serves anything; its absence means "in no cluster".
+ * `member.json`: what this host must know of its membership before its replica can tell it: its number, its
+ * name, and where its peers are. Written, synced, before the member serves anything; its absence means "in no
+ * cluster".
  */
 import * as z from 'zod';
 import type { Command } from '../../../config/commands.ts';
@@ -12,10 +13,16 @@ const schema = z.object({
   version: z.literal(1),
   cluster_uuid: z.string(),
   cluster_name: z.string(),
-  /** The generation of the cluster that this host is a member of: the founding's is 1, `cluster recover` begins others. */
+  /**
+   * The generation of the cluster that this host is a member of: the founding's is 1, `cluster recover`
+   * begins others.
+   */
   generation: z.number().int(),
   member: z.number().int().positive(),
-  /** The number is new and the log is that of an earlier one: to be emptied before anything is said (renewal.ts). */
+  /**
+   * The number is new and the log is that of an earlier one: to be emptied before anything is said
+   * (renewal.ts).
+   */
   begin_anew: z.literal(true).optional(),
   node_uuid: z.string(),
   node_name: z.string(),

@@ -1,4 +1,7 @@
-/** A member's side of joining and removal: it admits new nodes, and accepts notices of new addresses and of its own removal. */
+/**
+ * A member's side of joining and removal: it admits new nodes, and accepts notices of new addresses and of
+ * its own removal.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { ReplicaApi } from '../../../consensus/api.ts';

@@ -61,10 +61,11 @@ function obviousAddress(all: readonly HostAddress[], peers: readonly string[]): 
 }
 
 /**
- * An agent that listens on certain addresses is reached there. One that listens on all of them is reached at the
- * wanted address, or else at the only obvious one.
+ * An agent that listens on certain addresses is reached there. One that listens on all of them is reached at
+ * the wanted address, or else at the only obvious one.
  * @param host the host's addresses, without loopback and link-local ones
- * @throws ApiFailure `invalid` when the administrator has to choose, or chose an address that the host does not have
+ * @throws ApiFailure `invalid` when the administrator has to choose, or chose an address that the host does
+ * not have
  */
 export function chooseAddress(
   listen: readonly string[],

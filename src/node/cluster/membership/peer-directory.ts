@@ -1,14 +1,15 @@
 /**
  * Whom this host's links are with: as its own state has it, or as a peer with a later state says.
  *
- * A host that was away may know too little. Whoever leads now joined meanwhile, or was given a new member number: it is not
- * let in here, or its words are dropped, and from nobody else can this host learn of it, since only a leader sends entries.
- * So a host that hears no leader, or whose replica is faulty, asks the members that it does know for the nodes of their
- * state. What is applied is committed: whoever answers, it is true, if perhaps not the latest; of two answers the one of the
- * higher index counts, and of none any more once the own state is as far.
+ * A host that was away may know too little. Whoever leads now joined meanwhile, or was given a new member
+ * number: it is not let in here, or its words are dropped, and from nobody else can this host learn of it,
+ * since only a leader sends entries. So a host that hears no leader, or whose replica is faulty, asks the
+ * members that it does know for the nodes of their state. What is applied is committed: whoever answers, it
+ * is true, if perhaps not the latest; of two answers the one of the higher index counts, and of none any more
+ * once the own state is as far.
  *
- * What it must never do: act on a list in which this host is not. Links are all that an answer changes; who votes and what
- * is committed is told by the log alone.
+ * What it must never do: act on a list in which this host is not. Links are all that an answer changes; who
+ * votes and what is committed is told by the log alone.
  */
 
 import * as z from 'zod';
@@ -171,7 +172,10 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     deps.ownNumber(self.member);
   }
 
-  /** A host without any state has just joined. It learns the level from the leader, and must not dial every node first. */
+  /**
+   * A host without any state has just joined. It learns the level from the leader, and must not dial every
+   * node first.
+   */
   function setTopology(): void {
     const level = state.get('cluster', cluster_key)?.feature_level;
     const is_sparse = level === undefined || levelHas(level, 'a sparse mesh');

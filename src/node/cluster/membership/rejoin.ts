@@ -1,14 +1,16 @@
 /**
- * The host's side of a renewal: its replica is faulty, the cluster has given its node a new member number, and it begins
- * anew under that with an empty log. Node, keeper, lease, guests, step journal and state image stay; of the image only
- * what was committed was ever in there.
+ * The host's side of a renewal: its replica is faulty, the cluster has given its node a new member number,
+ * and it begins anew under that with an empty log. Node, keeper, lease, guests, step journal and state image
+ * stay; of the image only what was committed was ever in there.
  *
- * Two numbers of one node never count at once: the old replica counts for nothing since it is faulty, and its log is gone
- * before the new one starts. `member.json` names the new number first, together with `begin_anew`: a crash before it
- * leaves the old replica, which will ask again; a crash after it, at any place, leaves a host whose next start empties the
- * log once more, before anything was said under the new number.
+ * Two numbers of one node never count at once: the old replica counts for nothing since it is faulty, and its
+ * log is gone before the new one starts. `member.json` names the new number first, together with
+ * `begin_anew`: a crash before it leaves the old replica, which will ask again; a crash after it, at any
+ * place, leaves a host whose next start empties the log once more, before anything was said under the new
+ * number.
  *
- * What it must never do: take a number that the log did not give to this node, or one that is not higher than its own.
+ * What it must never do: take a number that the log did not give to this node, or one that is not higher than
+ * its own.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { ReplicaStatus } from '../../../consensus/api.ts';
@@ -59,10 +61,11 @@ const poll_every_ms = 1_000;
 const poll_for_each_peer_ms = 100;
 
 /**
- * The one writer of `member.json` while the member runs. Keeps the peers in it as the configuration has them: a member
- * that lost log and image knows the others from there alone, and the others it does not know cannot reach it either.
- * Learns of this node's new number: from the log, as far as it still reaches the old replica, or from any peer
- * (acquaintance.ts), since the others know their links by the new number as soon as they apply it, and the old one hears no more.
+ * The one writer of `member.json` while the member runs. Keeps the peers in it as the configuration has them:
+ * a member that lost log and image knows the others from there alone, and the others it does not know cannot
+ * reach it either. Learns of this node's new number: from the log, as far as it still reaches the old
+ * replica, or from any peer (acquaintance.ts), since the others know their links by the new number as soon as
+ * they apply it, and the old one hears no more.
  */
 export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
   const { env, replica, state, file } = deps;

@@ -1,7 +1,7 @@
 /**
- * Gives several nodes new addresses at once. It needs no quorum to begin with: this host dials the others at their new
- * addresses and passes those on, so that all can connect and elect a leader. One log entry then records the addresses.
- * Votes and the log are not touched, so a wrong address cannot lose a change.
+ * Gives several nodes new addresses at once. It needs no quorum to begin with: this host dials the others at
+ * their new addresses and passes those on, so that all can connect and elect a leader. One log entry then
+ * records the addresses. Votes and the log are not touched, so a wrong address cannot lose a change.
  */
 
 import * as z from 'zod';
@@ -64,7 +64,9 @@ function planMoves(member: Member, wanted: readonly Wanted[]): readonly Move[] {
   return moves;
 }
 
-/** Tells every node of the moves. Returns, by UUID, the new addresses that each node which has answered lacks. */
+/**
+ * Tells every node of the moves. Returns, by UUID, the new addresses that each node which has answered lacks.
+ */
 async function tellNodes(
   { env, mesh, state }: Member,
   moves: readonly Move[],

@@ -1,6 +1,6 @@
 /**
- * `restored.json`: the finding that this host's data directory has gone back in time. It is one durable write, from
- * which every later start knows what is still to be done.
+ * `restored.json`: the finding that this host's data directory has gone back in time. It is one durable
+ * write, from which every later start knows what is still to be done.
  */
 import * as z from 'zod';
 import type { Damage } from '../../../consensus/index.ts';
@@ -39,7 +39,10 @@ export function restoreDamage(proof: string): Pick<Damage, 'file' | 'reason'> {
   return { file: 'data directory', reason: `it is an old copy, as if restored from a backup (${proof})` };
 }
 
-/** The damage that the Raft log must be marked with, unless the host has rejoined or followed a recovery since. */
+/**
+ * The damage that the Raft log must be marked with, unless the host has rejoined or followed a recovery
+ * since.
+ */
 export function damageOf(
   record: RestoreRecord | null,
   file: Pick<MemberFile, 'member' | 'generation'>,

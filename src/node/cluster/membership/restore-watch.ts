@@ -1,9 +1,10 @@
 /**
- * Acts when this host's data directory is found to have gone back in time (docs/internals/consensus.md). The member
- * stops voting, so that the leader rebuilds it like one with a damaged log. The host starts nothing until it has a boot
- * number that the cluster has never seen.
+ * Acts when this host's data directory is found to have gone back in time (docs/internals/consensus.md). The
+ * member stops voting, so that the leader rebuilds it like one with a damaged log. The host starts nothing
+ * until it has a boot number that the cluster has never seen.
  *
- * The replica and witnesses.ts find lost entries. This file itself compares the boot with the cluster's record.
+ * The replica and witnesses.ts find lost entries. This file itself compares the boot with the cluster's
+ * record.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
@@ -38,7 +39,9 @@ const keeper_retry_ms = 10_000;
 /** The repair takes seconds, which is too short for an alert that somebody reads. */
 const reported_for_ms = 3_600_000;
 
-/** Returns how the cluster's record proves that the host has counted this boot from an old number, or null. */
+/**
+ * Returns how the cluster's record proves that the host has counted this boot from an old number, or null.
+ */
 export function bootConflict(
   recorded: Pick<Node, 'boot' | 'machine'> | undefined,
   own: Pick<KeeperClient, 'boot' | 'boot_id'>,
@@ -55,8 +58,8 @@ export class RestoreWatch {
   #record: RestoreRecord | null;
   #member: RunningMember | null = null;
   /**
-   * The cluster has accepted this boot: it has had a lease with a current state. A higher number that is recorded after
-   * that comes from a clone, and says nothing against this directory.
+   * The cluster has accepted this boot: it has had a lease with a current state. A higher number that is
+   * recorded after that comes from a clone, and says nothing against this directory.
    */
   #was_accepted: boolean;
   /** The keeper has a new boot number, which only the next agent gets. */
@@ -163,8 +166,8 @@ export class RestoreWatch {
   }
 
   /**
-   * The number is replaced even if it does not conflict with the record. The record may lack the kernel's ID, and the
-   * old directory may lack epochs that the keeper has released under this number.
+   * The number is replaced even if it does not conflict with the record. The record may lack the kernel's ID,
+   * and the old directory may lack epochs that the keeper has released under this number.
    */
   async #replaceBoot(member: RunningMember): Promise<void> {
     const { env, keeper } = this.#deps;

@@ -1,7 +1,7 @@
 /**
- * Tells a member that it was taken out of the Raft group, so that its host forgets the cluster: nobody else will, since
- * the log does not reach it any more. Bounded, because a host that is gone for good must not hold its removal up; such
- * a host is told by its operator (`skein node leave --force`).
+ * Tells a member that it was taken out of the Raft group, so that its host forgets the cluster: nobody else
+ * will, since the log does not reach it any more. Bounded, because a host that is gone for good must not hold
+ * its removal up; such a host is told by its operator (`skein node leave --force`).
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -1,10 +1,10 @@
 /**
- * Voters remember how far each other has applied the Raft log. An applied entry is on the member's own disk, so a
- * member whose log ends before such an index has lost entries. A new leader cannot know that, and neither can the
- * followers of a leader that was restored (docs/internals/consensus.md).
+ * Voters remember how far each other has applied the Raft log. An applied entry is on the member's own disk,
+ * so a member whose log ends before such an index has lost entries. A new leader cannot know that, and
+ * neither can the followers of a leader that was restored (docs/internals/consensus.md).
  *
- * A member that has started asks each witness before it exchanges Raft messages with it. A voter with an old log thus
- * cannot elect, or be elected by, one that knows better.
+ * A member that has started asks each witness before it exchanges Raft messages with it. A voter with an old
+ * log thus cannot elect, or be elected by, one that knows better.
  */
 import * as z from 'zod';
 import type { ReplicaApi, Transport } from '../../../consensus/index.ts';
@@ -58,7 +58,9 @@ export async function readWitnessed(records: Records, file: Membership): Promise
 }
 
 export class Witnesses {
-  /** The mesh's transport for Raft, which holds back the frames to and from a witness until it has been asked. */
+  /**
+   * The mesh's transport for Raft, which holds back the frames to and from a witness until it has been asked.
+   */
   readonly transport: Transport;
   readonly #deps: WitnessDeps;
   readonly #witnessed: Map<number, Statement>;
@@ -150,7 +152,8 @@ export class Witnesses {
     const held: (() => void)[] = [];
     this.#calls.set(peer, held);
     const is_first = !this.#told.has(peer);
-    // The number is explicit, because peers know a rejoining host by its new one before it has emptied its log.
+    // The number is explicit, because peers know a rejoining host by its new one before it has emptied its
+    // log.
     const params = { member: file.member, life, index: is_first ? 0 : this.#replica!.status().applied };
     let known = 0;
     try {
@@ -175,7 +178,10 @@ export class Witnesses {
     return faulty.some((of) => of.id === id);
   }
 
-  /** Returns what an earlier agent of that member has told. The same one asks again if this host gets a new number. */
+  /**
+   * Returns what an earlier agent of that member has told. The same one asks again if this host gets a new
+   * number.
+   */
   #note(told: Statement): number {
     const last = this.#witnessed.get(told.member);
     const before = last === undefined || last.life === told.life ? 0 : last.index;

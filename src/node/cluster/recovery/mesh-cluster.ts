@@ -1,4 +1,6 @@
-/** The cluster generation that this member announces to its peers, and its reaction to a peer of another one. */
+/**
+ * The cluster generation that this member announces to its peers, and its reaction to a peer of another one.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { meta_key } from '../../../config/keys.ts';

@@ -1,8 +1,8 @@
 /**
- * What the agent does for `skein cluster recover`: checks, stops the replica, keeps a copy, writes the order, and starts
- * anew, where the order is carried out (recover-store.ts). Also how a host stands down when it hears that its cluster
- * was recovered without it: it lays down its replica and the lead, and starts nothing, until an operator has it follow
- * or leave.
+ * What the agent does for `skein cluster recover`: checks, stops the replica, keeps a copy, writes the order,
+ * and starts anew, where the order is carried out (recover-store.ts). Also how a host stands down when it
+ * hears that its cluster was recovered without it: it lays down its replica and the lead, and starts nothing,
+ * until an operator has it follow or leave.
  */
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
@@ -60,7 +60,10 @@ export function unseenWarnings(state: StateView): readonly string[] {
   ];
 }
 
-/** What to do at each greeting of a later generation: at the first that finds a member here, this host stands down. */
+/**
+ * What to do at each greeting of a later generation: at the first that finds a member here, this host stands
+ * down.
+ */
 export function onSuperseded(deps: RecoverApiDeps): (theirs: ClusterGeneration) => void {
   let begun = false;
   return (theirs) => {
@@ -151,8 +154,8 @@ export const recover_methods = {
     run: (deps: Recovery): Promise<RecoverLook> => running(deps).surveyRecovery(),
   }),
   /**
-   * Makes this host the only voter of a new generation of its cluster, after a majority was lost for good. The agent
-   * restarts after the answer. `off` names the nodes that the operator confirms to be powered off.
+   * Makes this host the only voter of a new generation of its cluster, after a majority was lost for good.
+   * The agent restarts after the answer. `off` names the nodes that the operator confirms to be powered off.
    */
   'cluster.recover': hostMethod({
     params: z.object({ cluster_name: z.string(), off: z.array(z.string()).optional() }),

@@ -1,7 +1,7 @@
 /**
- * Whether a cluster may be recovered here, and what an operator must know before: judged from what this host has and
- * what every other node answers when it is asked directly. Pure. It must never allow a recovery while a leader is known
- * anywhere or a majority answers, nor on a host whose log another survivor's is ahead of.
+ * Whether a cluster may be recovered here, and what an operator must know before: judged from what this host
+ * has and what every other node answers when it is asked directly. Pure. It must never allow a recovery while
+ * a leader is known anywhere or a majority answers, nor on a host whose log another survivor's is ahead of.
  */
 import { isJoint } from '../../../consensus/core/configuration.ts';
 import { quorumVote } from '../../../consensus/core/quorum.ts';

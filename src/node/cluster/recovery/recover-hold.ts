@@ -1,8 +1,8 @@
 /**
- * After a recovery nodes that were not seen in it may be up, lead among themselves, and have taken over the guests of
- * hosts that were down meanwhile. They lay that down when they hear of the new generation, and what their leases
- * guarded has ended within T of it (docs/internals/fencing.md). Hence a leader whose agent has just started grants no lease for T, as
- * long as there is such a node that nobody said is off. Pure.
+ * After a recovery nodes that were not seen in it may be up, lead among themselves, and have taken over the
+ * guests of hosts that were down meanwhile. They lay that down when they hear of the new generation, and what
+ * their leases guarded has ended within T of it (docs/internals/fencing.md). Hence a leader whose agent has
+ * just started grants no lease for T, as long as there is such a node that nobody said is off. Pure.
  */
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import type { HaParams, Meta } from '../../../config/model.ts';

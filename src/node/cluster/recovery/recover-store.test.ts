@@ -30,7 +30,10 @@ const old_file: MemberFile = {
 const order = { generation: 1_700_000_000_000, time: 1_700_000_000.5, words: ['node-1'] };
 const origin = { generation: 9, recovered_s: 1_700_000_000, recovered_by: 'n3' };
 
-/** A host that can lose its power at the n-th act on its disks, counted over the log and `member.json` together. */
+/**
+ * A host that can lose its power at the n-th act on its disks, counted over the log and `member.json`
+ * together.
+ */
 class CrashHost implements Stores {
   disk = new MemoryDisk();
   files = new Map<string, string>();

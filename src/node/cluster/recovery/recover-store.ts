@@ -1,7 +1,8 @@
 /**
- * The durable side of `cluster recover` and of following it. The order is one write of `member.json`; every start
- * carries out what is ordered there before anything else and clears it. Hence a crash at any moment leaves either the
- * old member, untouched, or the recovered one, perhaps with a start still to come. The replica must be closed.
+ * The durable side of `cluster recover` and of following it. The order is one write of `member.json`; every
+ * start carries out what is ordered there before anything else and clears it. Hence a crash at any moment
+ * leaves either the old member, untouched, or the recovered one, perhaps with a start still to come. The
+ * replica must be closed.
  */
 import { encodeCommand } from '../../../config/store/codec.ts';
 import { bootstrapLog, openLogStore } from '../../../consensus/index.ts';

@@ -1,6 +1,6 @@
 /**
- * Asks every other node, directly, what its replica knows: the leader has no part in it, as there should be none. It
- * changes nothing; what it finds is judged by recover-look.ts.
+ * Asks every other node, directly, what its replica knows: the leader has no part in it, as there should be
+ * none. It changes nothing; what it finds is judged by recover-look.ts.
  */
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
@@ -37,7 +37,10 @@ export interface SurveyDeps {
   last(): LastEntry;
 }
 
-/** Answers others from now on; the function asks them. Never rejects: who does not answer is part of the result. */
+/**
+ * Answers others from now on; the function asks them. Never rejects: who does not answer is part of the
+ * result.
+ */
 export function serveSurvey(deps: SurveyDeps): () => Promise<RecoverLook> {
   const { mesh, replica, state, file } = deps;
   const silentSince = watchSilence(mesh, deps.env.wall_s);

@@ -1,6 +1,6 @@
 /**
- * What a survivor must be able to tell before it is recovered: where its log ends and of when that is, and since when
- * each other member is silent. It looks on; what passes through is never changed.
+ * What a survivor must be able to tell before it is recovered: where its log ends and of when that is, and
+ * since when each other member is silent. It looks on; what passes through is never changed.
  */
 import { tryDecodeCommand } from '../../../config/store/codec.ts';
 import type { DiskLogStore } from '../../../consensus/index.ts';

@@ -1,4 +1,7 @@
-/** API methods that shut down this host or the whole cluster. They stream {@link ShutdownEvent}s, and need no quorum. */
+/**
+ * API methods that shut down this host or the whole cluster. They stream {@link ShutdownEvent}s, and need no
+ * quorum.
+ */
 
 import * as z from 'zod';
 import { clusterMethod } from '../../base/api/method.ts';

@@ -1,6 +1,7 @@
 /**
- * The planned shutdown of this host (docs/internals/shutdown.md). The host will lose its power whatever happens here, so
- * every step has a deadline, and a step that fails does not keep the guests from being shut down.
+ * The planned shutdown of this host (docs/internals/shutdown.md). The host will lose its power whatever
+ * happens here, so every step has a deadline, and a step that fails does not keep the guests from being shut
+ * down.
  */
 
 import { levelHasCommand } from '../../../config/commands.ts';
@@ -34,7 +35,9 @@ export interface PrepareRequest {
 }
 
 export interface HostShutdown {
-  /** Applies the cluster's shutdown policy to this host. Resolves with the job that did so, if there was one. */
+  /**
+   * Applies the cluster's shutdown policy to this host. Resolves with the job that did so, if there was one.
+   */
   prepare(request: PrepareRequest, listener: Listener): Promise<{ readonly job: Job | null }>;
   /** Shuts down all guests and hosts. */
   shutDownCluster(timeout_s: number, listener: Listener): Promise<null>;

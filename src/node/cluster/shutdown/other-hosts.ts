@@ -1,4 +1,7 @@
-/** Keeps this host up while guests on other hosts still need its replicas or its vote. Every wait has a deadline. */
+/**
+ * Keeps this host up while guests on other hosts still need its replicas or its vote. Every wait has a
+ * deadline.
+ */
 
 import { haParams } from '../../../config/ha/ha-settings.ts';
 import { instancePriority } from '../../../config/ha/start-order.ts';
@@ -10,7 +13,10 @@ import type { ShutdownStatus } from '../../base/peer-calls.ts';
 import { poll_ms, reachesLeader, type ShutdownDeps, type Tell } from './deps.ts';
 import { localGuests, type StopPlan } from './stop-guests.ts';
 
-/** Hosts that get the same signal begin their shutdowns within this time. Until then, any host may be about to. */
+/**
+ * Hosts that get the same signal begin their shutdowns within this time. Until then, any host may be about
+ * to.
+ */
 const together_ms = 5_000;
 const ask_timeout_ms = 3_000;
 const most_named = 8;
@@ -30,8 +36,9 @@ async function stillRunning(deps: ShutdownDeps, since_ms: number): Promise<reado
 }
 
 /**
- * The reverse of the start order, across all hosts. Each priority has an equal share of the time. When that is over the
- * next one begins, so that a guest which ignores its power button does not use up the time of the others.
+ * The reverse of the start order, across all hosts. Each priority has an equal share of the time. When that
+ * is over the next one begins, so that a guest which ignores its power button does not use up the time of the
+ * others.
  */
 export function reverseStartOrder(
   deps: ShutdownDeps,
@@ -112,7 +119,10 @@ export interface GuestWait {
   readonly for_all: boolean;
 }
 
-/** Guests that shut down with both replicas and a quorum need no resync afterwards, and can start on either host. */
+/**
+ * Guests that shut down with both replicas and a quorum need no resync afterwards, and can start on either
+ * host.
+ */
 export function awaitGuestsElsewhere(deps: ShutdownDeps, wait: GuestWait, tell: Tell): Promise<void> {
   const { env, node_uuid } = deps.world;
   return awaitNone(deps, wait.deadline_ms, tell, 'guests on hosts that may be shutting down', async () => {
@@ -129,7 +139,10 @@ export function awaitGuestsElsewhere(deps: ShutdownDeps, wait: GuestWait, tell: 
   });
 }
 
-/** After `node-leaving`, the other hosts need a lease to give up replicas and to disarm, and so they need the quorum. */
+/**
+ * After `node-leaving`, the other hosts need a lease to give up replicas and to disarm, and so they need the
+ * quorum.
+ */
 export function awaitIndependence(deps: ShutdownDeps, tell: Tell): Promise<void> {
   const { env, state, node_uuid } = deps.world;
   const deadline_ms = env.now_ms() + Math.min(20_000, Math.max(10_000, 2 * haParams(state).lease_ms));

@@ -9,7 +9,10 @@ import { localGuests } from './stop-guests.ts';
 export interface ShutdownServerDeps extends Pick<ShutdownDeps, 'world' | 'activity'> {
   readonly mesh: Pick<Mesh, 'handle'>;
   isArmed(): boolean;
-  /** The UUIDs of the disks whose writes could wait for their secondary replicas, as the gate and DRBD report it. */
+  /**
+   * The UUIDs of the disks whose writes could wait for their secondary replicas, as the gate and DRBD report
+   * it.
+   */
   replicatingDisks(): Promise<ReadonlySet<string>>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Ends this node's planned shutdown when its service starts again. A reboot does that by itself from feature level 5,
- * but a restart of the service leaves the boot number as it was.
+ * Ends this node's planned shutdown when its service starts again. A reboot does that by itself from feature
+ * level 5, but a restart of the service leaves the boot number as it was.
  */
 
 import { type Command, levelHasCommand } from '../../../config/commands.ts';

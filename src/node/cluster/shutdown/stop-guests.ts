@@ -1,6 +1,6 @@
 /**
- * Shuts down the guests of this host. That needs neither a job nor a quorum. A paused guest is left as it is: it may
- * be running on another host by now, so it must not execute again, not even to shut down.
+ * Shuts down the guests of this host. That needs neither a job nor a quorum. A paused guest is left as it is:
+ * it may be running on another host by now, so it must not execute again, not even to shut down.
  */
 
 import type { GuestInfo } from '../../../drivers/hypervisor/types.ts';

@@ -14,7 +14,10 @@ const well: MemberProgress = { active: true, lag: 0, silent_for_ms: 0, stable_fo
 const gone: MemberProgress = { active: false, lag: 9_999, silent_for_ms: 1e9, stable_for_ms: 0 };
 const suspect: MemberProgress = { ...gone, silent_for_ms: 1 };
 
-/** A cluster in any state that a leader could find it in: a majority of its voters answers. Null if the draw has none. */
+/**
+ * A cluster in any state that a leader could find it in: a majority of its voters answers. Null if the draw
+ * has none.
+ */
 function draw(random: () => number, racks: number): VoterView | null {
   const below = (limit: number) => Math.floor(random() * limit);
   const often = (share: number) => random() < share;

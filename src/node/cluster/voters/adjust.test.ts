@@ -1,4 +1,5 @@
-// The rules of docs/internals/consensus.md as a table: a cluster, the one step that follows, and words that its reason must have.
+// The rules of docs/internals/consensus.md as a table: a cluster, the one step that follows, and words that
+// its reason must have.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { adjustVoters, leaveStep } from './adjust.ts';

@@ -1,9 +1,10 @@
 /**
  * Who votes: compares the nodes with the Raft group and says the one thing to do next, and why. Pure.
  *
- * It never leaves an even number of voters as a final state, never takes the leader's vote before the lead is handed
- * over, never makes the group smaller because of a loss, and moves no vote that has no reason to move: a voter that comes
- * back from a loss finds its vote given away and stays a learner, unless a stand-by has it. docs/internals/consensus.md has the rules in words.
+ * It never leaves an even number of voters as a final state, never takes the leader's vote before the lead is
+ * handed over, never makes the group smaller because of a loss, and moves no vote that has no reason to move:
+ * a voter that comes back from a loss finds its vote given away and stays a learner, unless a stand-by has
+ * it. docs/internals/consensus.md has the rules in words.
  */
 import type { MemberId } from '../../../consensus/types.ts';
 import { bestHeir, bestLearner, largestDomain, weakestVoter } from './choose.ts';
@@ -13,7 +14,9 @@ import { VoterFacts, type VoterView } from './view.ts';
 /** A rule: null when it has nothing to say. */
 type Rule = (facts: VoterFacts) => VoterStep | null;
 
-/** In this order. Those before `pace` do not wait for anything: they end a state that nobody wants to stay in. */
+/**
+ * In this order. Those before `pace` do not wait for anything: they end a state that nobody wants to stay in.
+ */
 const rules: readonly Rule[] = [
   underWay,
   leaderUnfit,
@@ -42,9 +45,9 @@ export function adjustVoters(view: VoterView): VoterStep {
 }
 
 /**
- * What to do next so that `member` leaves the group for good (`skein node remove`): an operator waits for it, so neither
- * pace nor patience counts. A leader that is to go hands over first; asked again there, it goes on. `none` with reason ''
- * when the member is not in the group.
+ * What to do next so that `member` leaves the group for good (`skein node remove`): an operator waits for it,
+ * so neither pace nor patience counts. A leader that is to go hands over first; asked again there, it goes
+ * on. `none` with reason '' when the member is not in the group.
  */
 export function leaveStep(view: VoterView, member: MemberId): VoterStep {
   const facts = new VoterFacts({ ...view, nodes: view.nodes.filter((node) => node.member !== member) });
@@ -117,8 +120,8 @@ function evenNumber(facts: VoterFacts): VoterStep | null {
 }
 
 /**
- * A number that no node has any more: its node was given another one. It counts for nothing, so that the vote need not
- * wait for long; but the group never gets smaller by it, since the node is coming back.
+ * A number that no node has any more: its node was given another one. It counts for nothing, so that the vote
+ * need not wait for long; but the group never gets smaller by it, since the node is coming back.
  */
 function formerVoter(facts: VoterFacts): VoterStep | null {
   const { self, configuration } = facts.view;
@@ -196,8 +199,8 @@ function growth(facts: VoterFacts): VoterStep | null {
 }
 
 /**
- * `master_candidate=no` takes the vote, as in Ganeti, once a candidate is ready for it; a leader's after the lead. Not at
- * the price of a domain that holds a majority: `spread` would move it back.
+ * `master_candidate=no` takes the vote, as in Ganeti, once a candidate is ready for it; a leader's after the
+ * lead. Not at the price of a domain that holds a majority: `spread` would move it back.
  */
 function standByYields(facts: VoterFacts): VoterStep | null {
   const { self, configuration, limits } = facts.view;
@@ -235,8 +238,8 @@ function standByYields(facts: VoterFacts): VoterStep | null {
 }
 
 /**
- * Votes leave a domain that holds a majority of them, if that ends with no such domain; then its loss no longer stops the
- * cluster. One vote a step, and only while nothing else is wrong.
+ * Votes leave a domain that holds a majority of them, if that ends with no such domain; then its loss no
+ * longer stops the cluster. One vote a step, and only while nothing else is wrong.
  */
 function spread(facts: VoterFacts): VoterStep | null {
   const { self, configuration, limits } = facts.view;
@@ -301,7 +304,10 @@ function grow(facts: VoterFacts, ready: (id: MemberId) => boolean): VoterStep | 
   return change(facts, add, [], `the cluster needs ${facts.target} voters: promoting ${names(facts, add)}`);
 }
 
-/** Takes the vote of `drop`; whoever is `ready` gets it, or else another vote goes too, so that the number stays odd. */
+/**
+ * Takes the vote of `drop`; whoever is `ready` gets it, or else another vote goes too, so that the number
+ * stays odd.
+ */
 function takeVote(
   facts: VoterFacts,
   drop: MemberId,

@@ -1,6 +1,6 @@
 /**
- * Who belongs to the Raft group at all: every node, at first as a learner. Pure, and apart from the choice of voters: a
- * host that joins waits for no change of the voters, and gets no vote by joining.
+ * Who belongs to the Raft group at all: every node, at first as a learner. Pure, and apart from the choice of
+ * voters: a host that joins waits for no change of the voters, and gets no vote by joining.
  */
 import type { Configuration, MemberChange, MemberId } from '../../../consensus/types.ts';
 

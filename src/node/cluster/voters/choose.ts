@@ -1,6 +1,6 @@
 /**
- * Who of several: the best learner to promote, the weakest voter to let go, the best voter to hand the lead to. Total
- * orders over the members, so that every leader that sees the same chooses the same.
+ * Who of several: the best learner to promote, the weakest voter to let go, the best voter to hand the lead
+ * to. Total orders over the members, so that every leader that sees the same chooses the same.
  */
 import type { MemberId } from '../../../consensus/types.ts';
 import type { VoterFacts } from './view.ts';
@@ -31,7 +31,10 @@ function crowding(facts: VoterFacts, id: MemberId, others: readonly MemberId[]):
     }, 0);
 }
 
-/** The best of `learners` to vote beside `voters`: candidates, then fresh failure domains, then witnesses. undefined: nobody. */
+/**
+ * The best of `learners` to vote beside `voters`: candidates, then fresh failure domains, then witnesses.
+ * undefined: nobody.
+ */
 export function bestLearner(
   facts: VoterFacts,
   learners: readonly MemberId[],
@@ -61,8 +64,8 @@ export function weakestVoter(facts: VoterFacts, voters: readonly MemberId[]): Me
 }
 
 /**
- * The voter to hand the lead to: fit and caught up. One that can serve the master IP comes first, then hosts of guests
- * before witnesses, then the one that is furthest.
+ * The voter to hand the lead to: fit and caught up. One that can serve the master IP comes first, then hosts
+ * of guests before witnesses, then the one that is furthest.
  */
 export function bestHeir(facts: VoterFacts): MemberId | undefined {
   const { self, configuration, progress, master_ip } = facts.view;

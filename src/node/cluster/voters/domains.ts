@@ -1,7 +1,8 @@
 /**
- * Which failure domains a node is in, by Ganeti's convention: the cluster's tag `htools:nlocation:PREFIX` makes every node
- * tag `PREFIX:…` the name of a domain (a rack, a power feed). A node may be in several. Without that convention the node
- * groups are the domains: hosts of a group tend to share a room and a switch.
+ * Which failure domains a node is in, by Ganeti's convention: the cluster's tag `htools:nlocation:PREFIX`
+ * makes every node tag `PREFIX:…` the name of a domain (a rack, a power feed). A node may be in several.
+ * Without that convention the node groups are the domains: hosts of a group tend to share a room and a
+ * switch.
  */
 const convention = 'htools:nlocation:';
 

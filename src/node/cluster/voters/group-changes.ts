@@ -1,4 +1,7 @@
-/** The single changes of the Raft group that the deciders of this folder ask for, each kind with its own back-off. */
+/**
+ * The single changes of the Raft group that the deciders of this folder ask for, each kind with its own
+ * back-off.
+ */
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { MemberId } from '../../../consensus/types.ts';
 import { adjustVoters } from './adjust.ts';

@@ -1,6 +1,6 @@
 /**
- * Turns moments into durations: for how long each member has been silent, or active and caught up. A leader's memory of
- * its own term; it knows nothing of what an earlier leader saw.
+ * Turns moments into durations: for how long each member has been silent, or active and caught up. A leader's
+ * memory of its own term; it knows nothing of what an earlier leader saw.
  */
 import type { MemberId } from '../../../consensus/types.ts';
 import type { MemberProgress } from './view.ts';

@@ -1,7 +1,8 @@
 /**
- * Keeps the Raft group as the deciders of this folder want it, while this member leads. One change at a time, apart from
- * the heartbeats; after a refusal it waits longer each time. Taking in a new host waits for no pace and no patience of
- * the voters: only for a change that is being committed, since Raft allows one at a time (thesis, section 4.1).
+ * Keeps the Raft group as the deciders of this folder want it, while this member leads. One change at a time,
+ * apart from the heartbeats; after a refusal it waits longer each time. Taking in a new host waits for no
+ * pace and no patience of the voters: only for a change that is being committed, since Raft allows one at a
+ * time (thesis, section 4.1).
  */
 import { ConsensusError } from '../../../consensus/api.ts';
 import type { MemberId } from '../../../consensus/types.ts';
@@ -14,8 +15,8 @@ export interface VoterReconciler {
   wake(): void;
   /**
    * Takes a member out of the group for good; resolves at once for one that is not in it.
-   * @throws ConsensusError `not-proposed`: not now, try again; `unknown`: in doubt, or the lead was handed over and the
-   * next leader is to be asked.
+   * @throws ConsensusError `not-proposed`: not now, try again; `unknown`: in doubt, or the lead was handed
+   * over and the next leader is to be asked.
    */
   removeMember(member: MemberId): Promise<void>;
   /** What is missing or being waited for, in words; '' when all is as it should be. */

@@ -1,10 +1,12 @@
 /**
- * Which faulty member (docs/internals/consensus.md) rejoins under a new number, if any. Pure. One at a time, never
- * while half of the voters or more are faulty, and not before a vote that a sound learner can have has gone there.
+ * Which faulty member (docs/internals/consensus.md) rejoins under a new number, if any. Pure. One at a time,
+ * never while half of the voters or more are faulty, and not before a vote that a sound learner can have has
+ * gone there.
  *
- * The renewal is one command of the log (`node-renew`): the node has another number from then on. What follows needs no
- * memory of it, so that any leader goes on with it: the new number is taken in as any that the group lacks (admit.ts), the
- * old one let go, as a learner at once and as a voter when somebody can vote in its place (adjust.ts).
+ * The renewal is one command of the log (`node-renew`): the node has another number from then on. What
+ * follows needs no memory of it, so that any leader goes on with it: the new number is taken in as any that
+ * the group lacks (admit.ts), the old one let go, as a learner at once and as a voter when somebody can vote
+ * in its place (adjust.ts).
  */
 import type { MemberId } from '../../../consensus/types.ts';
 import { VoterFacts, type VoterView } from './view.ts';
@@ -13,7 +15,9 @@ export interface FaultyMember {
   readonly id: MemberId;
   /** Its connection is up. */
   readonly answers: boolean;
-  /** Its node was not given a number just now: a disk that fails again and again must not keep the group busy. */
+  /**
+   * Its node was not given a number just now: a disk that fails again and again must not keep the group busy.
+   */
   readonly rested: boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
- * How each member stands, in words for an operator: whether it votes, and why or why not. Pure; from the same view that
- * the choice of voters is made from (adjust.ts), so that it says what that will do.
+ * How each member stands, in words for an operator: whether it votes, and why or why not. Pure; from the same
+ * view that the choice of voters is made from (adjust.ts), so that it says what that will do.
  */
 import type { MemberId } from '../../../consensus/types.ts';
 import { VoterFacts, type VoterView } from './view.ts';

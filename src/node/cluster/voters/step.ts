@@ -1,6 +1,6 @@
 /**
- * What a decider of this folder may want, and the one check that every change passes: it never proposes what could not
- * be committed, nor a group that those who answer could not lead.
+ * What a decider of this folder may want, and the one check that every change passes: it never proposes what
+ * could not be committed, nor a group that those who answer could not lead.
  */
 import type { MemberChange, MemberId } from '../../../consensus/types.ts';
 import type { VoterFacts } from './view.ts';
@@ -17,8 +17,8 @@ export function none(reason: string): VoterStep {
 }
 
 /**
- * Gives votes to `add` and takes those of `drop`; who is not in the cluster any more leaves the group altogether.
- * Answers none if fewer than a majority of the old or of the new voters answers.
+ * Gives votes to `add` and takes those of `drop`; who is not in the cluster any more leaves the group
+ * altogether. Answers none if fewer than a majority of the old or of the new voters answers.
  */
 export function change(
   facts: VoterFacts,

@@ -1,6 +1,7 @@
 /**
- * What the choice of voters is made from, and the plain questions one may ask of it. Everything is a value: the deciders
- * of this folder read no clock and remember nothing. All durations were measured on the leader's own clock.
+ * What the choice of voters is made from, and the plain questions one may ask of it. Everything is a value:
+ * the deciders of this folder read no clock and remember nothing. All durations were measured on the leader's
+ * own clock.
  */
 import type { Configuration, MemberId } from '../../../consensus/types.ts';
 
@@ -14,7 +15,10 @@ export interface VoterNode {
   readonly drained: boolean;
   /** Failure domains that it is in (domains.ts). */
   readonly domains: readonly string[];
-  /** Why else it should not vote, in words (damaged storage, a slow disk, a bad clock); '' for nothing of the kind. */
+  /**
+   * Why else it should not vote, in words (damaged storage, a slow disk, a bad clock); '' for nothing of the
+   * kind.
+   */
   readonly trouble: string;
 }
 
@@ -60,14 +64,17 @@ export interface VoterView {
   /** Since this leader began. */
   readonly leads_for_ms: number;
   readonly limits: VoterLimits;
-  /** Absent if the cluster has no master IP, or if the leader has had no reason to ask the voters about it. */
+  /**
+   * Absent if the cluster has no master IP, or if the leader has had no reason to ask the voters about it.
+   */
   readonly master_ip?: MasterIpView | undefined;
 }
 
 export const most_voters = 7;
 
 /**
- * The patience that fits a lease: 30 s, 60 s and 10 s with the default lease of 10 s, shorter in a lab with short leases.
+ * The patience that fits a lease: 30 s, 60 s and 10 s with the default lease of 10 s, shorter in a lab with
+ * short leases.
  * @param lease_ms L of docs/internals/fencing.md
  */
 export function voterLimits(lease_ms: number): VoterLimits {
@@ -109,7 +116,9 @@ export class VoterFacts {
     return voterTarget(capable, this.view.candidate_pool_size);
   }
 
-  /** May not vote under any circumstances: its vote is taken even if nobody else can have it. In words, or ''. */
+  /**
+   * May not vote under any circumstances: its vote is taken even if nobody else can have it. In words, or ''.
+   */
   barred(id: MemberId): string {
     const node = this.node(id);
     if (node === undefined) return 'is no longer in the cluster';

@@ -1,6 +1,6 @@
 /**
- * What an operator on another member has done on this host: a command line, a file that is put here. The mesh lets in
- * members only, and their agents take such orders from root alone (docs/reference/hooks.md).
+ * What an operator on another member has done on this host: a command line, a file that is put here. The mesh
+ * lets in members only, and their agents take such orders from root alone (docs/reference/hooks.md).
  */
 import type { CommandDriver } from '../../../drivers/commands/types.ts';
 import type { Env } from '../../../runtime/env.ts';

@@ -1,4 +1,7 @@
-/** What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band programs. */
+/**
+ * What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band
+ * programs.
+ */
 
 import { default_nicparams } from '../../../config/defaults.ts';
 import { nicLink } from '../../../config/firewall/nic-link.ts';
@@ -41,7 +44,10 @@ export async function checkLink(
   );
 }
 
-/** Why that OS definition, `NAME` or `NAME+VARIANT`, cannot be installed here with parameters of these names; null: it can. */
+/**
+ * Why that OS definition, `NAME` or `NAME+VARIANT`, cannot be installed here with parameters of these names;
+ * null: it can.
+ */
 export async function osProblem(
   { drivers }: ActionWorld,
   os: string,

@@ -1,6 +1,6 @@
 /**
- * Verbs that take hosts down and up. What ends a host names the boot that is to end: done again after a crash, it finds
- * that it has ended and leaves the host alone.
+ * Verbs that take hosts down and up. What ends a host names the boot that is to end: done again after a
+ * crash, it finds that it has ended and leaves the host alone.
  */
 import type { Actions } from '../../base/steps/types.ts';
 import { outOfBand } from './out-of-band.ts';

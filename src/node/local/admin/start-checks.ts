@@ -1,4 +1,7 @@
-/** Whether this host could start a guest. Jobs and the background checks share these, and each rejects with its reason. */
+/**
+ * Whether this host could start a guest. Jobs and the background checks share these, and each rejects with
+ * its reason.
+ */
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
 import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';

@@ -1,4 +1,7 @@
-/** What an instance's folder in a target holds, and what follows from that: the listing, the next backup's base, and garbage. */
+/**
+ * What an instance's folder in a target holds, and what follows from that: the listing, the next backup's
+ * base, and garbage.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { isDatedAhead } from '../../../config/backups/backup-dates.ts';
@@ -165,9 +168,10 @@ export function chooseBase(
 }
 
 /**
- * The files of deleted and unfinished backups that no manifest names. Nothing is garbage while a manifest cannot be read.
- * @param before_s the files of slightly later backups are kept, because their job may still be running. A much later date
- *   comes from a wrong clock.
+ * The files of deleted and unfinished backups that no manifest names. Nothing is garbage while a manifest
+ * cannot be read.
+ * @param before_s the files of slightly later backups are kept, because their job may still be running. A
+ * much later date comes from a wrong clock.
  */
 export function garbageOf({ files, manifests }: Catalog, before_s: number): readonly string[] {
   const needed = new Set(manifests.keys());

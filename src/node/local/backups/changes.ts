@@ -1,4 +1,7 @@
-/** Decides how an incremental backup finds the changes of each disk: with a bitmap, or else by comparing checksums. */
+/**
+ * Decides how an incremental backup finds the changes of each disk: with a bitmap, or else by comparing
+ * checksums.
+ */
 
 import type { Changes, Layer } from '../../../drivers/backup-store/types.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
@@ -9,7 +12,10 @@ import { storeDriver } from './stores.ts';
 
 export type Chains = readonly (readonly Layer[])[];
 
-/** The chains of `base`, with good checksums for each disk that has no bitmap, or why the backup `id` must be full. */
+/**
+ * The chains of `base`, with good checksums for each disk that has no bitmap, or why the backup `id` must be
+ * full.
+ */
 export async function usableChains(
   world: ActionWorld,
   series: OpenSeries,

@@ -1,4 +1,7 @@
-/** Writes a backup of an instance of this node to a target. A call that is repeated after a crash begins a new backup. */
+/**
+ * Writes a backup of an instance of this node to a target. A call that is repeated after a crash begins a new
+ * backup.
+ */
 
 import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
 import { templateOf, usesDrbd } from '../../../config/disk-templates.ts';

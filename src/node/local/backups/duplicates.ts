@@ -1,4 +1,7 @@
-/** Finds another target that has the same files, also behind a link, a second mount or another name of the S3 server. */
+/**
+ * Finds another target that has the same files, also behind a link, a second mount or another name of the S3
+ * server.
+ */
 
 import { type BackupTarget, duplicatesOf } from '../../../config/backups/backups.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
@@ -31,8 +34,8 @@ async function havingText(
 }
 
 /**
- * Resolves to its name, or to null. A copy of a target has the same marker as the original, so only a new file tells the
- * two apart.
+ * Resolves to its name, or to null. A copy of a target has the same marker as the original, so only a new
+ * file tells the two apart.
  * @param may_write false if the target belongs to another cluster; a copy then counts as a duplicate
  */
 export async function findDuplicate(

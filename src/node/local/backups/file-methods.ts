@@ -1,4 +1,7 @@
-/** The API methods that list and extract the files in a backup. They run on the caller's node, and are not jobs. */
+/**
+ * The API methods that list and extract the files in a backup. They run on the caller's node, and are not
+ * jobs.
+ */
 
 import * as z from 'zod';
 import * as is from '../../../config/field-schemas.ts';
@@ -86,7 +89,10 @@ function fileMethod<T>(
 /** Both send their progress as `{ notice }` events. */
 export const backup_file_methods = {
   'backup.browse': fileMethod((driver, request) => driver.list(request)),
-  /** The caller reads the data from the Unix socket that a `{ socket }` event names. Only the result says that it is whole. */
+  /**
+   * The caller reads the data from the Unix socket that a `{ socket }` event names. Only the result says that
+   * it is whole.
+   */
   'backup.extract': fileMethod((driver, request, ctx) =>
     driver.extract(
       request,

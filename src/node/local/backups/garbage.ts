@@ -9,8 +9,9 @@ const poll_ms = 100;
 const lease_timeout_ms = 30_000;
 
 /**
- * The files of a running backup look like garbage, so the listing must have been made under this step's lock. That is
- * certain if the step is still open afterwards, on a node whose state is current. Otherwise a later job removes the files.
+ * The files of a running backup look like garbage, so the listing must have been made under this step's lock.
+ * That is certain if the step is still open afterwards, on a node whose state is current. Otherwise a later
+ * job removes the files.
  * @returns the names of the removed files
  */
 export async function removeGarbage(

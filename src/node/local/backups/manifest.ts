@@ -1,6 +1,7 @@
 /**
- * The files of a backup, and the manifest that describes it. A backup exists once its manifest does. A manifest names every
- * file that a restore needs, so it depends on no other manifest. It is untrusted when it is read. Pure.
+ * The files of a backup, and the manifest that describes it. A backup exists once its manifest does. A
+ * manifest names every file that a restore needs, so it depends on no other manifest. It is untrusted when it
+ * is read. Pure.
  */
 
 import * as z from 'zod';
@@ -98,7 +99,10 @@ const manifest = z
     format: z.literal('skein-backup-1'),
     id: is.id,
     time: is.time,
-    /** Its place in the folder, and in the Raft log of the cluster that made it. Earlier releases ignore these two. */
+    /**
+     * Its place in the folder, and in the Raft log of the cluster that made it. Earlier releases ignore these
+     * two.
+     */
     position: z.exactOptional(position),
     log_index: z.exactOptional(is.count),
     /** Null if it is incremental. */

@@ -1,4 +1,7 @@
-/** The file that marks a directory or bucket as a backup target. It tells a target from the mount point of a share that is not mounted. */
+/**
+ * The file that marks a directory or bucket as a backup target. It tells a target from the mount point of a
+ * share that is not mounted.
+ */
 
 import type { BackupTarget } from '../../../config/backups/backups.ts';
 import type { BackupStore } from '../../../drivers/backup-store/types.ts';

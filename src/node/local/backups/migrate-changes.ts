@@ -7,7 +7,9 @@ import type { ActionWorld } from '../../base/steps/types.ts';
 /** The guest is paused meanwhile. */
 const longest_wait_ms = 500;
 
-/** Call it once the guest was sent. It never rejects: without the changes, the next backup compares checksums. */
+/**
+ * Call it once the guest was sent. It never rejects: without the changes, the next backup compares checksums.
+ */
 export async function sendChanges(
   world: ActionWorld,
   { uuid, name, hypervisor }: Instance,

@@ -1,6 +1,7 @@
 /**
- * The order in which the backups of one folder were made. Their dates do not show it, because a host's clock may have been
- * wrong. Each backup therefore records its position, and the order of those from earlier releases is inferred. Pure.
+ * The order in which the backups of one folder were made. Their dates do not show it, because a host's clock
+ * may have been wrong. Each backup therefore records its position, and the order of those from earlier
+ * releases is inferred. Pure.
  */
 
 import * as z from 'zod';
@@ -46,7 +47,9 @@ const long_ago_s = 1e12;
 
 const buildsOn = ({ bases = [] }: Orderable, id: string): boolean => bases.some((base) => base.id === id);
 
-/** They go by date, but none comes before a backup that it builds on, or after its instance's last success. */
+/**
+ * They go by date, but none comes before a backup that it builds on, or after its instance's last success.
+ */
 function inferOrder<T extends Orderable>(backups: readonly T[], hints: OrderHints): readonly T[] {
   const { last_successes, now_s = Infinity } = hints;
   const dateOf = ({ time }: Dated): number => (isDatedAhead(time, now_s) ? time - long_ago_s : time);

@@ -1,4 +1,7 @@
-/** Reads backups: describes one, checks it, writes it to an instance's disks, and watches a restored copy boot. */
+/**
+ * Reads backups: describes one, checks it, writes it to an instance's disks, and watches a restored copy
+ * boot.
+ */
 
 import { ownerOf } from '../../../config/backups/backup-owner.ts';
 import { isLocal } from '../../../config/disk-templates.ts';
@@ -104,7 +107,8 @@ export async function writeDisks(
         ...(opened && { opened }),
       };
       await storeDriver(world.drivers).load(series, chain, size_bytes, destination, task);
-      // An interrupted attempt may have left zeros that are not durable, and QEMU flushes only if it has written.
+      // An interrupted attempt may have left zeros that are not durable, and QEMU flushes only if it has
+      // written.
       if (destination.is_thin) await storage.sync(spec);
     }
   });

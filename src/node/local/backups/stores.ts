@@ -113,7 +113,10 @@ const savers: readonly DirectoryVerb[] = [
   'replica.verify',
 ];
 
-/** The verb whose open step allows a call. Every member may list and read, because browsing a backup is not a job. */
+/**
+ * The verb whose open step allows a call. Every member may list and read, because browsing a backup is not a
+ * job.
+ */
 const allowed_by: Readonly<Record<keyof RemoteDirectory, readonly DirectoryVerb[] | 'anybody'>> = {
   folders: 'anybody',
   files: 'anybody',

@@ -25,7 +25,10 @@ export async function checkKey(store: BackupStore, { name, encryption_key }: Tar
   );
 }
 
-/** The manifests and verification records that the key does not vouch for, by name. Null for one that is not plain either. */
+/**
+ * The manifests and verification records that the key does not vouch for, by name. Null for one that is not
+ * plain either.
+ */
 async function unprovenTexts(store: BackupStore, plain: BackupStore, folder: string) {
   const names = (await store.files(folder)).flatMap(({ name, size_bytes }) =>
     name.endsWith('.json') && idOfFile(name) !== undefined && size_bytes <= max_manifest_bytes ? name : [],
@@ -41,8 +44,8 @@ async function unprovenTexts(store: BackupStore, plain: BackupStore, folder: str
 
 /**
  * Marks a target as encrypted, unless it is already. It can be repeated.
- * @param adopt the plain backups get encrypted copies of their manifests, which keeps them readable. Adding a target never
- *   does that, because an intruder may have replaced the encrypted backups with plain ones.
+ * @param adopt the plain backups get encrypted copies of their manifests, which keeps them readable. Adding a
+ * target never does that, because an intruder may have replaced the encrypted backups with plain ones.
  * @param read_only why this cluster must not write to the target
  */
 export async function installKey(

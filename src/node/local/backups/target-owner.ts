@@ -1,6 +1,6 @@
 /**
- * Which cluster may write to a target. The owner's uuid is in the name of a file, so two clusters that claim a target at the
- * same time cannot overwrite each other's claim: both see two owners, and both stop.
+ * Which cluster may write to a target. The owner's uuid is in the name of a file, so two clusters that claim
+ * a target at the same time cannot overwrite each other's claim: both see two owners, and both stop.
  */
 
 import { levelHasCommand } from '../../../config/commands.ts';
@@ -37,8 +37,8 @@ function writeOwner(world: World, store: BackupStore): Promise<void> {
 
 /**
  * Why this cluster must not write to the target. Null if it may.
- * @param catalog of the folder that is to be changed. In a target without an owner, the folder counts as that of the cluster
- *   which made its newest backup, because that cluster may be writing the next one.
+ * @param catalog of the folder that is to be changed. In a target without an owner, the folder counts as that
+ * of the cluster which made its newest backup, because that cluster may be writing the next one.
  */
 export async function whyReadOnly(
   world: World,
@@ -71,8 +71,8 @@ export async function claimTarget(world: ActionWorld, series: OpenSeries): Promi
       await writeOwner(world, store);
       return await needWritable(world, series);
     } catch (error) {
-      // The first backups of several instances write the same file at the same time, and remove each other's drafts.
-      // A random delay lets one of them finish.
+      // The first backups of several instances write the same file at the same time, and remove each other's
+      // drafts. A random delay lets one of them finish.
       if (attempt < claim_attempts) {
         await sleep(world.env, retry_ms * 2 ** attempt * world.env.random());
         continue;

@@ -29,9 +29,14 @@ export interface CapturedDisk {
 export interface Capture {
   /** In the order of the instance's disks, including its state disks. */
   readonly disks: readonly CapturedDisk[];
-  /** `stopped`: no guest was running. `frozen`: it had flushed its file systems. `crash`: like after a power failure. */
+  /**
+   * `stopped`: no guest was running. `frozen`: it had flushed its file systems. `crash`: like after a power
+   * failure.
+   */
   readonly consistency: 'stopped' | 'frozen' | 'crash';
-  /** Why the changes after {@link Tracking.since} are unknown. Null if every disk has a bitmap or `changed`. */
+  /**
+   * Why the changes after {@link Tracking.since} are unknown. Null if every disk has a bitmap or `changed`.
+   */
   readonly untracked: string | null;
   readonly paused_ms: number;
 }
@@ -61,7 +66,10 @@ async function hasGuest(world: ActionWorld, instance: Instance): Promise<boolean
   return guests.some(({ uuid }) => uuid === instance.uuid);
 }
 
-/** The uuids of the disks that the running guest has open. They differ from the configuration while a change waits for the next start. */
+/**
+ * The uuids of the disks that the running guest has open. They differ from the configuration while a change
+ * waits for the next start.
+ */
 async function openDisks(world: ActionWorld, instance: Instance): Promise<readonly string[]> {
   const open = await featureOf(hypervisorOf(world.drivers, instance.hypervisor), 'capture').disks(
     instance.name,
@@ -168,8 +176,8 @@ function needSource(world: ActionWorld, { uuid, name }: Instance): void {
 }
 
 /**
- * Runs on the instance's primary node, in a job that holds the instance's lock. What `use` has read is valid only if this
- * function resolves, so a caller publishes its copy afterwards.
+ * Runs on the instance's primary node, in a job that holds the instance's lock. What `use` has read is valid
+ * only if this function resolves, so a caller publishes its copy afterwards.
  */
 export async function withCapture<T>(
   world: ActionWorld,

@@ -1,6 +1,6 @@
 /**
- * Verbs for disks that are to take the place of others: they are made before any instance has them, and the log decides which
- * of the two go (docs/reference/instance-operations.md).
+ * Verbs for disks that are to take the place of others: they are made before any instance has them, and the
+ * log decides which of the two go (docs/reference/instance-operations.md).
  */
 
 import { isShared, usesDiskGate } from '../../../config/disk-templates.ts';

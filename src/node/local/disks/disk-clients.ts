@@ -1,4 +1,7 @@
-/** Records and evicts the clients of storage that fences them by itself (docs/internals/fencing.md, "Ceph RBD"). */
+/**
+ * Records and evicts the clients of storage that fences them by itself (docs/internals/fencing.md, "Ceph
+ * RBD").
+ */
 
 import { templateOf } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
@@ -17,8 +20,8 @@ const withClients = ({ drivers }: World, disks: readonly PlacedDisk[]) =>
   });
 
 /**
- * The returned function must run after a process has opened the disks, and before it may write them. undefined: their storage
- * needs no record.
+ * The returned function must run after a process has opened the disks, and before it may write them.
+ * undefined: their storage needs no record.
  * @param check runs last. If it passes, the next owner will find the records.
  */
 export function clientRecorder(
@@ -46,11 +49,12 @@ export function hasClients({ disk_template }: Pick<Instance, 'disk_template'>): 
 }
 
 /**
- * Cuts off every process that has had the instance's disks open, on any host. It does nothing while the guest of the
- * current epoch is on this host.
+ * Cuts off every process that has had the instance's disks open, on any host. It does nothing while the guest
+ * of the current epoch is on this host.
  *
- * The clients are read first. If this node owns the instance under a valid lease after that, none of them belongs to a later
- * owner. No client ever gets the address of another, so a step that stalls from there on can do no harm.
+ * The clients are read first. If this node owns the instance under a valid lease after that, none of them
+ * belongs to a later owner. No client ever gets the address of another, so a step that stalls from there on
+ * can do no harm.
  */
 export async function evictClients(
   world: ActionWorld,

@@ -1,4 +1,7 @@
-/** Real images, both on this host: what is copied, what is not sent, and that it goes on after a while without an answer. */
+/**
+ * Real images, both on this host: what is copied, what is not sent, and that it goes on after a while without
+ * an answer.
+ */
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

@@ -1,6 +1,6 @@
 /**
- * Makes this host's image of a disk the same as another host's, for an instance whose guest does not run. Ranges that are
- * the same already are not sent: holes are not, nor what an earlier attempt has brought here.
+ * Makes this host's image of a disk the same as another host's, for an instance whose guest does not run.
+ * Ranges that are the same already are not sent: holes are not, nor what an earlier attempt has brought here.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -140,7 +140,10 @@ export async function readRange(
   return packed.byteLength < bytes.byteLength ? packed : bytes;
 }
 
-/** Whether the log has a node read the disks of an instance now: it is being moved there, or a backup is written there. */
+/**
+ * Whether the log has a node read the disks of an instance now: it is being moved there, or a backup is
+ * written there.
+ */
 function mayRead(state: StateView, instance: Instance, member: number): boolean {
   if (state.get('nodes', instance.migration?.node ?? '')?.member === member) return true;
   return (
@@ -176,7 +179,8 @@ export function serveDiskReads(deps: {
       throw new Error(`disk ${uuid} is not being copied from here to member ${from}`);
     const spec = diskSpecs(state, instance).find((one) => one.uuid === uuid);
     if (spec === undefined) throw new Error(`instance ${instance.name} has no disk ${uuid}`);
-    // The reader does not say when it is done, so the disk stays active until its instance is next stopped here.
+    // The reader does not say when it is done, so the disk stays active until its instance is next stopped
+    // here.
     await activateDisk(deps, { template: disk.dev_type, spec });
     return readRange(storageOf(drivers, disk.dev_type), spec, range);
   });

@@ -1,20 +1,24 @@
 /**
- * What steps of a job left behind on this host. A job that is rolled back while this host is lost takes back nothing
- * here: once the applied state says that the job has ended, this host does it by itself, and then forgets the job's keys.
+ * What steps of a job left behind on this host. A job that is rolled back while this host is lost takes back
+ * nothing here: once the applied state says that the job has ended, this host does it by itself, and then
+ * forgets the job's keys.
  *
- * It removes a disk only if a step of a job that is over began to make it here, and the state has neither the disk nor its
- * path. The disk was in the configuration before that step began, and no uuid is given twice: a disk that is not there
- * when its job has ended belongs to no instance and never will. The state must be of the generation of the cluster in
- * which the step was begun: a recovered one may lack instances that were there.
+ * It removes a disk only if a step of a job that is over began to make it here, and the state has neither the
+ * disk nor its path. The disk was in the configuration before that step began, and no uuid is given twice: a
+ * disk that is not there when its job has ended belongs to no instance and never will. The state must be of
+ * the generation of the cluster in which the step was begun: a recovered one may lack instances that were
+ * there.
  *
- * A new replica of an existing disk is the exception: the state has that disk whether or not the job has succeeded. It is
- * removed if the current state lists no replica of any kind on this node, and no later job is creating one here.
+ * A new replica of an existing disk is the exception: the state has that disk whether or not the job has
+ * succeeded. It is removed if the current state lists no replica of any kind on this node, and no later job
+ * is creating one here.
  *
- * A step that puts other disks in the place of an instance's names both: whichever the state does not have goes.
+ * A step that puts other disks in the place of an instance's names both: whichever the state does not have
+ * goes.
  *
- * Of the disks of a guest that was migrated, or was to be, one copy counts, the owner's. Another one is removed when the
- * state, as it is now, gives the instance to another node; a state that is still being replayed may be of a time before
- * the instance came here.
+ * Of the disks of a guest that was migrated, or was to be, one copy counts, the owner's. Another one is
+ * removed when the state, as it is now, gives the instance to another node; a state that is still being
+ * replayed may be of a time before the instance came here.
  */
 
 import * as z from 'zod';

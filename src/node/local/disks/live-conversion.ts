@@ -48,7 +48,10 @@ export const mirrorDisks: Actions['disk.mirror'] = async (world, { instance: uui
   return null;
 };
 
-/** The applied state must be past the entry that switches the disks, or past the point at which it could still come. */
+/**
+ * The applied state must be past the entry that switches the disks, or past the point at which it could still
+ * come.
+ */
 export async function settleDisks(
   {
     state,

@@ -1,4 +1,7 @@
-/** What a node finds in its storage directories for `cluster verify`. A directory that hangs or fails is a finding. */
+/**
+ * What a node finds in its storage directories for `cluster verify`. A directory that hangs or fails is a
+ * finding.
+ */
 
 import { basename, join } from 'node:path';
 import { sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
@@ -23,8 +26,8 @@ export function hasMarker({ state, measures }: ActionWorld, name: string): Promi
 }
 
 /**
- * The other hosts of its group, beginning after itself. If each sees the files of the next, all share the directory.
- * They are in the order of member numbers, because neighbours in that order are always connected.
+ * The other hosts of its group, beginning after itself. If each sees the files of the next, all share the
+ * directory. They are in the order of member numbers, because neighbours in that order are always connected.
  */
 function peersOf({ state, node_uuid }: ActionWorld): readonly string[] {
   const { group, member = 0 } = state.get('nodes', node_uuid) ?? {};
@@ -54,7 +57,10 @@ async function notSharedWith(world: ActionWorld, directory: string): Promise<str
   return asked?.catch(() => undefined);
 }
 
-/** Why this node's directory for the disks of a template must not get any; null if it can, or if there is none. */
+/**
+ * Why this node's directory for the disks of a template must not get any; null if it can, or if there is
+ * none.
+ */
 export async function directoryProblem(world: ActionWorld, template: string): Promise<string | null> {
   const { pool } = templateOf(template);
   const directory = storageDirsOf(world.state, world.node_uuid).find(

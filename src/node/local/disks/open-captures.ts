@@ -1,6 +1,7 @@
 /**
- * The captures that are under way on this node. A canceled job ends without waiting for its steps, and a capture of a
- * stopped guest reads the volumes themselves and deactivates them afterwards. So a start waits until it has ended.
+ * The captures that are under way on this node. A canceled job ends without waiting for its steps, and a
+ * capture of a stopped guest reads the volumes themselves and deactivates them afterwards. So a start waits
+ * until it has ended.
  */
 import type { Instance } from '../../../config/model.ts';
 import type { Env } from '../../../runtime/env.ts';

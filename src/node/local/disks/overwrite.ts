@@ -1,4 +1,7 @@
-/** Overwrites the disks of a stopped instance as a fenced program (docs/internals/fencing.md, "Programs that write to disks"). */
+/**
+ * Overwrites the disks of a stopped instance as a fenced program (docs/internals/fencing.md, "Programs that
+ * write to disks").
+ */
 
 import type { Instance } from '../../../config/model.ts';
 import { withSource } from '../../../drivers/storage/copy-source.ts';
@@ -16,7 +19,10 @@ import { chunk_bytes } from './disk-copy.ts';
 const block_bytes = 8 * chunk_bytes;
 const zeros = Buffer.alloc(block_bytes);
 
-/** Makes sure that no guest and no former owner can write the instance's disks, and that the secondary replicas are out of sync. */
+/**
+ * Makes sure that no guest and no former owner can write the instance's disks, and that the secondary
+ * replicas are out of sync.
+ */
 export async function claimDisks(world: ActionWorld, instance: Instance, signal: AbortSignal): Promise<void> {
   if (instance.owner.node !== world.node_uuid)
     throw new Error(`this node is not the primary node of ${instance.name}`);
@@ -26,8 +32,9 @@ export async function claimDisks(world: ActionWorld, instance: Instance, signal:
 }
 
 /**
- * Runs `use` when no guest and no former owner can write the instance's disks, and the secondary replicas are out of sync.
- * The disks are active meanwhile. The verb that calls it must be declared with `lease` and `writes`.
+ * Runs `use` when no guest and no former owner can write the instance's disks, and the secondary replicas are
+ * out of sync. The disks are active meanwhile. The verb that calls it must be declared with `lease` and
+ * `writes`.
  */
 export async function withOverwrittenDisks<T>(
   world: ActionWorld,

@@ -1,4 +1,6 @@
-/** The verbs that take disks over from Ganeti and give them back (ops/opcodes/instance/instance-take-over.ts). */
+/**
+ * The verbs that take disks over from Ganeti and give them back (ops/opcodes/instance/instance-take-over.ts).
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Takeover } from '../../../drivers/storage/takeover/types.ts';
@@ -58,7 +60,8 @@ export const clearVolumeEnds: Actions['takeover.clear-ends'] = async (world, { d
 export const releaseVolumes: Actions['takeover.release'] = async ({ drivers }, { disks }) => {
   for (const { template, spec } of disks) {
     const driver = storageOf(drivers, template);
-    // This also waits for the DRBD loop, which leaves a device alone once its disk is not in the configuration.
+    // This also waits for the DRBD loop, which leaves a device alone once its disk is not in the
+    // configuration.
     await driver.deactivate(spec);
     await driver.replication?.down(spec);
   }

@@ -1,4 +1,7 @@
-/** Verbs for the logical volumes, physical volumes and volume groups of this node, and what `cluster verify` learns of them. */
+/**
+ * Verbs for the logical volumes, physical volumes and volume groups of this node, and what `cluster verify`
+ * learns of them.
+ */
 
 import { volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
 import { isLocal, templateOf } from '../../../config/disk-templates.ts';
@@ -57,7 +60,10 @@ export const fitDisks: Actions['disk.fit'] = async (world, { disks }) => {
   }
 };
 
-/** In the cluster's group, as in Ganeti, every unknown volume counts. Another group may be mostly the host's own. */
+/**
+ * In the cluster's group, as in Ganeti, every unknown volume counts. Another group may be mostly the host's
+ * own.
+ */
 function orphansIn({ state }: ActionWorld, { groups }: LvmReport, cluster_group: string): readonly string[] {
   const ownerOf = volumeOwners(state.list('disks'), state.list('snapshots'));
   const isReserved = reservedBy(state.get('cluster', 'cluster')?.reserved_lvs);

@@ -1,10 +1,11 @@
 /**
  * Pure functions that choose the next step for this host's replica of a DRBD disk (docs/internals/drbd.md).
  *
- * The owner is the node on which the instance runs, and the peer is the other replica. DRBD freezes writes when a
- * primary loses its peer. They may resume only after a `mirror-alone` entry in the Raft log has marked the secondary
- * replica as out of sync, so that the instance cannot fail over to it. The `record-` steps propose such entries:
- * `record-alone` that one, `record-in-sync` its opposite, and `record-failed` the failure of the owner's volume.
+ * The owner is the node on which the instance runs, and the peer is the other replica. DRBD freezes writes
+ * when a primary loses its peer. They may resume only after a `mirror-alone` entry in the Raft log has marked
+ * the secondary replica as out of sync, so that the instance cannot fail over to it. The `record-` steps
+ * propose such entries: `record-alone` that one, `record-in-sync` its opposite, and `record-failed` the
+ * failure of the owner's volume.
  */
 
 import type { ReplicaLink, ReplicationStatus } from '../../../drivers/storage/replication.ts';
@@ -23,14 +24,16 @@ export interface ReplicaRecord {
   /** The owner's replica is recorded as failed. */
   readonly owner_failed: boolean;
   /**
-   * `cluster recover` ran while the owner's replica was failed, so an administrator must choose one of the replicas.
+   * `cluster recover` ran while the owner's replica was failed, so an administrator must choose one of the
+   * replicas.
    */
   readonly contested?: boolean;
 }
 
 export interface ReplicaView {
   /**
-   * It must be read before `status`, so that an entry based on an outdated status has an outdated epoch and is refused.
+   * It must be read before `status`, so that an entry based on an outdated status has an outdated epoch and
+   * is refused.
    */
   readonly record: ReplicaRecord;
   readonly status: ReplicationStatus | null;
@@ -43,8 +46,8 @@ export interface ReplicaView {
   /** A connection can only be to the replica that the log names, and not to one that it replaced. */
   readonly knows_peer: boolean;
   /**
-   * Whether `record-in-sync` is allowed: the Raft log has the disk, and no permission to write without the peer is
-   * still on its way to DRBD.
+   * Whether `record-in-sync` is allowed: the Raft log has the disk, and no permission to write without the
+   * peer is still on its way to DRBD.
    */
   readonly may_record_sync: boolean;
   /** The options that DRBD was last given; null if they are unknown. */
@@ -71,7 +74,10 @@ export type Step =
         | 'record-alone'
         /** Commits a new `mirror-alone` entry, and then resumes the frozen writes. */
         | 'resume-alone'
-        /** Commits a new `mirror-alone` entry, and then disconnects, so that no write freezes when the peer goes. */
+        /**
+         * Commits a new `mirror-alone` entry, and then disconnects, so that no write freezes when the peer
+         * goes.
+         */
         | 'leave-peer'
         | 'record-in-sync'
         | 'record-failed'
@@ -88,7 +94,8 @@ export function isConnected({ connection }: ReplicationStatus): boolean {
 export function decide(view: ReplicaView): Step {
   const { record, status } = view;
   const owns = record.part === 'owner';
-  // Failures are reported even without a lease. If the record is outdated, so are its epochs, and the entry is refused.
+  // Failures are reported even without a lease. If the record is outdated, so are its epochs, and the entry
+  // is refused.
   const urgent = status && (owns ? reportLoss(record, status) : reportFailedVolume(record, status));
   if (urgent !== null) return urgent;
   if (!view.is_current) return wait('this node has no lease');
@@ -108,12 +115,16 @@ export function decide(view: ReplicaView): Step {
   );
 }
 
-/** DRBD freezes writes only if it loses a peer that was up to date, so the other ways to lose one are checked here. */
+/**
+ * DRBD freezes writes only if it loses a peer that was up to date, so the other ways to lose one are checked
+ * here.
+ */
 function reportLoss(record: ReplicaRecord, status: ReplicationStatus): Step | null {
   const peer_in_sync = record.peer === 'in-sync';
   if (status.data === 'detached')
     return peer_in_sync && !record.owner_failed ? { kind: 'record-failed' } : null;
-  // The owner's volume has failed, so only the peer has all writes. It must stay marked as in sync for the failover.
+  // The owner's volume has failed, so only the peer has all writes. It must stay marked as in sync for the
+  // failover.
   if (record.owner_failed && peer_in_sync && !status.frozen) return null;
   if (status.frozen && !isConnected(status)) return { kind: 'resume-alone' };
   const is_lost = isConnected(status)
@@ -123,8 +134,8 @@ function reportLoss(record: ReplicaRecord, status: ReplicationStatus): Step | nu
 }
 
 /**
- * Reports a failed volume from the secondary's side. The owner reports it too, but may go down first. The guest could
- * then restart from the failed volume, which lacks the writes made since the failure.
+ * Reports a failed volume from the secondary's side. The owner reports it too, but may go down first. The
+ * guest could then restart from the failed volume, which lacks the writes made since the failure.
  */
 function reportFailedVolume(record: ReplicaRecord, status: ReplicationStatus): Step | null {
   if (!record.in_sync || record.owner_failed) return null;
@@ -143,7 +154,8 @@ function stepDown(record: ReplicaRecord, status: ReplicationStatus): Step | null
 function repairDevice({ record, configured }: ReplicaView, status: ReplicationStatus): Step | null {
   if (status.data !== 'detached') return configured ? null : { kind: 'up' };
   if (status.role === 'primary') return null;
-  // The volume has missed writes, but would look complete once attached. The Raft log must mark it out of sync first.
+  // The volume has missed writes, but would look complete once attached. The Raft log must mark it out of
+  // sync first.
   if (record.in_sync && record.peer === 'in-sync') return wait('the local volume has failed');
   return { kind: 'reattach' };
 }
@@ -166,8 +178,8 @@ function ownerStep(
       ? { kind: 'disconnect' }
       : null;
   }
-  // If this host crashed as the primary, DRBD resyncs the peer on connecting. The peer is unusable until that ends, so
-  // it is marked as out of sync first.
+  // If this host crashed as the primary, DRBD resyncs the peer on connecting. The peer is unusable until that
+  // ends, so it is marked as out of sync first.
   if (status.data === 'consistent' && record.peer === 'in-sync' && !record.owner_failed)
     return { kind: 'record-alone' };
   // Promoting first keeps a former owner, which may still be primary, from connecting in between.

@@ -13,8 +13,8 @@ export interface DrbdLoopDeps {
   readonly drivers: Pick<Drivers, 'hypervisors' | 'storage'>;
   readonly node_uuid: string;
   /**
-   * Returns null if the node has a valid lease and has applied the Raft log up to the index that the lease names.
-   * Otherwise it returns the reason why not.
+   * Returns null if the node has a valid lease and has applied the Raft log up to the index that the lease
+   * names. Otherwise it returns the reason why not.
    */
   mayStart(): string | null;
   /** Resolves when the entry is applied here. Rejects if it was refused or its outcome is unknown. */

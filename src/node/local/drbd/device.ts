@@ -1,9 +1,9 @@
 /**
- * Keeps one DRBD device in line with the Raft log. Changes to the device run one at a time, each in its own turn. A
- * pass takes steps until the device is as the Raft log requires.
+ * Keeps one DRBD device in line with the Raft log. Changes to the device run one at a time, each in its own
+ * turn. A pass takes steps until the device is as the Raft log requires.
  *
- * DRBD calls its fence-peer handler to ask whether it may write without the other replica, the peer. A kept replica is
- * one that was replaced, but whose data has not been deleted yet.
+ * DRBD calls its fence-peer handler to ask whether it may write without the other replica, the peer. A kept
+ * replica is one that was replaced, but whose data has not been deleted yet.
  */
 
 import { default_ha } from '../../../config/defaults.ts';
@@ -51,7 +51,9 @@ export class DrbdDevice {
   #problem = '';
   /** This node has only a kept replica, and its device has already been taken down. */
   #is_down = false;
-  /** Tracks the failures of the peer's volume. It is null if there was none since the peer was last in sync. */
+  /**
+   * Tracks the failures of the peer's volume. It is null if there was none since the peer was last in sync.
+   */
   #failing: Failing | null = null;
   /** Steps that were taken since the device was last settled, and when each may be repeated. */
   readonly #retries = new Map<string, { readonly at_ms: number; readonly wait_ms: number }>();
@@ -109,7 +111,8 @@ export class DrbdDevice {
   }
 
   /**
-   * Answers the fence-peer handler. Waiting for a turn would deadlock, because DRBD also asks during a `promote` step.
+   * Answers the fence-peer handler. Waiting for a turn would deadlock, because DRBD also asks during a
+   * `promote` step.
    */
   async mayWriteAlone(): Promise<boolean> {
     this.#questions += 1;
@@ -132,9 +135,10 @@ export class DrbdDevice {
   }
 
   /**
-   * Whether this side is primary, and is connected, connecting or frozen. A disconnect freezes the writes too, and
-   * resuming them needs the quorum, so a host that shuts down must wait for that as well. It also waits if the status
-   * cannot be read. The status of the last pass is not used, because a restarted agent has none.
+   * Whether this side is primary, and is connected, connecting or frozen. A disconnect freezes the writes
+   * too, and resuming them needs the quorum, so a host that shuts down must wait for that as well. It also
+   * waits if the status cannot be read. The status of the last pass is not used, because a restarted agent
+   * has none.
    */
   async isReplicating(): Promise<boolean> {
     const replica = this.#replica();
@@ -147,7 +151,10 @@ export class DrbdDevice {
     }
   }
 
-  /** Returns the progress of the resync, or null unless this node owns the instance and the peer is out of sync. */
+  /**
+   * Returns the progress of the resync, or null unless this node owns the instance and the peer is out of
+   * sync.
+   */
   progress(): MirrorLeft | null {
     const [replica, status] = [this.#replica(), this.#status];
     if (replica?.record.part !== 'owner' || replica.record.peer !== 'out-of-sync' || status === null)
@@ -170,7 +177,9 @@ export class DrbdDevice {
     return recordedReplica(state, disk, node_uuid);
   }
 
-  /** Resolves to null if the device is as it should be, and otherwise to the reason why not. Never rejects. */
+  /**
+   * Resolves to null if the device is as it should be, and otherwise to the reason why not. Never rejects.
+   */
   async #pass(wanted: DiskUse | null): Promise<string | null> {
     let step: Step = { kind: 'done' };
     try {
@@ -193,7 +202,9 @@ export class DrbdDevice {
     return this.#problem || `DRBD has not completed the step "${step.kind}"`;
   }
 
-  /** A kept replica must not connect, because the owner would mistake it for its replacement and overwrite it. */
+  /**
+   * A kept replica must not connect, because the owner would mistake it for its replacement and overwrite it.
+   */
   async #takeDownIfKept(): Promise<void> {
     const { state, node_uuid, replication } = this.#deps;
     const disk = state.get('disks', this.#uuid);
@@ -211,7 +222,8 @@ export class DrbdDevice {
     const status = await deps.replication.status(replica.spec);
     this.#note(replica, status);
     const pair = pairOf(deps, replica);
-    // If both replicas are in sync, a connection that an earlier agent made must be to the right peer, and can stay.
+    // If both replicas are in sync, a connection that an earlier agent made must be to the right peer, and
+    // can stay.
     if (is_current && replica.mirror.in_sync.length > 1) memory.pair ??= pair;
     const view: ReplicaView = {
       record: replica.record,
@@ -226,8 +238,9 @@ export class DrbdDevice {
         replica.instance !== null &&
         replica.peer_node !== null &&
         secondaryLeaves(deps.state, replica.peer_node),
-      // The peer is not recorded as in sync while a permission to write alone is on its way to DRBD. That permission
-      // could take effect after the next loss of the peer, which would then miss writes while it is marked as in sync.
+      // The peer is not recorded as in sync while a permission to write alone is on its way to DRBD. That
+      // permission could take effect after the next loss of the peer, which would then miss writes while it
+      // is marked as in sync.
       may_record_sync:
         replica.instance !== null &&
         !was_asked &&

@@ -1,4 +1,7 @@
-/** Keeps this host's DRBD devices in line with the Raft log, whether or not their guests run (docs/internals/drbd.md). */
+/**
+ * Keeps this host's DRBD devices in line with the Raft log, whether or not their guests run
+ * (docs/internals/drbd.md).
+ */
 
 import { templatesWhere, usesDrbd } from '../../../config/disk-templates.ts';
 import { isKeptOn } from '../../../config/disks/kept-replicas.ts';
@@ -52,7 +55,8 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
     ].filter(({ dev_type }) => usesDrbd(dev_type));
 
   function deviceOf(uuid: string): DrbdDevice {
-    // The listener for DRBD's fence-peer handler starts with the first device, so a host without DRBD disks has none.
+    // The listener for DRBD's fence-peer handler starts with the first device, so a host without DRBD disks
+    // has none.
     if (!stopped) unregister ??= deps.replication.onPeerLost((disk) => deviceOf(disk).mayWriteAlone());
     const device = devices.get(uuid) ?? new DrbdDevice(deps, uuid);
     devices.set(uuid, device);
@@ -78,8 +82,8 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
     wake() {
       if (stopped) return;
       if (cancel === null) tick();
-      // Migrating disks are checked without waiting for the next tick, because the target waits until the source allows
-      // two primaries.
+      // Migrating disks are checked without waiting for the next tick, because the target waits until the
+      // source allows two primaries.
       else
         for (const { uuid, instance } of localDisks())
           if (state.get('instances', instance)?.migration) deviceOf(uuid).check();
@@ -92,7 +96,9 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
   };
 }
 
-/** Wraps the storage driver for job steps, so that they never change a device at the same time as the loop. */
+/**
+ * Wraps the storage driver for job steps, so that they never change a device at the same time as the loop.
+ */
 function guardedDriver(
   deps: ReplicaDeps,
   storage: StorageDriver,

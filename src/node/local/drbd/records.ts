@@ -17,8 +17,8 @@ export interface LocalReplica {
 }
 
 /**
- * Adds this node to the disk's `logical_id`. A node that is about to get a replica, or has lost one, is not listed
- * there, but the driver needs a DRBD minor number for it.
+ * Adds this node to the disk's `logical_id`. A node that is about to get a replica, or has lost one, is not
+ * listed there, but the driver needs a DRBD minor number for it.
  */
 export function localSpec(spec: DiskSpec, node_uuid: string): DiskSpec {
   return { ...spec, logical_id: withReplicaOn(spec.logical_id, node_uuid) };
@@ -56,7 +56,9 @@ export function recordedReplica(
   return localReplica(spec, disk.mirror, instance, node_uuid);
 }
 
-/** A disk that the log does not have yet is treated as it will be recorded: only its first node is in sync. */
+/**
+ * A disk that the log does not have yet is treated as it will be recorded: only its first node is in sync.
+ */
 export function unrecordedReplica(spec: DiskSpec, node_uuid: string): LocalReplica | null {
   const { nodes } = readDrbdId(spec.logical_id);
   return localReplica(spec, { nodes, epoch: 1, since: 1, in_sync: [nodes[0]] }, null, node_uuid);

@@ -36,8 +36,8 @@ export function pairOf({ state, node_uuid }: ReplicaDeps, { mirror, peer_node }:
 }
 
 /**
- * Marks the secondary replica as out of sync in the Raft log. This raises the disk's epoch even if it was marked
- * already, so that a `mirror-in-sync` entry that is still in flight is refused.
+ * Marks the secondary replica as out of sync in the Raft log. This raises the disk's epoch even if it was
+ * marked already, so that a `mirror-in-sync` entry that is still in flight is refused.
  */
 export async function recordAlone(
   { env, propose }: ReplicaDeps,
@@ -58,8 +58,8 @@ async function bringUp(deps: ReplicaDeps, replica: LocalReplica, memory: DeviceM
   const { exists, path, size } = await deps.storage.info(spec);
   if (memory.volume !== 'removed') memory.volume = exists ? 'present' : 'missing';
   if (!exists) throw new Error(`volume ${path} is missing`);
-  // The disk may have grown while this secondary node was down. The owner's device grows in a job step, or when it is
-  // promoted.
+  // The disk may have grown while this secondary node was down. The owner's device grows in a job step, or
+  // when it is promoted.
   if (size < spec.size && replica.record.part !== 'owner') await deps.storage.grow(spec);
   await deps.replication.up(spec);
   memory.settings = settings;
@@ -91,8 +91,8 @@ async function killGuest({ env, drivers }: ReplicaDeps, instance: Instance): Pro
   const guest = guests.find(({ uuid }) => uuid === instance.uuid);
   // A held (frozen) guest need not be killed, because it is thawed only on the node that owns the instance.
   if (driver === undefined || guest === undefined || guest.held) return;
-  // The process cannot exit before its frozen writes end. The keeper's "after SIGKILL" error is therefore expected, and
-  // means that the guest runs no more code.
+  // The process cannot exit before its frozen writes end. The keeper's "after SIGKILL" error is therefore
+  // expected, and means that the guest runs no more code.
   const killed = driver.stop(guest.name, 0).catch((error: Error) => {
     if (!error.message.includes('after SIGKILL')) throw error;
   });

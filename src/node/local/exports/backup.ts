@@ -1,4 +1,7 @@
-/** The verbs that write and restore exports below feature level 3. The export-*.ts files have their successors. */
+/**
+ * The verbs that write and restore exports below feature level 3. The export-*.ts files have their
+ * successors.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';

@@ -14,7 +14,10 @@ export interface Chunk {
 
 const ahead = 4;
 
-/** Runs `work` on a few items at a time, and yields the results in order. No work is running when it has ended. */
+/**
+ * Runs `work` on a few items at a time, and yields the results in order. No work is running when it has
+ * ended.
+ */
 export async function* overlapped<T, R>(
   items: AsyncIterable<T>,
   work: (item: T) => Promise<R>,
@@ -33,7 +36,10 @@ export async function* overlapped<T, R>(
   }
 }
 
-/** The chunks that are not all zeros, in order. @param progress is also told of zeros, and throws to end the reading */
+/**
+ * The chunks that are not all zeros, in order.
+ * @param progress is also told of zeros, and throws to end the reading
+ */
 export async function* dataChunks(
   reader: ChunkReader,
   size_bytes: number,

@@ -50,7 +50,10 @@ export function configOf(
   };
 }
 
-/** Gives each text the type of its parameter. A text that does not fit is kept, and is refused or left out later. */
+/**
+ * Gives each text the type of its parameter. A text that does not fit is kept, and is refused or left out
+ * later.
+ */
 function typed(params: Params, typeOf: (key: string) => string | undefined): Params {
   const read = (key: string, text: string): Params[string] => {
     if (typeOf(key) === 'boolean' && /^(true|false)$/i.test(text)) return /^true$/i.test(text);
@@ -59,7 +62,10 @@ function typed(params: Params, typeOf: (key: string) => string | undefined): Par
   return Object.fromEntries(Object.entries(params).map(([key, value]) => [key, read(key, String(value))]));
 }
 
-/** `warnings` says what is left out. An empty template, hypervisor or MAC address leaves the choice to the cluster. */
+/**
+ * `warnings` says what is left out. An empty template, hypervisor or MAC address leaves the choice to the
+ * cluster.
+ */
 export function backupOfConfig(
   config: ExportConfig,
   cluster: Pick<Cluster, 'drbd_enabled' | 'enabled_hypervisors'>,

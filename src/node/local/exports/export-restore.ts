@@ -1,4 +1,7 @@
-/** Fills a new disk from a dump on any node: with the raw image, or through the import script of an OS definition. */
+/**
+ * Fills a new disk from a dump on any node: with the raw image, or through the import script of an OS
+ * definition.
+ */
 
 import type { ChunkReader } from '../../../drivers/export/types.ts';
 import type { Actions } from '../../base/steps/types.ts';

@@ -1,4 +1,7 @@
-/** Sends the disks of an instance of this node, as they were at one instant, to the node that stores the export. */
+/**
+ * Sends the disks of an instance of this node, as they were at one instant, to the node that stores the
+ * export.
+ */
 
 import type { Instance } from '../../../config/model.ts';
 import { accessPath } from '../../../drivers/storage/types.ts';
@@ -12,7 +15,10 @@ import { type Chunk, cutIntoChunks, dataChunks, overlapped, packChunk, patientAs
 
 type SendArgs = NodeVerbs['export.send']['args'];
 
-/** One attempt to fill an export. A step that is repeated begins again, because its disks are of another instant. */
+/**
+ * One attempt to fill an export. A step that is repeated begins again, because its disks are of another
+ * instant.
+ */
 class Upload {
   copied_bytes = 0;
   readonly #world: ActionWorld;

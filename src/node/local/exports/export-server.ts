@@ -1,4 +1,7 @@
-/** The peer calls of the node that stores an export. Only a node with an open step for that export is answered. */
+/**
+ * The peer calls of the node that stores an export. Only a node with an open step for that export is
+ * answered.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { ChunkReader } from '../../../drivers/export/types.ts';

@@ -1,4 +1,7 @@
-/** Verbs of the node that stores an export: they complete it, and describe one that Skein or Ganeti has written. */
+/**
+ * Verbs of the node that stores an export: they complete it, and describe one that Skein or Ganeti has
+ * written.
+ */
 
 import { join } from 'node:path';
 import {

@@ -1,6 +1,7 @@
 /**
- * Verbs of instances that go to another cluster or come from one. What either cluster tells the other is signed with the
- * domain secret, which is read here and nowhere else; the disks go from node to node (src/drivers/transfer).
+ * Verbs of instances that go to another cluster or come from one. What either cluster tells the other is
+ * signed with the domain secret, which is read here and nowhere else; the disks go from node to node
+ * (src/drivers/transfer).
  */
 
 import { unfitSource } from '../../../config/ha/good-replica.ts';

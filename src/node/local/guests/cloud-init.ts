@@ -1,4 +1,7 @@
-/** The files of a guest's NoCloud volume. Pure. They are written as JSON, which is YAML that no value can break out of. */
+/**
+ * The files of a guest's NoCloud volume. Pure. They are written as JSON, which is YAML that no value can
+ * break out of.
+ */
 
 import { isIPv6 } from 'node:net';
 import { cloud_init_params, wordsIn } from '../../../config/instances/os-parameters.ts';

@@ -1,6 +1,6 @@
 /**
- * The consoles of this host's guests, for the other members. Whether there is one is answered by a call, before a
- * stream is opened: a refusal in the stream itself would look like something the guest has said.
+ * The consoles of this host's guests, for the other members. Whether there is one is answered by a call,
+ * before a stream is opened: a refusal in the stream itself would look like something the guest has said.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Env } from '../../../runtime/env.ts';

@@ -12,7 +12,10 @@ const timeout_ms = 5_000;
 
 export const not_running = 'The instance is not running.';
 
-/** It does not disturb the guest, which may be frozen or in a backup. Each text fits into a WebSocket's close reason. */
+/**
+ * It does not disturb the guest, which may be frozen or in a backup. Each text fits into a WebSocket's close
+ * reason.
+ */
 export async function surveyLocalConsoles(
   {
     env,

@@ -1,5 +1,6 @@
 /**
- * A guest's serial or graphical console as a byte stream, from the unix socket that its hypervisor serves on this host.
+ * A guest's serial or graphical console as a byte stream, from the unix socket that its hypervisor serves on
+ * this host.
  */
 import { connect } from 'node:net';
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -24,8 +25,8 @@ const max_log_bytes = 256 * 1024;
 const max_unread_bytes = 4 * 1024 * 1024;
 
 /**
- * Whether a console can be opened here at all; does not touch it. A stream from another node has no place for a
- * refusal: that would look like something the guest has said. A guest that is being started is waited for.
+ * Whether a console can be opened here at all; does not touch it. A stream from another node has no place for
+ * a refusal: that would look like something the guest has said. A guest that is being started is waited for.
  *
  * @returns whether the guest was started paused and waits to be started
  * @throws Error that says why not
@@ -50,7 +51,10 @@ export async function checkLocalConsole(
   return { started_paused: await asked.catch(() => false) };
 }
 
-/** The end of a guest's console output on this host, in base64. @param ended from before the guest last ended */
+/**
+ * The end of a guest's console output on this host, in base64.
+ * @param ended from before the guest last ended
+ */
 export async function localConsoleLog(
   driver: Pick<HypervisorDriver, 'name' | 'consoleLog' | 'lastWords'>,
   instance: string,
@@ -63,7 +67,10 @@ export async function localConsoleLog(
 
 const serial_ports = new SharedStreams();
 
-/** The console's unix socket on this host, connected. All who open it see the same output, and each of them can type. */
+/**
+ * The console's unix socket on this host, connected. All who open it see the same output, and each of them
+ * can type.
+ */
 export function openLocalConsole(
   driver: Pick<HypervisorDriver, 'console'>,
   instance: string,

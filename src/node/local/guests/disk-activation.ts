@@ -1,6 +1,7 @@
 /**
- * Activates disks before a guest or a step uses them on this host, and deactivates them afterwards. Deactivation never
- * fails its caller: a guest that was stopped is stopped, and the next stop, clean-up or removal tries again.
+ * Activates disks before a guest or a step uses them on this host, and deactivates them afterwards.
+ * Deactivation never fails its caller: a guest that was stopped is stopped, and the next stop, clean-up or
+ * removal tries again.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -63,7 +64,10 @@ export function heldDisks(
   });
 }
 
-/** Call it after the instance's guest on this host has ended. The disks of a removed instance are deactivated by their removal. */
+/**
+ * Call it after the instance's guest on this host has ended. The disks of a removed instance are deactivated
+ * by their removal.
+ */
 export async function deactivateInstance(deps: ActivationDeps, uuid: string): Promise<void> {
   const instance = deps.state.get('instances', uuid);
   if (instance !== undefined) await deactivateDisks(deps, heldDisks(deps.state, instance));
@@ -74,7 +78,10 @@ export async function deactivateInstance(deps: ActivationDeps, uuid: string): Pr
     );
 }
 
-/** For clean-up that runs outside a job: if the instance belongs here or is coming here, a step may have just activated its disks. */
+/**
+ * For clean-up that runs outside a job: if the instance belongs here or is coming here, a step may have just
+ * activated its disks.
+ */
 export async function deactivateIfElsewhere(
   deps: ActivationDeps & { readonly node_uuid: string },
   uuid: string,

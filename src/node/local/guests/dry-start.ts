@@ -1,4 +1,7 @@
-/** Whether an instance could be started on its node, found out there without touching its disks or a running guest. */
+/**
+ * Whether an instance could be started on its node, found out there without touching its disks or a running
+ * guest.
+ */
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
 import { DriverError } from '../../../drivers/types.ts';

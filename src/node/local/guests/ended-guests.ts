@@ -1,10 +1,11 @@
 /**
- * Guests of this host that shut themselves down, as somebody does who is logged in there: their process ended well, and
- * nobody here had asked for it. What a crash, a kill or a job ended is not among them.
+ * Guests of this host that shut themselves down, as somebody does who is logged in there: their process ended
+ * well, and nobody here had asked for it. What a crash, a kill or a job ended is not among them.
  *
  * It also remembers how every other guest has ended that no job has stopped.
  *
- * Known to this life of the agent only: forgotten, such a guest is started again like any that should run and does not.
+ * Known to this life of the agent only: forgotten, such a guest is started again like any that should run and
+ * does not.
  */
 import type { GuestCrash, GuestInfo } from '../../../drivers/hypervisor/types.ts';
 import type { ProcessKeeper } from '../../../drivers/process/types.ts';
@@ -24,7 +25,9 @@ export interface EndedGuests {
   watch(uuid: string, onEnd: (powered_off: boolean) => void): () => void;
   /** The guest has powered off or crashed, and its process, which has stayed, is about to be killed. */
   poweredOff(uuid: string, crash?: GuestCrash): void;
-  /** Runs the start of a guest. A process that exits meanwhile is a failed start, and not the end of a guest. */
+  /**
+   * Runs the start of a guest. A process that exits meanwhile is a failed start, and not the end of a guest.
+   */
   starting<T>(uuid: string, start: () => Promise<T>): Promise<T>;
   /**
    * How guests have ended since their last start.
@@ -37,8 +40,9 @@ export interface EndedGuests {
   ): readonly ReportedEnding[];
   exited(exit: Exit): void;
   /**
-   * Before guests are listed; what it returns is told the uuids of those that were. What was known of them before is over, but not
-   * an end that came meanwhile: the list may be older than that. `lingering` are the listed guests that have powered off.
+   * Before guests are listed; what it returns is told the uuids of those that were. What was known of them
+   * before is over, but not an end that came meanwhile: the list may be older than that. `lingering` are the
+   * listed guests that have powered off.
    */
   look(): (running: ReadonlySet<string>, lingering?: readonly EndedGuest[]) => readonly EndedGuest[];
 }

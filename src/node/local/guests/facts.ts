@@ -13,7 +13,10 @@ import { lastKnown } from '../../base/host/last-known.ts';
 import type { EndedGuests } from './ended-guests.ts';
 import { hostAccelerator, hostResources } from './host-resources.ts';
 
-/** How old the lists may be. Reading the OS definitions takes hundreds of calls, and jobs read them for themselves. */
+/**
+ * How old the lists may be. Reading the OS definitions takes hundreds of calls, and jobs read them for
+ * themselves.
+ */
 const os_max_age_ms = 120_000;
 const backups_max_age_ms = 2_000;
 
@@ -91,7 +94,8 @@ export function createFacts(
       }
       const wrong = ailing();
       const accelerator = hostAccelerator(hypervisors);
-      // Repair restarts a guest that is listed as powered off, unless the same report says that it did that itself.
+      // Repair restarts a guest that is listed as powered off, unless the same report says that it did that
+      // itself.
       const lingering = [...hypervisors.values()]
         .flatMap((driver, at) => (driver.mirror ? lists[at]! : []))
         .filter(({ state }) => state === 'shutdown');

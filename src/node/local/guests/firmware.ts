@@ -1,6 +1,7 @@
 /**
- * Fills a blank UEFI variable store from the firmware's template before a guest starts. The first sector is written
- * last, so a store whose first sector is zero is blank or incomplete, and any other store is never overwritten.
+ * Fills a blank UEFI variable store from the firmware's template before a guest starts. The first sector is
+ * written last, so a store whose first sector is zero is blank or incomplete, and any other store is never
+ * overwritten.
  */
 import { rolesInUse } from '../../../config/hypervisors/kvm-firmware.ts';
 import type { Instance, Params } from '../../../config/model.ts';

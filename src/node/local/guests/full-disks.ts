@@ -1,6 +1,7 @@
 /**
- * Guests of this host that stand still because a disk of theirs is full: told to try again as long as they do, so that they go
- * on once there is room. Only under a live lease, and none that is on its way to another host.
+ * Guests of this host that stand still because a disk of theirs is full: told to try again as long as they
+ * do, so that they go on once there is room. Only under a live lease, and none that is on its way to another
+ * host.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { GuestInfo } from '../../../drivers/hypervisor/types.ts';
@@ -23,7 +24,10 @@ export interface FullDisksDeps {
 
 type Seen = Pick<GuestInfo, 'name' | 'uuid' | 'epoch' | 'full_disks'>;
 
-/** To be called with the guests of this host whenever they were listed; resolves when all that stand still have tried. */
+/**
+ * To be called with the guests of this host whenever they were listed; resolves when all that stand still
+ * have tried.
+ */
 export function createFullDisks(deps: FullDisksDeps): (guests: readonly Seen[]) => Promise<void> {
   const { env, state } = deps;
   /** Guests that stand still, by name. */

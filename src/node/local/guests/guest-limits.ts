@@ -1,4 +1,7 @@
-/** Gives running guests the disk and NIC limits that the configuration has now, at whichever level they were changed. */
+/**
+ * Gives running guests the disk and NIC limits that the configuration has now, at whichever level they were
+ * changed.
+ */
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';

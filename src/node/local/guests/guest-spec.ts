@@ -116,7 +116,10 @@ export function guestSpec(
   };
 }
 
-/** Adds what the driver needs to resolve `cpu_type=common`. Nodes that are down or drained count, because they return. */
+/**
+ * Adds what the driver needs to resolve `cpu_type=common`. Nodes that are down or drained count, because they
+ * return.
+ */
 export function withGroupCpus(
   state: Pick<StateView, 'get' | 'list'>,
   node: string,

@@ -1,6 +1,7 @@
 /**
- * Deals with the guests of this host that have a process but do not run. It resumes those that something other than Skein has
- * paused, and ends the processes of those that have crashed, so that repair starts them again.
+ * Deals with the guests of this host that have a process but do not run. It resumes those that something
+ * other than Skein has paused, and ends the processes of those that have crashed, so that repair starts them
+ * again.
  */
 import type { StateView } from '../../../config/api.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
@@ -22,7 +23,10 @@ export interface HaltedGuestsDeps {
   readonly boot: number;
   /** Null under a valid lease whose entries are applied here. */
   mayStart(): string | null;
-  /** The lease guard has paused the guest, or has told the keeper that it is paused, and has not undone that yet. */
+  /**
+   * The lease guard has paused the guest, or has told the keeper that it is paused, and has not undone that
+   * yet.
+   */
   isFenced(name: string): boolean;
   /** Ends the process of a guest that has powered off or crashed, in the background. */
   endProcess(driver: HypervisorDriver, uuid: string): void;

@@ -1,13 +1,14 @@
 /**
- * Checks this host's health periodically and reports its faults (docs/reference/repair.md, "Degraded nodes"). A new
- * fault is checked again soon, and is reported only if it is still present.
+ * Checks this host's health periodically and reports its faults (docs/reference/repair.md, "Degraded nodes").
+ * A new fault is checked again soon, and is reported only if it is still present.
  */
 import type { HealthDriver, HealthProblem } from '../../../drivers/health/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 
 export interface HealthWatch {
   /**
-   * Describes the confirmed faults, or returns '' if there are none. A fault keeps its text for as long as it lasts.
+   * Describes the confirmed faults, or returns '' if there are none. A fault keeps its text for as long as it
+   * lasts.
    */
   ailing(): string;
   stop(): void;

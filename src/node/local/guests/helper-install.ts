@@ -1,6 +1,6 @@
 /**
- * An instance is installed by a helper guest, which fetches the OS definition from the metadata service, runs it and powers off.
- * That it did both is all that the host can know.
+ * An instance is installed by a helper guest, which fetches the OS definition from the metadata service, runs
+ * it and powers off. That it did both is all that the host can know.
  */
 
 import { fillPrivateOsParams } from '../../../config/params.ts';
@@ -38,7 +38,10 @@ async function helperRunOf(world: ActionWorld, { instance: uuid, install }: Args
   };
 }
 
-/** @param poweredOff undefined while it runs @throws unless it has fetched its work and powered off, each in time */
+/**
+ * @param poweredOff undefined while it runs
+ * @throws unless it has fetched its work and powered off, each in time
+ */
 async function follow(
   { env }: ActionWorld,
   { install, timeout_ms }: Args,
@@ -71,7 +74,10 @@ async function follow(
   if (poweredOff() === false) throw new Error('the helper VM crashed or was killed');
 }
 
-/** After a restart of the agent it begins anew, as a script does: nobody knows what the former helper has fetched. */
+/**
+ * After a restart of the agent it begins anew, as a script does: nobody knows what the former helper has
+ * fetched.
+ */
 export async function installByHelper(world: ActionWorld, args: Args, ctx: ActionContext): Promise<void> {
   const { instance: uuid, epoch, helper } = args;
   const instance = instanceOf(world, uuid);

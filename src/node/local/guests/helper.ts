@@ -1,6 +1,6 @@
 /**
- * An instance that is booted from another image for the length of one step. A helper that outlives its step, since the agent
- * died, is ended by the step's undo, or when the job is over (leftovers.ts).
+ * An instance that is booted from another image for the length of one step. A helper that outlives its step,
+ * since the agent died, is ended by the step's undo, or when the job is over (leftovers.ts).
  */
 
 import { sleep } from '../../../runtime/sleep.ts';

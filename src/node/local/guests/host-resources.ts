@@ -9,7 +9,9 @@ export function defaultHypervisor(state: Pick<StateView, 'get'>): string {
   return state.get('cluster', 'cluster')?.enabled_hypervisors[0] ?? '';
 }
 
-/** Uses another driver if this release lacks the named one, because a lease renewal must not fail over that. */
+/**
+ * Uses another driver if this release lacks the named one, because a lease renewal must not fail over that.
+ */
 export function hostResources(hypervisors: Hypervisors, name: string): Promise<HostResources> {
   const [first] = hypervisors.values();
   return (hypervisors.get(name) ?? first!).resources();

@@ -1,6 +1,6 @@
 /**
- * Keeps the Open vSwitch bridge that this node's parameters ask for. This covers what no job does: a new cluster, a join,
- * a reboot, and changes that were made while the node was away.
+ * Keeps the Open vSwitch bridge that this node's parameters ask for. This covers what no job does: a new
+ * cluster, a join, a reboot, and changes that were made while the node was away.
  */
 import type { StateView } from '../../../config/api.ts';
 import { type NodeSwitch, switchOfNode } from '../../../config/nodes/node-switch.ts';
@@ -33,7 +33,10 @@ export async function switchProblem(
   }
 }
 
-/** Call the returned function regularly, with true if a guest has lost its link, which may be this switch. It never rejects. */
+/**
+ * Call the returned function regularly, with true if a guest has lost its link, which may be this switch. It
+ * never rejects.
+ */
 export function followSwitch({
   env,
   state,

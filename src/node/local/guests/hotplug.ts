@@ -1,7 +1,7 @@
 /**
- * Verbs for disks, NICs, vCPUs and memory that come to a guest, or go from it, while it runs. What a guest gets is what this node's own applied
- * state says that it has. One that does not run here under the epoch of the call has nothing to get or to lose: whoever starts it
- * looks at the log.
+ * Verbs for disks, NICs, vCPUs and memory that come to a guest, or go from it, while it runs. What a guest
+ * gets is what this node's own applied state says that it has. One that does not run here under the epoch of
+ * the call has nothing to get or to lose: whoever starts it looks at the log.
  */
 
 import { fillIPolicy } from '../../../config/cluster/ipolicy.ts';

@@ -1,4 +1,7 @@
-/** Stopping: what a guest that its keeper has ended has left goes, too; another instance of that name is let be. */
+/**
+ * Stopping: what a guest that its keeper has ended has left goes, too; another instance of that name is let
+ * be.
+ */
 
 import assert from 'node:assert/strict';
 import test from 'node:test';

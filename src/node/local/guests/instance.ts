@@ -1,6 +1,7 @@
 /**
  * Guest verbs. A start looks at the node's own applied state, not at what it was told: it happens only if the
- * configuration names this node, this boot and the epoch of the call, under a live lease (docs/internals/fencing.md).
+ * configuration names this node, this boot and the epoch of the call, under a live lease
+ * (docs/internals/fencing.md).
  */
 
 import { join } from 'node:path';
@@ -111,7 +112,10 @@ async function mirrorsForStart(
 export const startInstance: Actions['instance.start'] = (world, args, { signal }) =>
   bootInstance(world, args, undefined, false, signal);
 
-/** Lets a paused guest run during a capture of its own step. The start that paused it has waited for earlier captures. */
+/**
+ * Lets a paused guest run during a capture of its own step. The start that paused it has waited for earlier
+ * captures.
+ */
 export const resumeInCapture: Actions['instance.start'] = (world, args, ctx) =>
   startInstance({ ...world, captures: { ...world.captures, awaitEnd: async () => undefined } }, args, ctx);
 
@@ -302,7 +306,9 @@ export const testSecrets: Actions['test.secrets'] = async (world, { secrets }) =
 
 type WritableDisk = GuestDisk & { readonly size_mib: number };
 
-/** Its disks, made ready to be written by a step: of mirrored ones only this host's copies count from here on. */
+/**
+ * Its disks, made ready to be written by a step: of mirrored ones only this host's copies count from here on.
+ */
 export async function ownDisks(world: ActionWorld, instance: Instance): Promise<readonly WritableDisk[]> {
   const paths = await diskPaths(world, instance);
   await prepareMirrors(world, instance.uuid, () => void instanceOf(world, instance.uuid));
@@ -337,7 +343,10 @@ export const renameOs: Actions['os.rename'] = (world, { instance, old_name }, ct
     (run, onLine) => world.drivers.os.rename(run, old_name, onLine, ctx.signal),
   );
 
-/** @throws if its guest runs here. One that has powered off is only waiting to be ended, and has its disks open until then. */
+/**
+ * @throws if its guest runs here. One that has powered off is only waiting to be ended, and has its disks
+ * open until then.
+ */
 export async function needNoGuest(
   { drivers }: ActionWorld,
   { uuid, name, hypervisor }: Pick<Instance, 'uuid' | 'name' | 'hypervisor'>,
@@ -349,7 +358,10 @@ export async function needNoGuest(
     throw new Error(`${name} is still running on this host and must be shut down first`);
 }
 
-/** Only user data can be this large. It is meant for the guest, and Linux starts no program with a variable of 128 KiB. */
+/**
+ * Only user data can be this large. It is meant for the guest, and Linux starts no program with a variable of
+ * 128 KiB.
+ */
 function withoutLargeValues(params: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(params).filter(([, value]) => value.length <= limits.sealed_chars),

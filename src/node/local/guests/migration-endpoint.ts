@@ -1,7 +1,8 @@
 /**
- * Tells the host of a guest that is to be migrated here where its copy waits, and the key. Only that host is told, and
- * only while the applied state has the migration: the key goes over the mesh, which is private, and nowhere else.
- * A copy that goes on while its memory still comes listens once more when that host asks, which has the key already.
+ * Tells the host of a guest that is to be migrated here where its copy waits, and the key. Only that host is
+ * told, and only while the applied state has the migration: the key goes over the mesh, which is private, and
+ * nowhere else. A copy that goes on while its memory still comes listens once more when that host asks, which
+ * has the key already.
  */
 
 import type { StateView } from '../../../config/api.ts';

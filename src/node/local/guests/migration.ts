@@ -1,7 +1,8 @@
 /**
- * The verbs of a live migration (docs/internals/fencing.md). Who may do what is in the log: while a migration is recorded, the
- * copy may wait and be sent its state, and nobody lets the guest go on, here or there; once the instance was given to
- * the copy it goes on there; once the migration is over without that, it goes on here.
+ * The verbs of a live migration (docs/internals/fencing.md). Who may do what is in the log: while a migration
+ * is recorded, the copy may wait and be sent its state, and nobody lets the guest go on, here or there; once
+ * the instance was given to the copy it goes on there; once the migration is over without that, it goes on
+ * here.
  */
 
 import { usesDiskGate } from '../../../config/disk-templates.ts';
@@ -59,7 +60,10 @@ export const describeInstance: Actions['instance.describe'] = async (world, args
   return driver.platformOf ? { guest, platform: await driver.platformOf(args.name) } : { guest };
 };
 
-/** Returns the uuids of the new thin volumes. A volume that was already there may hold the data of an earlier attempt. */
+/**
+ * Returns the uuids of the new thin volumes. A volume that was already there may hold the data of an earlier
+ * attempt.
+ */
 async function createVolumes(storage: StorageDriver, specs: readonly DiskSpec[]): Promise<readonly string[]> {
   const blank: string[] = [];
   for (const spec of specs) {
@@ -92,7 +96,8 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const node = world.state.get('nodes', world.node_uuid);
   if (!node) throw new Error('this node is not in the configuration');
   const address = node.secondary_ip || node.primary_ip;
-  // Where its host writes replicas to is of no use here; where this one does is known once the instance is its own.
+  // Where its host writes replicas to is of no use here; where this one does is known once the instance is
+  // its own.
   const disks = guest.disks.map(({ mirror, ...disk }) => ({
     ...disk,
     ...(mirror && { awaits_mirror: true as const }),
@@ -220,7 +225,8 @@ export const sendInstance: Actions['instance.send'] = async (
       : world.ask(migration.node, 'migration.load-problem', { instance: uuid }).catch(() => null),
     sendConnections(world, instanceOf(world, uuid), migration.node),
   ]);
-  // The result of this step changes the owner, so this is the last moment at which the guest can continue here.
+  // The result of this step changes the owner, so this is the last moment at which the guest can continue
+  // here.
   if (problem !== null)
     throw new Error(`the target node could not load the state of ${instance.name}: ${problem}`);
   return differs ? { ...sent, differs } : sent;

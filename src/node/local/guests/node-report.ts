@@ -1,4 +1,7 @@
-/** What this node reports to the leader with each lease renewal: resources, guests, health and storage problems. */
+/**
+ * What this node reports to the leader with each lease renewal: resources, guests, health and storage
+ * problems.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { storageDirsOf } from '../../../config/cluster/storage-dirs.ts';

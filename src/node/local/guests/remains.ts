@@ -1,6 +1,7 @@
 /**
- * Releases what a guest held on this host when no job has stopped it: the keeper, the OOM killer or a restart of the keeper
- * ended it, perhaps while no agent ran. docs/internals/fencing.md, "What a killed guest leaves", has the list.
+ * Releases what a guest held on this host when no job has stopped it: the keeper, the OOM killer or a restart
+ * of the keeper ended it, perhaps while no agent ran. docs/internals/fencing.md, "What a killed guest
+ * leaves", has the list.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { GuestRemains, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -48,7 +49,10 @@ export function createRemainsLoop(deps: RemainsDeps): RemainsLoop {
   let is_busy = false;
   let not_before_ms = 0;
 
-  /** The steps of a job stay in the state until it ends. They name an instance or its disks in many different fields. */
+  /**
+   * The steps of a job stay in the state until it ends. They name an instance or its disks in many different
+   * fields.
+   */
   function isUsedByJob(uuid: string): boolean {
     const instance = state.get('instances', uuid);
     const steps = state.list('steps').filter(({ node }) => node === node_uuid);

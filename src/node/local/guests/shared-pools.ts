@@ -9,7 +9,10 @@ import type { PoolDeps } from './pools.ts';
 /** Every lease renewal carries the text. */
 const problem_length = 300;
 
-/** The returned function gives the last known space and starts the next reading. It never waits for the storage. */
+/**
+ * The returned function gives the last known space and starts the next reading. It never waits for the
+ * storage.
+ */
 export function watchSharedPools(
   { state, drivers }: PoolDeps,
   node_uuid: string,

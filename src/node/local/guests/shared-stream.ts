@@ -1,6 +1,6 @@
 /**
- * QEMU serves one client on a serial socket, and leaves a second one waiting without a word. So the agent makes one
- * connection, and all who open the console share it.
+ * QEMU serves one client on a serial socket, and leaves a second one waiting without a word. So the agent
+ * makes one connection, and all who open the console share it.
  */
 import type { FlowStream } from '../../../mesh/flow.ts';
 
@@ -59,7 +59,10 @@ class Viewer implements FlowStream {
   }
 }
 
-/** Returns a function that adds a viewer. The slowest viewer sets the pace, and the last one to leave closes the source. */
+/**
+ * Returns a function that adds a viewer. The slowest viewer sets the pace, and the last one to leave closes
+ * the source.
+ */
 function share(source: FlowStream, onEnd: () => void): () => FlowStream {
   let viewers: readonly Viewer[] = [];
   function changed(): void {

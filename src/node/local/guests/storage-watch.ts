@@ -1,6 +1,6 @@
 /**
- * Tests this node's storage directories regularly, and reports those that hang or fail. It does not make the node ailing:
- * a share fails on all nodes at once, and moving guests would not help.
+ * Tests this node's storage directories regularly, and reports those that hang or fail. It does not make the
+ * node ailing: a share fails on all nodes at once, and moving guests would not help.
  */
 import type { StorageDir } from '../../../config/cluster/storage-dirs.ts';
 import type { StorageProbe } from '../../../drivers/health/types.ts';

@@ -1,4 +1,6 @@
-/** Hooks of what happens without an operation: in order, in nobody's way, and once for each node that joins. */
+/**
+ * Hooks of what happens without an operation: in order, in nobody's way, and once for each node that joins.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, node_uuid } from '../../../ops/testing/fake-world.ts';

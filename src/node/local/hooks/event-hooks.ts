@@ -1,6 +1,6 @@
 /**
- * Hooks of what happens without an operation: a cluster is founded, the master IP comes or goes, a node has joined. Nothing
- * waits for those that are told afterwards.
+ * Hooks of what happens without an operation: a cluster is founded, the master IP comes or goes, a node has
+ * joined. Nothing waits for those that are told afterwards.
  */
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';

@@ -1,6 +1,7 @@
 /**
- * Keeps Ganeti's `ssconf_*` files in `ssconf/` of the run directory: lost in a reboot, so that none tells of a cluster that this
- * host has not heard of since. They follow what this node knows; nothing of Skein reads them.
+ * Keeps Ganeti's `ssconf_*` files in `ssconf/` of the run directory: lost in a reboot, so that none tells of
+ * a cluster that this host has not heard of since. They follow what this node knows; nothing of Skein reads
+ * them.
  */
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,7 +11,9 @@ import { ssconfOf } from './ssconf.ts';
 
 /** Between two rounds: a busy cluster changes many times a second. */
 const pause_ms = 500;
-/** A round costs more in a large cluster, so the pause is at least this much for each node and each instance. */
+/**
+ * A round costs more in a large cluster, so the pause is at least this much for each node and each instance.
+ */
 const pause_for_each_ms = { node: 80, instance: 1 };
 const retry_ms = 30_000;
 

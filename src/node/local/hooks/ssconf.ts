@@ -10,7 +10,10 @@ import { ganeti_version } from '../../base/api/api-data.ts';
 
 const yesNo = (value: boolean): string => (value ? 'True' : 'False');
 
-/** @param master name of the node that leads; '' when unknown. Content by the name behind `ssconf_`; {} in no cluster. */
+/**
+ * @param master name of the node that leads; '' when unknown. Content by the name behind `ssconf_`; {} in no
+ * cluster.
+ */
 export function ssconfOf(state: StateView, master: string): Readonly<Record<string, string>> {
   const cluster = state.get('cluster', 'cluster');
   if (!cluster) return {};

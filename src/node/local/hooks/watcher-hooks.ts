@@ -1,4 +1,7 @@
-/** The scripts that Ganeti's watcher runs on every node at each of its passes, unless it is paused. Nothing waits for them. */
+/**
+ * The scripts that Ganeti's watcher runs on every node at each of its passes, unless it is paused. Nothing
+ * waits for them.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';
 import { cluster_key } from '../../../config/keys.ts';

@@ -24,7 +24,10 @@ export function imageTask({ signal, progress }: ActionContext): ImageTask {
   };
 }
 
-/** Resolves with the catalog's entry once this node has its file. Any node that has used an image can provide it. */
+/**
+ * Resolves with the catalog's entry once this node has its file. Any node that has used an image can provide
+ * it.
+ */
 export async function cachedImage(world: ActionWorld, name: string, task: ImageTask): Promise<Image> {
   const image = world.state.get('images', name);
   if (image === undefined) throw new Error(`there is no image ${name}`);
@@ -86,7 +89,8 @@ export const copyImage: Actions['image.copy'] = async (world, { name }, ctx) => 
 
 /** Also removes the files of images whose removal this node has missed. */
 export const pruneImages: Actions['image.prune'] = async ({ drivers, state }, { image: removed }) => {
-  // A fetch creates its file after this node has applied its step, and the step stays until its job has ended.
+  // A fetch creates its file after this node has applied its step, and the step stays until its job has
+  // ended.
   const isWanted = (uuid: string): boolean =>
     state.list('images').some((image) => image.uuid === uuid) ||
     state

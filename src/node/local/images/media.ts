@@ -1,6 +1,7 @@
 /**
- * The CD-ROMs that Skein provides: an ISO from the catalog in the first drive, and another or the cloud-init volume in the second.
- * Each host has its own files, so their paths are filled in at every start and migration.
+ * The CD-ROMs that Skein provides: an ISO from the catalog in the first drive, and another or the cloud-init
+ * volume in the second. Each host has its own files, so their paths are filled in at every start and
+ * migration.
  */
 
 import {
@@ -48,7 +49,9 @@ export function withoutOwnMedia(guest: GuestSpec): GuestSpec {
   return { ...guest, hvparams: { ...guest.hvparams, ...paths } };
 }
 
-/** The kernels of cloud images often lack the driver for the SATA controller of q35, but they all have virtio. */
+/**
+ * The kernels of cloud images often lack the driver for the SATA controller of q35, but they all have virtio.
+ */
 function seedBus(hvparams: Params, has_iso: boolean): Params {
   const is_chosen = has_iso || hvparams['cdrom_image_path'] || hvparams['cdrom_disk_type'];
   if (is_chosen || hvparams['disk_type'] !== 'paravirtual') return {};

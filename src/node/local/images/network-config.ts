@@ -13,7 +13,9 @@ const fallback_metric = 2000;
 
 const withPrefix = ({ ip, prefix_length }: GuestAddress): string => `${ip}/${prefix_length}`;
 
-/** The DNS settings of a subnet in version 1. The instance's own name servers replace those of its network. */
+/**
+ * The DNS settings of a subnet in version 1. The instance's own name servers replace those of its network.
+ */
 export function subnetDns(dns: readonly string[], resolver: Resolver | undefined): object {
   if (dns.length > 0) return { dns_nameservers: dns };
   return resolver ? { dns_nameservers: resolver.servers, dns_search: [resolver.domain] } : {};
@@ -56,7 +58,8 @@ function staticSettings(addresses: readonly GuestAddress[]): object {
   const routes = addresses.flatMap((address) => address.routes);
   return {
     addresses: addresses.map(withPrefix),
-    // For ifupdown, cloud-init turns a default route in `routes` into a call of a program that many images lack.
+    // For ifupdown, cloud-init turns a default route in `routes` into a call of a program that many images
+    // lack.
     gateway4: gateways.find((gateway) => !isIPv6(gateway)),
     gateway6: gateways.find((gateway) => isIPv6(gateway)),
     ...(routes.length > 0 && {

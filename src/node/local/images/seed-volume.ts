@@ -1,6 +1,7 @@
 /**
- * A guest's cloud-init volume. Its contents are decided when the guest starts, and travel with it in a live migration:
- * the guest may have read a part of them, and the configuration or the link's MTU may have changed since.
+ * A guest's cloud-init volume. Its contents are decided when the guest starts, and travel with it in a live
+ * migration: the guest may have read a part of them, and the configuration or the link's MTU may have changed
+ * since.
  */
 
 import { identityOf } from '../../../config/backups/backup-owner.ts';
@@ -39,7 +40,8 @@ async function newContents(world: ActionWorld, instance: Instance, guest: GuestS
       withNetworkSettings(await withMtu(world, nic), world.state.get('networks', nic.network?.uuid ?? '')),
     ),
   );
-  // With a new instance ID, cloud-init would repeat the first boot of a re-created instance and replace its host keys.
+  // With a new instance ID, cloud-init would repeat the first boot of a re-created instance and replace its
+  // host keys.
   const files = seedFiles(
     {
       name: instance.rehearsal?.name ?? guest.name,
@@ -76,7 +78,10 @@ export async function writeSeed(world: ActionWorld, instance: Instance, guest: G
   return imageDriver(world.drivers).writeSeed(guest.uuid, { ...files, ...opened }, contents);
 }
 
-/** For a guest that is described to another host. Older versions kept no contents; the target then uses the configuration. */
+/**
+ * For a guest that is described to another host. Older versions kept no contents; the target then uses the
+ * configuration.
+ */
 export async function withSeedContents({ drivers }: ActionWorld, guest: GuestSpec): Promise<GuestSpec> {
   const seed_contents = guest.media?.seed && (await imageDriver(drivers).seedContents(guest.uuid));
   return seed_contents ? { ...guest, seed_contents } : guest;

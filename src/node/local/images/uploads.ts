@@ -1,4 +1,6 @@
-/** The life of an upload on this node. Only the job that adds it to the catalog is in the replicated state. */
+/**
+ * The life of an upload on this node. Only the job that adds it to the catalog is in the replicated state.
+ */
 
 import type { Job } from '../../../config/model.ts';
 import type { Upload } from '../../../drivers/image/upload-store.ts';
@@ -56,7 +58,10 @@ type Sightings = ReadonlyMap<string, { readonly mtime: number; readonly since_ms
 
 const sightings = new WeakMap<World['drivers'], Sightings>();
 
-/** Removes the uploads that are in the catalog or were abandoned. After a restart of the agent, their day begins again. */
+/**
+ * Removes the uploads that are in the catalog or were abandoned. After a restart of the agent, their day
+ * begins again.
+ */
 export async function sweepUploads(world: World): Promise<void> {
   const seen = new Map<string, { mtime: number; since_ms: number }>();
   await world.drivers.images?.uploads.keepOnly((upload) => {

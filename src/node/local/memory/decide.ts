@@ -1,9 +1,10 @@
 /**
  * Decides the balloon targets of one host, and whether a waiting guest may start. Pure.
  *
- * Every guest has a claim: the memory that it may occupy without asking. That is its present size if its balloon works,
- * and its maximum otherwise. Spare memory is what the host has for guests beyond all claims. Guests shrink only when it
- * is negative or somebody needs it, and grow only into what exceeds a margin, some time after the last shrinking.
+ * Every guest has a claim: the memory that it may occupy without asking. That is its present size if its
+ * balloon works, and its maximum otherwise. Spare memory is what the host has for guests beyond all claims.
+ * Guests shrink only when it is negative or somebody needs it, and grow only into what exceeds a margin, some
+ * time after the last shrinking.
  */
 import type { BalloonState } from '../../../ops/types.ts';
 import { step_mib } from './track.ts';
@@ -108,7 +109,9 @@ export function reachableOf(host: Pick<Host, 'capacity_mib' | 'guests'>): number
 /** Measurements vary, and a change smaller than this must not resize anything. */
 const marginOf = ({ capacity_mib }: Host): number => Math.max(4 * step_mib, Math.ceil(capacity_mib / 100));
 
-/** Divides `mib` among guests, one priority after the other, and within a priority in proportion to `room`. */
+/**
+ * Divides `mib` among guests, one priority after the other, and within a priority in proportion to `room`.
+ */
 function divide(
   guests: readonly Guest[],
   mib: number,

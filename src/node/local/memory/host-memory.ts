@@ -1,6 +1,7 @@
 /**
- * Automatic ballooning as the rest of the agent uses it. Where the policy is off and no guest is shrunk, it does nothing.
- * It stores nothing itself: the hypervisor's driver keeps each guest's target, and a new agent tests the balloons again.
+ * Automatic ballooning as the rest of the agent uses it. Where the policy is off and no guest is shrunk, it
+ * does nothing. It stores nothing itself: the hypervisor's driver keeps each guest's target, and a new agent
+ * tests the balloons again.
  */
 import { fillBeParams } from '../../../config/params.ts';
 import { featureOf } from '../../../drivers/hypervisor/features.ts';
@@ -46,7 +47,10 @@ export class HostMemory {
     return sleep(this.#deps.env, poll_ms);
   }
 
-  /** Call it with the guests of each node report. It starts a round if one is due, and adds the results of the last. */
+  /**
+   * Call it with the guests of each node report. It starts a round if one is due, and adds the results of the
+   * last.
+   */
   report(guests: LiveNode['guests']): Report {
     const { env } = this.#deps;
     const { last, is_busy } = this.#rounds;
@@ -91,7 +95,8 @@ export class HostMemory {
   }
 
   /**
-   * Frees memory for a guest, and keeps it from all others while `use` runs. If the policy is off, `use` runs at once.
+   * Frees memory for a guest, and keeps it from all others while `use` runs. If the policy is off, `use` runs
+   * at once.
    * @param use gets a size within the request, which was measured to be free
    */
   async withMemory<T>(
@@ -173,7 +178,10 @@ export class HostMemory {
     });
   }
 
-  /** Frees memory for a running guest whose maximum is to grow. @param plug gets the reason if that was impossible */
+  /**
+   * Frees memory for a running guest whose maximum is to grow.
+   * @param plug gets the reason if that was impossible
+   */
   async enlarge<T>(
     driver: HypervisorDriver,
     guest: Named,
@@ -189,7 +197,10 @@ export class HostMemory {
     );
   }
 
-  /** An administrator's own size. The maximum returns the guest to automatic ballooning. Resolves with what it has. */
+  /**
+   * An administrator's own size. The maximum returns the guest to automatic ballooning. Resolves with what it
+   * has.
+   */
   async resize(
     driver: HypervisorDriver,
     guest: Named,
@@ -210,7 +221,9 @@ export class HostMemory {
     });
   }
 
-  /** Shrinks a guest that is about to migrate to what its target has granted, and waits until it has followed. */
+  /**
+   * Shrinks a guest that is about to migrate to what its target has granted, and waits until it has followed.
+   */
   async shrinkTo(
     driver: HypervisorDriver,
     guest: Named,

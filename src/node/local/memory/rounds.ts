@@ -1,4 +1,7 @@
-/** One round of automatic ballooning: measure, decide, ask the guests, and announce the changes. Rounds take turns. */
+/**
+ * One round of automatic ballooning: measure, decide, ask the guests, and announce the changes. Rounds take
+ * turns.
+ */
 import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
 import { createTurns } from '../../../drivers/process/turns.ts';

@@ -1,4 +1,7 @@
-/** Measures the memory of this host and of its guests, and keeps what is known about each balloon between rounds. */
+/**
+ * Measures the memory of this host and of its guests, and keeps what is known about each balloon between
+ * rounds.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { fillBeParams } from '../../../config/params.ts';
 import type { AutomaticBalloon, GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -51,7 +54,8 @@ export function createSurvey({ env, state, drivers, node_uuid }: SurveyDeps): ()
     const instance = state.get('instances', uuid);
     const is_migrating = instance?.migration !== undefined || instance?.memory_from !== undefined;
     const balloon = driver.balloon?.automatic;
-    // Only a guest that is starting or ending cannot be inspected. The worst case is that it has touched nothing yet.
+    // Only a guest that is starting or ending cannot be inspected. The worst case is that it has touched
+    // nothing yet.
     const found = await balloon?.inspect(name).catch(() => undefined);
     const { maxmem } = fillBeParams(
       state.get('cluster', 'cluster') ?? { beparams: {} },

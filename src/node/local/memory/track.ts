@@ -1,6 +1,7 @@
 /**
- * Whether a guest's balloon works, judged from successive readings. Pure. A guest is believed only as far as the host
- * can confirm it: its driver must report, it must follow a request, and its memory must really be gone from the host.
+ * Whether a guest's balloon works, judged from successive readings. Pure. A guest is believed only as far as
+ * the host can confirm it: its driver must report, it must follow a request, and its memory must really be
+ * gone from the host.
  */
 
 export interface Reading {
@@ -16,7 +17,10 @@ export interface Reading {
 }
 
 export interface Track {
-  /** `silent`: no driver reports. `untested`: it has not followed a request yet. `stuck`: it has failed to follow one. */
+  /**
+   * `silent`: no driver reports. `untested`: it has not followed a request yet. `stuck`: it has failed to
+   * follow one.
+   */
   readonly proof: 'silent' | 'untested' | 'working' | 'stuck';
   readonly since_ms: number;
   readonly heard_ms: number;

@@ -1,8 +1,8 @@
 /**
- * Records the state of the replicas in the Raft log after a guest with mirrored disks has ended. If the replicas were
- * in sync and the guest was paused first, with no write in flight, they are identical ("even"). The next start, on
- * either host, then copies nothing, and prepare.ts revokes the record before the guest can write. If the local replica
- * has failed, that failure is recorded instead.
+ * Records the state of the replicas in the Raft log after a guest with mirrored disks has ended. If the
+ * replicas were in sync and the guest was paused first, with no write in flight, they are identical ("even").
+ * The next start, on either host, then copies nothing, and prepare.ts revokes the record before the guest can
+ * write. If the local replica has failed, that failure is recorded instead.
  */
 import type { GuestInfo } from '../../../drivers/hypervisor/types.ts';
 import type { MirrorJob } from '../../../drivers/mirror/types.ts';
@@ -50,7 +50,8 @@ async function recordFailed(
   const said = failed.map(({ disk }) =>
     world.propose({ type: 'mirror-failed', time: world.env.wall_s(), uuid, if_epoch: epoch, disk }),
   );
-  // An error is only logged, because the guest has ended in any case, and the job that stopped it must learn that.
+  // An error is only logged, because the guest has ended in any case, and the job that stopped it must learn
+  // that.
   await within(world.env.after, Promise.all(said), propose_timeout_ms, 'recording a replica failure').catch(
     (error: Error) =>
       world.env.log('error', 'a replica has failed, and the failure may not be recorded in the Raft log', {

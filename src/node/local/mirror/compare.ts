@@ -1,8 +1,8 @@
 /**
- * Compares the two replicas of a mirrored disk while its guest writes, and changes neither. Both hosts hash the same
- * range. If the hashes differ, the range is compared block by block. A block that is being written differs for a
- * moment. A block is therefore reported only if, in several checks with pauses between them, the local data was stable
- * and the remote data differed from it.
+ * Compares the two replicas of a mirrored disk while its guest writes, and changes neither. Both hosts hash
+ * the same range. If the hashes differ, the range is compared block by block. A block that is being written
+ * differs for a moment. A block is therefore reported only if, in several checks with pauses between them,
+ * the local data was stable and the remote data differed from it.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
@@ -25,7 +25,9 @@ export interface Comparison {
   /** The first {@link max_ranges} ranges that differ. Adjacent blocks are merged into one range. */
   readonly differing: readonly Range[];
   readonly differing_bytes: number;
-  /** The size of the blocks that could not be judged, because the guest kept writing them during the checks. */
+  /**
+   * The size of the blocks that could not be judged, because the guest kept writing them during the checks.
+   */
   readonly restless_bytes: number;
 }
 
@@ -38,7 +40,10 @@ const zero_hashes: readonly unknown[] = [
   'B2onx55azio9R/ndLoPk/26ohys8Ihj2bJK4m1XzZWA=',
 ];
 const looks = 6;
-/** A block is reported if it was locally stable and differed from the other replica in this many of the checks. */
+/**
+ * A block is reported if it was locally stable and differed from the other replica in this many of the
+ * checks.
+ */
 const needed = 3;
 const look_again_ms = 250;
 const max_ranges = 20;
@@ -103,7 +108,9 @@ async function lookAgain(
   { pause, discards }: CompareOptions,
 ): Promise<{ readonly differing: readonly number[]; readonly restless: number }> {
   const ask = { ...range, block_bytes };
-  /** Counts how often each block was locally stable and differed. A block that matches even once is removed. */
+  /**
+   * Counts how often each block was locally stable and differed. A block that matches even once is removed.
+   */
   const suspects = new Map<number, number>();
   for (let look = 0; look < looks; look += 1) {
     const before = await own(ask);

@@ -1,19 +1,21 @@
 /**
- * A pure function that decides the next step of a mirrored disk's primary node (docs/internals/mirror.md). The Raft log
- * says which replicas are in sync, and gives the disk an epoch that rises at least whenever one stops being so. The
- * hypervisor's mirror job knows which blocks differ. The gate is the process that relays the guest's writes to the
- * secondary. To "release" the gate for an epoch lets writes complete without the secondary. Relaying withdraws that
- * release for good.
+ * A pure function that decides the next step of a mirrored disk's primary node (docs/internals/mirror.md).
+ * The Raft log says which replicas are in sync, and gives the disk an epoch that rises at least whenever one
+ * stops being so. The hypervisor's mirror job knows which blocks differ. The gate is the process that relays
+ * the guest's writes to the secondary. To "release" the gate for an epoch lets writes complete without the
+ * secondary. Relaying withdraws that release for good.
  *
- * The gate is released only in an epoch in which the primary replica alone is in sync, and whose release was never
- * withdrawn. The secondary is proposed as in sync only after the epoch's release was withdrawn, and only on a report
- * that the hypervisor made after that. Otherwise a replica that is recorded as in sync could lack acknowledged writes.
+ * The gate is released only in an epoch in which the primary replica alone is in sync, and whose release was
+ * never withdrawn. The secondary is proposed as in sync only after the epoch's release was withdrawn, and
+ * only on a report that the hypervisor made after that. Otherwise a replica that is recorded as in sync could
+ * lack acknowledged writes.
  */
 import type { MirrorJob, MirrorStatus } from '../../../drivers/mirror/types.ts';
 
 /**
  * How long a write waits for the secondary replica before the primary proposes to continue without it. With
- * `needs_second`, the write keeps waiting. This is also the timeout for connecting the secondary after a migration.
+ * `needs_second`, the write keeps waiting. This is also the timeout for connecting the secondary after a
+ * migration.
  */
 export const mirror_patience_ms = 2_000;
 
@@ -31,7 +33,8 @@ export interface MirrorView {
   /** Whether the secondary node has agreed to accept writes in this epoch, and the gate has its address. */
   readonly follows: boolean;
   /**
-   * Whether the mirror job's record of differing blocks is about the present secondary replica, and not a former one.
+   * Whether the mirror job's record of differing blocks is about the present secondary replica, and not a
+   * former one.
    */
   readonly same_pair: boolean;
   /** Whether this host's limit on concurrent resyncs lets this disk resync now. */
@@ -39,20 +42,21 @@ export interface MirrorView {
   /** Whether the primary replica has returned an I/O error that the Raft log does not record yet. */
   readonly newly_failed: boolean;
   /**
-   * Whether a primary replica of this instance has failed while its secondary is in sync on a node that is not offline.
-   * The instance's secondaries may then not be marked out of sync.
+   * Whether a primary replica of this instance has failed while its secondary is in sync on a node that is
+   * not offline. The instance's secondaries may then not be marked out of sync.
    */
   readonly needs_second: boolean;
   /** The secondary's host is about to be switched off, or the quorum is about to end. */
   readonly secondary_leaves?: boolean;
   /**
-   * The state of the mirror job. It is `unknown` if the hypervisor has not answered, or may be unable to. It is `none`
-   * if there is no job.
+   * The state of the mirror job. It is `unknown` if the hypervisor has not answered, or may be unable to. It
+   * is `none` if there is no job.
    */
   readonly job: MirrorJob['state'] | 'unknown';
   /**
-   * This is set if the disk is larger than the guest knows. It is `waiting` while the new space is being zeroed or the
-   * job is being replaced, and `overdue` if the guest must no longer wait for the secondary to catch up.
+   * This is set if the disk is larger than the guest knows. It is `waiting` while the new space is being
+   * zeroed or the job is being replaced, and `overdue` if the guest must no longer wait for the secondary to
+   * catch up.
    */
   readonly growth?: 'waiting' | 'ready' | 'overdue' | undefined;
 }
@@ -114,9 +118,11 @@ export function decideMirror(view: MirrorView): MirrorAct {
   if (gate.mode !== 'relay') return 'relay';
   // This does not wait for a connection to the gate, because QEMU reconnects when it has something to write.
   if (view.job === 'stopped') return 'resume';
-  // This does not require a connection: QEMU may have had nothing to send, and the replica is complete all the same.
+  // This does not require a connection: QEMU may have had nothing to send, and the replica is complete all
+  // the same.
   const is_resynced = view.job === 'in-sync' && view.same_pair && withdrawn >= epoch;
-  // The job does not know of the writes that the secondary may have lost from its cache. The gate sends those again.
+  // The job does not know of the writes that the secondary may have lost from its cache. The gate sends those
+  // again.
   if (is_resynced && gate.unsynced === true) return gate.connected ? null : 'ask';
   if (is_resynced && !view.in_sync && view.growth) return view.growth === 'ready' ? 'grow' : null;
   if (is_resynced && !view.in_sync) return 'in-sync';

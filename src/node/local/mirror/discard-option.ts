@@ -5,9 +5,10 @@ import type { ActionWorld } from '../../base/steps/types.ts';
 import type { MirroredDisk } from './disks.ts';
 
 /**
- * Returns the part of a guest's mirror settings that allows discards. The feature level shows that the secondary's host is
- * upgraded, wherever the replica moves later. A gate can outlive that upgrade, so this host's is asked too. It must know
- * the disk already. It sends discards as zeros, which the other gate executes in any version.
+ * Returns the part of a guest's mirror settings that allows discards. The feature level shows that the
+ * secondary's host is upgraded, wherever the replica moves later. A gate can outlive that upgrade, so this
+ * host's is asked too. It must know the disk already. It sends discards as zeros, which the other gate
+ * executes in any version.
  */
 export async function discardOption(
   { state, drivers }: Pick<ActionWorld, 'state' | 'drivers'>,

@@ -115,7 +115,8 @@ export async function resumeResync(
 }
 
 /**
- * Gives the disk gate the disk's epoch, and the secondary's address if it has agreed to accept writes in that epoch.
+ * Gives the disk gate the disk's epoch, and the secondary's address if it has agreed to accept writes in that
+ * epoch.
  */
 async function tellGate(
   { state, drivers }: Pick<MirrorLoopDeps, 'state' | 'drivers'>,

@@ -1,4 +1,7 @@
-/** What the mirror loop remembers about a disk between passes. It is only a cache: losing it never breaks a safety rule. */
+/**
+ * What the mirror loop remembers about a disk between passes. It is only a cache: losing it never breaks a
+ * safety rule.
+ */
 
 import type { Disk } from '../../../config/model.ts';
 import type { MirrorJob, MirrorPeer } from '../../../drivers/mirror/types.ts';
@@ -10,8 +13,8 @@ import { type Setbacks, stallCause } from './setbacks.ts';
 export const ask_again_min_ms = 1_000;
 export const ask_again_max_ms = 4_000;
 /**
- * The pause before a replica that returned errors is tried again. Each attempt can stall the guest for a whole write
- * timeout.
+ * The pause before a replica that returned errors is tried again. Each attempt can stall the guest for a
+ * whole write timeout.
  */
 export const rest_min_ms = 2_000;
 export const rest_max_ms = 300_000;
@@ -31,35 +34,37 @@ export interface DiskMemory {
   growth?: Growth;
   /** The address of the secondary that agreed to accept writes, and the disk epoch for which it agreed. */
   peer: { readonly epoch: number; readonly at: MirrorPeer } | null;
-  /** The epoch and the secondary's address that were last given to the disk gate, which forwards the writes. */
+  /**
+   * The epoch and the secondary's address that were last given to the disk gate, which forwards the writes.
+   */
   told: { readonly epoch: number; readonly at: MirrorPeer | null } | null;
   busy: boolean;
   ask_at_ms: number;
   ask_wait_ms: number;
   last_error: string;
   /**
-   * The secondary replica's last storage error, or why the hypervisor cannot mirror. It is reset to '' when a resync
-   * completes, when a replica with `failing` is replaced, or when reconcile-disk.ts finds the replica in sync and no
-   * write waiting. It can therefore outlast its cause.
+   * The secondary replica's last storage error, or why the hypervisor cannot mirror. It is reset to '' when a
+   * resync completes, when a replica with `failing` is replaced, or when reconcile-disk.ts finds the replica
+   * in sync and no write waiting. It can therefore outlast its cause.
    */
   problem: string;
   /**
-   * The secondary replica's last series of storage errors while out of sync. A completed resync or a replacement clears
-   * it.
+   * The secondary replica's last series of storage errors while out of sync. A completed resync or a
+   * replacement clears it.
    */
   failing: Failing | null;
   /** How long to wait before a retry after the next failure to write the secondary replica. */
   rest_ms: number;
   /**
-   * The last series of failed resync attempts, which a success does not clear. It is only reported, and decides
-   * nothing.
+   * The last series of failed resync attempts, which a success does not clear. It is only reported, and
+   * decides nothing.
    */
   setbacks: Setbacks | null;
   /** The owner's epoch in which the primary replica returned an error to the guest; 0 for none. */
   failed_in: number;
   /**
-   * The hypervisor's last report, or null before the first. It is not refreshed while all of the guest's disks are
-   * healthy.
+   * The hypervisor's last report, or null before the first. It is not refreshed while all of the guest's
+   * disks are healthy.
    */
   job: MirrorJob | null;
   /** The resync rate that this loop last gave the hypervisor, or null if it has given none. */
@@ -70,12 +75,13 @@ export interface MirrorLeft {
   readonly disk: string;
   readonly left_bytes: number;
   /**
-   * The secondary's storage error, why the hypervisor cannot mirror, or any error in the resync of a stopped instance.
+   * The secondary's storage error, why the hypervisor cannot mirror, or any error in the resync of a stopped
+   * instance.
    */
   readonly problem?: string;
   /**
-   * This is set once the secondary replica has kept failing for as long as repair waits for a lost host. The value is
-   * `mirror.since`, which identifies the pair of replicas.
+   * This is set once the secondary replica has kept failing for as long as repair waits for a lost host. The
+   * value is `mirror.since`, which identifies the pair of replicas.
    */
   readonly keeps_failing?: number;
   readonly stalled?: true;
@@ -117,8 +123,8 @@ export function noteProblem(
 }
 
 /**
- * Returns the disk's progress if its secondary replica is resyncing, is stalled or cannot be written, and otherwise
- * null.
+ * Returns the disk's progress if its secondary replica is resyncing, is stalled or cannot be written, and
+ * otherwise null.
  */
 export function progressOf(
   disk: Disk,

@@ -1,4 +1,7 @@
-/** Pure functions that find an instance's mirrored disks in the applied state, and describe them for the drivers. */
+/**
+ * Pure functions that find an instance's mirrored disks in the applied state, and describe them for the
+ * drivers.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
@@ -20,7 +23,10 @@ export interface MirroredDisk {
   readonly spec: DiskSpec;
 }
 
-/** Returns the instance's disks in order if Skein's own disk gate replicates them, and otherwise an empty list. */
+/**
+ * Returns the instance's disks in order if Skein's own disk gate replicates them, and otherwise an empty
+ * list.
+ */
 export function mirroredDisks(state: Pick<StateView, 'get'>, instance: Instance): readonly MirroredDisk[] {
   return usesDiskGate(instance.disk_template) ? replicatedDisks(state, instance) : [];
 }
@@ -34,9 +40,9 @@ export function replicatedDisks(state: Pick<StateView, 'get'>, instance: Instanc
 }
 
 /**
- * Whether the disks allow a paused guest to resume: each has a mirror job, or needs none because only one replica is in
- * sync. For a guest that has migrated here, this is false until its mirrors are set up (migration-handover.ts,
- * prepare.ts).
+ * Whether the disks allow a paused guest to resume: each has a mirror job, or needs none because only one
+ * replica is in sync. For a guest that has migrated here, this is false until its mirrors are set up
+ * (migration-handover.ts, prepare.ts).
  */
 export function writesAllCopies(
   state: Pick<StateView, 'get'>,
@@ -83,8 +89,8 @@ export function mirrorSpec(
 }
 
 /**
- * The limit in bytes per second for a resync of the disk, or for a comparison that a job runs; 0 means no limit.
- * Scheduled comparisons use `replica_compare_rate` instead.
+ * The limit in bytes per second for a resync of the disk, or for a comparison that a job runs; 0 means no
+ * limit. Scheduled comparisons use `replica_compare_rate` instead.
  */
 export function resyncRate(state: Pick<StateView, 'get'>, { disk }: MirroredDisk, node_uuid: string): number {
   return Number(paramsOfDisk(state, disk, node_uuid)['resync-rate']) * 1024;
@@ -95,7 +101,10 @@ export function isSecondaryLeaving(state: StateView, { instance, mirror }: Mirro
   return mirror.nodes.some((node) => node !== instance.owner.node && secondaryLeaves(state, node));
 }
 
-/** Returns the part of a guest's mirror settings that makes it forward its flushes, if the feature level allows that. */
+/**
+ * Returns the part of a guest's mirror settings that makes it forward its flushes, if the feature level
+ * allows that.
+ */
 export function flushOption(
   state: StateView,
   flush_socket: string | undefined,

@@ -1,7 +1,7 @@
 /**
- * The migration of a guest with mirrored disks sends no disk data, because its writes are already on both replicas.
- * This file verifies that with the hypervisor, once the guest is paused and all of its state is sent. Only then may the
- * replicas be treated as identical (docs/internals/mirror.md, "Migration").
+ * The migration of a guest with mirrored disks sends no disk data, because its writes are already on both
+ * replicas. This file verifies that with the hypervisor, once the guest is paused and all of its state is
+ * sent. Only then may the replicas be treated as identical (docs/internals/mirror.md, "Migration").
  */
 
 import type { Instance } from '../../../config/model.ts';
@@ -17,7 +17,8 @@ const proof_timeout_ms = 2_000;
 const poll_ms = 20;
 
 /**
- * Call it before a migration sends anything. Pausing the guest waits for its writes, so a stalled one would block QEMU.
+ * Call it before a migration sends anything. Pausing the guest waits for its writes, so a stalled one would
+ * block QEMU.
  * @throws if a write is stalled, or if writes are not being relayed to the secondary replica.
  */
 export async function checkReplicas(world: ActionWorld, instance: Instance): Promise<void> {
@@ -31,8 +32,8 @@ export async function checkReplicas(world: ActionWorld, instance: Instance): Pro
 }
 
 /**
- * Waits until all writes of the paused guest have reached both replicas. Resolves to true if the replicas may differ
- * nevertheless, because the local one has returned an I/O error.
+ * Waits until all writes of the paused guest have reached both replicas. Resolves to true if the replicas may
+ * differ nevertheless, because the local one has returned an I/O error.
  * @throws if a mirror job has stopped or is missing, or if the writes do not arrive in time.
  */
 export async function proveDrained(

@@ -1,7 +1,7 @@
 /**
  * Puts the secondary replicas back in sync after a start that failed before the guest could write
- * (docs/internals/mirror.md, "Failed starts"). Every start gives them up first, so without this a guest that its host
- * cannot start could not start on the other host either.
+ * (docs/internals/mirror.md, "Failed starts"). Every start gives them up first, so without this a guest that
+ * its host cannot start could not start on the other host either.
  */
 import { isUnwritten } from '../../../config/disks/generations.ts';
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
@@ -12,10 +12,16 @@ import type { ActionWorld } from '../../base/steps/types.ts';
 import { type MirroredDisk, mirroredDisks } from './disks.ts';
 import { hasGuest } from './guest-here.ts';
 
-/** By the UUID of a disk, the epoch that one start has created while the secondary replica still had every write. */
+/**
+ * By the UUID of a disk, the epoch that one start has created while the secondary replica still had every
+ * write.
+ */
 export type FreshEpochs = Map<string, number>;
 
-/** Whether the secondary replica has every flushed write, although a change of owner may have marked it out of sync. */
+/**
+ * Whether the secondary replica has every flushed write, although a change of owner may have marked it out of
+ * sync.
+ */
 export function isSecondaryComplete(
   { state }: Pick<ActionWorld, 'state'>,
   { instance, disk, mirror }: MirroredDisk,

@@ -1,16 +1,22 @@
 /**
- * Pure functions that track for how long the resync of a secondary replica has kept failing with storage errors. Other
- * failures, such as a lost connection, are not recorded here.
+ * Pure functions that track for how long the resync of a secondary replica has kept failing with storage
+ * errors. Other failures, such as a lost connection, are not recorded here.
  */
 
 export interface Failing {
-  /** Identifies the pair of replicas that failed, by the disk epoch in which they became a pair (`mirror.since`). */
+  /**
+   * Identifies the pair of replicas that failed, by the disk epoch in which they became a pair
+   * (`mirror.since`).
+   */
   readonly pair: number;
   readonly first_ms: number;
   readonly last_ms: number;
 }
 
-/** A series ends after this long without a storage error. That exceeds the longest back-off, which is 5 minutes. */
+/**
+ * A series ends after this long without a storage error. That exceeds the longest back-off, which is 5
+ * minutes.
+ */
 const forgotten_ms = 420_000;
 
 const holds = (known: Failing | null, pair: number, now_ms: number): known is Failing =>
@@ -22,7 +28,8 @@ export function failedAgain(known: Failing | null, pair: number, now_ms: number)
 }
 
 /**
- * Whether the failures span `patience_ms`. Time that has passed since the last failure proves nothing and is ignored.
+ * Whether the failures span `patience_ms`. Time that has passed since the last failure proves nothing and is
+ * ignored.
  */
 export function keepsFailing(
   known: Failing | null,

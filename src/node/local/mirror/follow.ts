@@ -1,8 +1,8 @@
 /**
- * The secondary node's side of a mirrored disk. To "follow" is to accept the primary node's writes into the local
- * replica. This node follows on request, if its own applied state agrees on the instance's owner and the disk's epoch.
- * It always refuses while a guest of the instance is left here from an earlier ownership, because that guest has the
- * replica open.
+ * The secondary node's side of a mirrored disk. To "follow" is to accept the primary node's writes into the
+ * local replica. This node follows on request, if its own applied state agrees on the instance's owner and
+ * the disk's epoch. It always refuses while a guest of the instance is left here from an earlier ownership,
+ * because that guest has the replica open.
  */
 
 import { faultOn, isAbsent } from '../../../config/disks/generations.ts';
@@ -24,8 +24,8 @@ const poll_ms = 20;
 export interface FollowDeps extends CheckDeps {
   readonly mesh: Pick<Mesh, 'handle'>;
   /**
-   * False while the data directory may be an old copy. Its state and its fenced epochs would then admit a former
-   * primary.
+   * False while the data directory may be an old copy. Its state and its fenced epochs would then admit a
+   * former primary.
    */
   isVerified(): boolean;
 }
@@ -36,13 +36,17 @@ export interface Follower {
   ready(from: number, ask: SyncAsk): Promise<MirroredDisk>;
 }
 
-/** Answers {@link follow_method} with the address and identity of this host's disk gate, which receives the writes. */
+/**
+ * Answers {@link follow_method} with the address and identity of this host's disk gate, which receives the
+ * writes.
+ */
 export function serveFollow(deps: FollowDeps): Follower {
   const { env, state, drivers, mesh, node_uuid } = deps;
   const guestHere = (uuid: string): Promise<boolean> => hasGuest({ state, drivers }, uuid);
 
   /**
-   * @throws unless the applied state has `from` as the disk's primary and this node as its secondary, in that epoch.
+   * @throws unless the applied state has `from` as the disk's primary and this node as its secondary, in that
+   * epoch.
    */
   function followed(from: number, { disk: uuid, epoch }: SyncAsk): MirroredDisk {
     const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
@@ -72,8 +76,8 @@ export function serveFollow(deps: FollowDeps): Follower {
   }
 
   /**
-   * Waits briefly until this node can follow. After a migration away from here, this node may apply the change of owner
-   * later than the new primary does, and must first end its old guest process.
+   * Waits briefly until this node can follow. After a migration away from here, this node may apply the
+   * change of owner later than the new primary does, and must first end its old guest process.
    */
   async function ready(from: number, ask: SyncAsk): Promise<MirroredDisk> {
     for (let waited_ms = 0; ; waited_ms += poll_ms) {

@@ -1,4 +1,7 @@
-/** A second copy that answers writes with errors is tried again, ever more seldom: each attempt holds up the guest. */
+/**
+ * A second copy that answers writes with errors is tried again, ever more seldom: each attempt holds up the
+ * guest.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../../config/commands.ts';

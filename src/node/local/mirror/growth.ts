@@ -1,6 +1,7 @@
 /**
- * Gives a running guest the new size of a mirrored disk (docs/internals/mirror.md, "Growing, adding and removing disks").
- * The old mirror job first brings the secondary up to date, and is then replaced without a pass over the disk.
+ * Gives a running guest the new size of a mirrored disk (docs/internals/mirror.md, "Growing, adding and
+ * removing disks"). The old mirror job first brings the secondary up to date, and is then replaced without a
+ * pass over the disk.
  */
 import { featureOf } from '../../../drivers/hypervisor/features.ts';
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -20,7 +21,10 @@ interface MirrorTarget {
   readonly memory: DiskMemory;
 }
 
-/** The guest waits this long for its new space. After that it gets the space at the price of a full comparison. */
+/**
+ * The guest waits this long for its new space. After that it gets the space at the price of a full
+ * comparison.
+ */
 const catch_up_ms = 30_000;
 /** Each attempt pauses the guest. */
 const most_attempts = 3;
@@ -67,7 +71,9 @@ async function checkVolume(
   }
 }
 
-/** It runs in the background, because pausing the guest waits for the loop's release if the secondary stalls. */
+/**
+ * It runs in the background, because pausing the guest waits for the loop's release if the secondary stalls.
+ */
 export function beginSwitch({ env }: MirrorLoopDeps, { driver, mirrored, memory }: MirrorTarget): void {
   const { instance, disk } = mirrored;
   const growth = memory.growth!;

@@ -43,8 +43,8 @@ export async function hasGuest(
   uuid: string,
 ): Promise<boolean> {
   const lists = await Promise.all([...drivers.hypervisors.values()].map((driver) => driver.list()));
-  // The target process of an incoming migration is ignored, because it writes nothing until this node owns the
-  // instance.
+  // The target process of an incoming migration is ignored, because it writes nothing until this node owns
+  // the instance.
   const awaited = state.get('instances', uuid)?.migration?.epoch;
   if (await hasOrphan(drivers, state.get('instances', uuid))) return true;
   return lists.flat().some((guest) => guest.uuid === uuid && guest.epoch !== awaited);

@@ -1,6 +1,6 @@
 /**
- * Stops a mirrored guest for a failover although this host's storage may hang (docs/internals/fencing.md, "A killed process
- * that cannot exit"). Every other stop still needs the process to be gone.
+ * Stops a mirrored guest for a failover although this host's storage may hang (docs/internals/fencing.md, "A
+ * killed process that cannot exit"). Every other stop still needs the process to be gone.
  */
 import { nodesInSync } from '../../../config/ha/protected.ts';
 import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -42,7 +42,10 @@ export async function stopForFailover(
   }
 }
 
-/** A hang takes a while to be noticed, so a shutdown may begin that can never finish. The result ends the watch. */
+/**
+ * A hang takes a while to be noticed, so a shutdown may begin that can never finish. The result ends the
+ * watch.
+ */
 function killIfItHangs(
   world: ActionWorld,
   driver: HypervisorDriver,

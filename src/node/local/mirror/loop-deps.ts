@@ -16,14 +16,16 @@ export interface MirrorLoopDeps {
   readonly node_uuid: string;
   readonly boot: number;
   /**
-   * Returns null if this node has a recently renewed lease and has applied the Raft index of a recent grant, and
-   * otherwise the obstacle.
+   * Returns null if this node has a recently renewed lease and has applied the Raft index of a recent grant,
+   * and otherwise the obstacle.
    */
   mayStart(): string | null;
   readonly ask: AskNode;
   /** Is called in each pass that finds the process of a guest that has powered off. */
   onPowerOff?(driver: HypervisorDriver, instance: string): void;
-  /** Resolves when this node has applied the command. Rejects if it was refused, or if its outcome is unknown. */
+  /**
+   * Resolves when this node has applied the command. Rejects if it was refused, or if its outcome is unknown.
+   */
   propose(command: Command): Promise<void>;
 }
 

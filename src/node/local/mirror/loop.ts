@@ -1,10 +1,10 @@
 /**
- * Keeps the mirrored disks of the guests on this host in line with the Raft log. Each pass finds those guests, asks the
- * gate and the hypervisor for their state, and hands their disks to reconcile-disk.ts. It skips a guest whose disks are
- * all healthy.
+ * Keeps the mirrored disks of the guests on this host in line with the Raft log. Each pass finds those
+ * guests, asks the gate and the hypervisor for their state, and hands their disks to reconcile-disk.ts. It
+ * skips a guest whose disks are all healthy.
  *
- * The gate is the process that relays a guest's writes to the secondary replica. When it is "released", writes complete
- * without the secondary. In a "drain", the hypervisor waits until no write is in flight.
+ * The gate is the process that relays a guest's writes to the secondary replica. When it is "released",
+ * writes complete without the secondary. In a "drain", the hypervisor waits until no write is in flight.
  */
 
 import { default_ha } from '../../../config/defaults.ts';
@@ -28,7 +28,10 @@ import { removeStaleReplicas, staleReplicas } from './stale-replicas.ts';
 import { type OutOfSyncInstance, whoseTurn } from './turns.ts';
 
 export interface MirrorLoop {
-  /** How much is left to copy of each disk whose secondary replica is resyncing, is stalled or cannot be written. */
+  /**
+   * How much is left to copy of each disk whose secondary replica is resyncing, is stalled or cannot be
+   * written.
+   */
   progress(): readonly MirrorLeft[];
   /** Starts a pass soon. Call it when entries were applied. */
   wake(): void;
@@ -37,7 +40,9 @@ export interface MirrorLoop {
 
 const tick_ms = 500;
 const poll_timeout_ms = 5_000;
-/** While a write has waited for this long, the hypervisor is not asked, because it may be unable to answer. */
+/**
+ * While a write has waited for this long, the hypervisor is not asked, because it may be unable to answer.
+ */
 const silent_ms = 250;
 
 interface Guest {
@@ -93,7 +98,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
 
   async function reconcileGuest({ driver, disks }: Guest, statuses: readonly MirrorStatus[]): Promise<void> {
     if (driver.mirror === undefined) {
-      // This hypervisor cannot mirror. Without a reported problem, jobs would wait for a resync that never happens.
+      // This hypervisor cannot mirror. Without a reported problem, jobs would wait for a resync that never
+      // happens.
       for (const { disk } of disks) memoryOf(disk.uuid).problem = copiesNoDisks(driver.name);
       return;
     }
@@ -129,8 +135,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
   }
 
   /**
-   * If the secondary dies during a drain, the hypervisor answers only after the gate is released. Stalled writes are
-   * therefore handled without it, until the returned function is called.
+   * If the secondary dies during a drain, the hypervisor answers only after the gate is released. Stalled
+   * writes are therefore handled without it, until the returned function is called.
    */
   function watchGate(driver: HypervisorDriver, { uuid, owner }: Instance): () => void {
     let is_watching = true;
@@ -154,8 +160,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
   }
 
   /**
-   * Returns the guest's mirror jobs, or null if the hypervisor does not answer. That can happen while it pauses a
-   * guest, because it blocks until the guest's writes complete.
+   * Returns the guest's mirror jobs, or null if the hypervisor does not answer. That can happen while it
+   * pauses a guest, because it blocks until the guest's writes complete.
    */
   const jobsOf = (
     driver: HypervisorDriver,

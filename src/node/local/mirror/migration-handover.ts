@@ -1,7 +1,8 @@
 /**
- * Sets up the mirrored disks of a guest that has migrated here. Both replicas are identical and in sync, and the source
- * node becomes the secondary before the guest resumes, so no write is acknowledged by only one replica. If that
- * takes too long, the guest continues like a newly started one, with only this host's replicas (prepare.ts).
+ * Sets up the mirrored disks of a guest that has migrated here. Both replicas are identical and in sync, and
+ * the source node becomes the secondary before the guest resumes, so no write is acknowledged by only one
+ * replica. If that takes too long, the guest continues like a newly started one, with only this host's
+ * replicas (prepare.ts).
  */
 import type { GuestMirror } from '../../../drivers/hypervisor/types.ts';
 import { within } from '../../../runtime/within.ts';
@@ -14,7 +15,10 @@ import { flushOption, type MirroredDisk, mirroredDisks, mirrorSpec, otherNode } 
 import { follow_method } from './follow.ts';
 import type { MirrorSockets } from './prepare.ts';
 
-/** Returns the mirror sockets, or null if the other node's replicas are out of sync or cannot be connected in time. */
+/**
+ * Returns the mirror sockets, or null if the other node's replicas are out of sync or cannot be connected in
+ * time.
+ */
 export async function mirrorAfterMigration(world: ActionWorld, uuid: string): Promise<MirrorSockets | null> {
   const instance = world.state.get('instances', uuid);
   const disks = instance ? mirroredDisks(world.state, instance) : [];
@@ -30,7 +34,8 @@ export async function mirrorAfterMigration(world: ActionWorld, uuid: string): Pr
     const [at, { path }] = await Promise.all([
       world.ask(otherNode(one, world.node_uuid), follow_method, ask),
       storageOf(world.drivers, disk.dev_type).info(one.spec),
-      // This blocks writes from the previous primary to the local replica, even if its process is still running.
+      // This blocks writes from the previous primary to the local replica, even if its process is still
+      // running.
       mirror.close(disk.uuid, epoch),
     ]);
     const spec = mirrorSpec(world.state, one, path);
@@ -55,7 +60,8 @@ export async function mirrorAfterMigration(world: ActionWorld, uuid: string): Pr
     await within(world.env.after, all(), mirror_patience_ms, 'connecting the secondary replicas');
     return sockets;
   } catch (error) {
-    // Calls that are still running are harmless. Their disk epoch ends when the Raft log lets this host continue alone.
+    // Calls that are still running are harmless. Their disk epoch ends when the Raft log lets this host
+    // continue alone.
     world.env.log('warn', 'a guest continues without its secondary replicas', {
       instance: instance.name,
       error: (error as Error).message,

@@ -1,6 +1,6 @@
 /**
- * Ends the process of a mirrored guest that has powered itself off, and of any guest that has crashed. That process
- * stays to report on the replicas, so that the next start needs no comparison (clean-stop.ts).
+ * Ends the process of a mirrored guest that has powered itself off, and of any guest that has crashed. That
+ * process stays to report on the replicas, so that the next start needs no comparison (clean-stop.ts).
  */
 import type { GuestCrash, GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';

@@ -1,8 +1,8 @@
 /**
- * Prepares mirrored disks before a guest starts or resumes here, or before one of Skein's programs writes them.
- * Afterwards the Raft log lists only this host's replicas as in sync, the disk's epoch allows writing them without the
- * secondary, and no other host can write them. The secondary replicas resync later, while the guest runs (loop.ts) or
- * while it is stopped (stopped-loop.ts).
+ * Prepares mirrored disks before a guest starts or resumes here, or before one of Skein's programs writes
+ * them. Afterwards the Raft log lists only this host's replicas as in sync, the disk's epoch allows writing
+ * them without the secondary, and no other host can write them. The secondary replicas resync later, while
+ * the guest runs (loop.ts) or while it is stopped (stopped-loop.ts).
  */
 import type { Command } from '../../../config/commands.ts';
 import { isUnwritten } from '../../../config/disks/generations.ts';
@@ -19,13 +19,18 @@ import { type FreshEpochs, isSecondaryComplete } from './failed-start.ts';
 const attempts = 10;
 const retry_ms = 500;
 
-/** The socket through which QEMU writes each secondary replica, by disk UUID. It is empty without mirrored disks. */
+/**
+ * The socket through which QEMU writes each secondary replica, by disk UUID. It is empty without mirrored
+ * disks.
+ */
 export type MirrorSockets = ReadonlyMap<string, GuestMirror>;
 
 /**
  * @param check Throws if this host no longer owns the instance.
- * @param arrives Whether the guest has migrated here and not run here yet, so that replicas in sync are identical.
- * @param concerns Selects the disks by UUID. For a running guest, these are the disks that are not attached yet.
+ * @param arrives Whether the guest has migrated here and not run here yet, so that replicas in sync are
+ * identical.
+ * @param concerns Selects the disks by UUID. For a running guest, these are the disks that are not attached
+ * yet.
  * @param fresh Gets the epochs that this call creates while the secondary replica is complete.
  * @throws if the Raft log does not record in time that only this host's replicas are in sync.
  */
@@ -40,13 +45,13 @@ export async function prepareMirrors(
   const sockets = new Map<string, GuestMirror>();
   const { mirror } = world.drivers;
   const instance = world.state.get('instances', uuid);
-  // If the primary replica failed before a `cluster recover`, an administrator must choose a replica. The recovery has
-  // already marked the secondary out of sync, so no proposal follows that could be refused. The check must be made
-  // here.
+  // If the primary replica failed before a `cluster recover`, an administrator must choose a replica. The
+  // recovery has already marked the secondary out of sync, so no proposal follows that could be refused. The
+  // check must be made here.
   const choice = instance && openChoice(world.state, instance);
   if (choice) throw new Error(choice);
-  // `close` blocks writes from the previous primary, even if its process is still running. It can run alongside the
-  // proposal, because this node never agrees to be a secondary while it owns the instance.
+  // `close` blocks writes from the previous primary, even if its process is still running. It can run
+  // alongside the proposal, because this node never agrees to be a secondary while it owns the instance.
   const to_fence = disksOf(world, instance, concerns);
   const [{ disks, identical_in }] = await Promise.all([
     markSecondariesOutOfSync(world, uuid, check, arrives, concerns, fresh),
@@ -90,8 +95,8 @@ async function markSecondariesOutOfSync(
 ): Promise<{
   readonly disks: readonly MirroredDisk[];
   /**
-   * For each disk whose replicas were identical, the new epoch that this call created. Nothing has been written in that
-   * epoch yet, so no data needs to be copied.
+   * For each disk whose replicas were identical, the new epoch that this call created. Nothing has been
+   * written in that epoch yet, so no data needs to be copied.
    */
   readonly identical_in: ReadonlyMap<string, number>;
 }> {

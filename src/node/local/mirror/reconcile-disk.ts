@@ -15,7 +15,10 @@ import { followProblem, writeProblem } from './write-problem.ts';
 
 export interface Observation {
   readonly gate: MirrorView['gate'];
-  /** The guest's mirror jobs; null if the hypervisor did not answer, or was not asked because a write is stalled. */
+  /**
+   * The guest's mirror jobs; null if the hypervisor did not answer, or was not asked because a write is
+   * stalled.
+   */
   readonly jobs: readonly MirrorJob[] | null;
 }
 
@@ -26,7 +29,10 @@ export interface LoopControl {
   wake(): void;
 }
 
-/** Does nothing while an earlier pass over the disk is still running. An error that repeats is logged only once. */
+/**
+ * Does nothing while an earlier pass over the disk is still running. An error that repeats is logged only
+ * once.
+ */
 export function reconcileDisk(
   deps: MirrorLoopDeps,
   loop: LoopControl,
@@ -67,7 +73,8 @@ export function reconcileDisk(
 }
 
 /**
- * Records a failed resync attempt, unless the secondary's node is down or shutting down, when failures are expected.
+ * Records a failed resync attempt, unless the secondary's node is down or shutting down, when failures are
+ * expected.
  */
 function noteSetback(
   { env, state, node_uuid }: MirrorLoopDeps,
@@ -101,7 +108,8 @@ async function decideAndAct(
   const { uuid } = mirrored.disk;
   const job = jobs?.find((one) => one.disk === uuid);
   memory.job = job ?? memory.job;
-  // QEMU does not see this error. Without it, the stall would be blamed on the secondary, which has the good replica.
+  // QEMU does not see this error. Without it, the stall would be blamed on the secondary, which has the good
+  // replica.
   if (gate?.read_failed && gate.epoch === mirrored.mirror.epoch)
     memory.failed_in = mirrored.instance.owner.epoch;
   if (gate?.mode === 'relay' && gate.waiting_ms > 0)

@@ -1,4 +1,7 @@
-/** Notices a resync whose attempts keep failing. Each attempt is too short for stalls.ts to detect a stall. Pure. */
+/**
+ * Notices a resync whose attempts keep failing. Each attempt is too short for stalls.ts to detect a stall.
+ * Pure.
+ */
 
 export interface Setbacks {
   readonly first_ms: number;
@@ -9,10 +12,16 @@ export interface Setbacks {
 }
 
 const stalled_after_ms = 20_000;
-/** Failures are forgotten after this time, which is longer than an attempt that times out plus the pause after it. */
+/**
+ * Failures are forgotten after this time, which is longer than an attempt that times out plus the pause after
+ * it.
+ */
 const forgotten_after_ms = 20_000;
 
-/** An attempt on a secondary that hangs stalls the guest, so one that has failed repeatedly is followed by this pause. */
+/**
+ * An attempt on a secondary that hangs stalls the guest, so one that has failed repeatedly is followed by
+ * this pause.
+ */
 export const restAfter = (setbacks: Setbacks | null): number =>
   setbacks !== null && setbacks.last_ms > setbacks.first_ms ? forgotten_after_ms / 2 : 0;
 

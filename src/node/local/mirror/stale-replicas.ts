@@ -19,8 +19,8 @@ export async function removeStaleReplicas(deps: Omit<MirrorLoopDeps, 'ask' | 'bo
     const instance = state.get('instances', disk.instance);
     const spec = instance && diskSpecs(state, instance).find(({ uuid }) => uuid === disk.uuid);
     if (!spec) continue;
-    // Only a current state proves that the replica is stale. An earlier proposal with an unknown outcome may have been
-    // applied meanwhile, and a new replica may be in its place.
+    // Only a current state proves that the replica is stale. An earlier proposal with an unknown outcome may
+    // have been applied meanwhile, and a new replica may be in its place.
     const isStale = (): boolean =>
       deps.mayStart() === null && staleReplicas(deps).some(({ uuid }) => uuid === disk.uuid);
     const deletion = volumes.delete({ template: disk.dev_type, spec }, isStale);

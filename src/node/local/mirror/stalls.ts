@@ -1,4 +1,7 @@
-/** Detects resyncs of secondary replicas that make no progress, for `cluster verify`, the health report and metrics. */
+/**
+ * Detects resyncs of secondary replicas that make no progress, for `cluster verify`, the health report and
+ * metrics.
+ */
 
 const stalled_after_ms = 60_000;
 
@@ -8,7 +11,8 @@ interface Copying {
 }
 
 /**
- * Call the result with the copies that are under way, regularly. It marks those that have not advanced for a minute.
+ * Call the result with the copies that are under way, regularly. It marks those that have not advanced for a
+ * minute.
  * @param pauseMs how much longer a disk's speed limit may keep it from advancing
  */
 export function createStallWatch(now_ms: () => number, pauseMs: (disk: string) => number = () => 0) {

@@ -1,7 +1,7 @@
 /**
- * Copies one mirrored disk of a stopped instance to its secondary (docs/internals/mirror.md, "Stopped instances"). The
- * primary compares checksums and sends what differs. Every write is durable when it is acknowledged, so it need not be
- * sent again after a failure of either host's agent or of the secondary host.
+ * Copies one mirrored disk of a stopped instance to its secondary (docs/internals/mirror.md, "Stopped
+ * instances"). The primary compares checksums and sends what differs. Every write is durable when it is
+ * acknowledged, so it need not be sent again after a failure of either host's agent or of the secondary host.
  */
 
 import { holesBy } from '../../../drivers/storage/holes.ts';
@@ -25,7 +25,8 @@ export interface CopyPosition {
 }
 
 /**
- * The caller must ensure that any writer raises the disk's epoch first, so that the data cannot change unnoticed.
+ * The caller must ensure that any writer raises the disk's epoch first, so that the data cannot change
+ * unnoticed.
  * @returns false if the copy stopped early because `mayGoOn` returned false.
  */
 export async function copyToSecondary(
@@ -72,7 +73,10 @@ export async function copyToSecondary(
   return true;
 }
 
-/** The secondary's side. It answers only the owner, under the disk's present epoch, and only while its replica is out of sync. */
+/**
+ * The secondary's side. It answers only the owner, under the disk's present epoch, and only while its replica
+ * is out of sync.
+ */
 export function serveStoppedCopies(
   { drivers, mesh, volumes, node_uuid }: FollowDeps & { readonly volumes: VolumeGuard },
   follower: Follower,
@@ -110,8 +114,8 @@ export function serveStoppedCopies(
       return storageOf(drivers, disk.dev_type).hash(spec, ask.offset, ask.length, block_bytes);
     }),
   );
-  // `inTurn` serializes access to the volume. The replica's next user activates it through the same queue, under a
-  // later epoch, so a late write cannot overlap with that use.
+  // `inTurn` serializes access to the volume. The replica's next user activates it through the same queue,
+  // under a later epoch, so a late write cannot overlap with that use.
   mesh.handle('mirror.sync-write', (from, ask) =>
     volumes.inTurn(ask.disk, async () => {
       const { disk, spec } = admitted(from, ask);

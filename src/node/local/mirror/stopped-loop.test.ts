@@ -1,4 +1,7 @@
-/** The primary's side of resyncing a stopped instance: what it makes sure of before it copies, and when it gives way. */
+/**
+ * The primary's side of resyncing a stopped instance: what it makes sure of before it copies, and when it
+ * gives way.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../../config/commands.ts';

@@ -1,7 +1,7 @@
 /**
- * Brings the secondary replicas of this host's stopped instances in sync, one disk at a time (docs/internals/mirror.md,
- * "Stopped instances"). It holds no lock and gives way to jobs that lock the instance, except those that wait for the
- * resync.
+ * Brings the secondary replicas of this host's stopped instances in sync, one disk at a time
+ * (docs/internals/mirror.md, "Stopped instances"). It holds no lock and gives way to jobs that lock the
+ * instance, except those that wait for the resync.
  */
 
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
@@ -16,8 +16,8 @@ import { type CopyPosition, copyToSecondary } from './stopped-copy.ts';
 import { isUsedByJob } from './used-by-job.ts';
 
 /**
- * Each pass is delayed by this time, so that a copy rarely begins for an instance that is only stopped between two
- * jobs.
+ * Each pass is delayed by this time, so that a copy rarely begins for an instance that is only stopped
+ * between two jobs.
  */
 const tick_ms = 2_000;
 const retry_max_ms = 60_000;
@@ -53,9 +53,9 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
     { instance, disk, mirror }: MirroredDisk,
     mayGoOn: () => boolean,
   ): Promise<boolean> {
-    // A "release" is the permission to write the disk without its secondary in one epoch. Every writer activates the
-    // disk and then needs a release (prepare.ts), so after this withdrawal it must raise the epoch, which ends the
-    // copy.
+    // A "release" is the permission to write the disk without its secondary in one epoch. Every writer
+    // activates the disk and then needs a release (prepare.ts), so after this withdrawal it must raise the
+    // epoch, which ends the copy.
     const is_withdrawn = await volumes.inTurn(disk.uuid, async () => {
       if (!mayGoOn()) return false;
       await drivers.mirror.withdraw(disk.uuid, mirror.epoch);

@@ -1,7 +1,7 @@
 /**
- * A pure function that chooses which instances resync their secondary replicas now. If all did at once, they would slow
- * down each other and the guests. A resync that has begun continues, and the others follow by priority. One with little
- * to copy never waits.
+ * A pure function that chooses which instances resync their secondary replicas now. If all did at once, they
+ * would slow down each other and the guests. A resync that has begun continues, and the others follow by
+ * priority. One with little to copy never waits.
  */
 
 /** At most this many instances of one host begin a long resync at a time. */

@@ -1,6 +1,6 @@
 /**
- * Observes which path the writes to this host's primary disks take, for `instance info`. It also has the hypervisor probed
- * for every instance with a replica here, so that a failover finds the answer ready.
+ * Observes which path the writes to this host's primary disks take, for `instance info`. It also has the
+ * hypervisor probed for every instance with a replica here, so that a failover finds the answer ready.
  */
 import { cluster_key } from '../../../config/keys.ts';
 import { fillHvParams } from '../../../config/params.ts';

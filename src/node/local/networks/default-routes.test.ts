@@ -35,7 +35,10 @@ const stateOf = (...nics: readonly Nic[]) =>
     guestAdd('a', ...nics),
   );
 
-/** Whether the network without NAT gives a route and a name server. DHCP, cloud-init and OS scripts must agree. */
+/**
+ * Whether the network without NAT gives a route and a name server. DHCP, cloud-init and OS scripts must
+ * agree.
+ */
 function givenByBack(state: ReturnType<typeof stateOf>): readonly boolean[] {
   const instance = state.list('instances')[0]!;
   const node_uuid = instance.owner.node;

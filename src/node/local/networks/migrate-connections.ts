@@ -1,4 +1,7 @@
-/** Copies a guest's tracked connections to the target of its migration, so that its security groups still know them. */
+/**
+ * Copies a guest's tracked connections to the target of its migration, so that its security groups still know
+ * them.
+ */
 import { nicFilter } from '../../../config/firewall/nic-filter.ts';
 import { networkOfNic } from '../../../config/firewall/policy.ts';
 import type { Instance } from '../../../config/model.ts';
@@ -10,7 +13,10 @@ import type { Mesh } from '../../base/typed-mesh.ts';
 const longest_pause_ms = 300;
 const entries_per_call = 2_000;
 
-/** Call it once the guest is paused. It never rejects, because lost connections are better than a failed migration. */
+/**
+ * Call it once the guest is paused. It never rejects, because lost connections are better than a failed
+ * migration.
+ */
 export async function sendConnections(
   { env, state, drivers, ask }: Pick<ActionWorld, 'env' | 'state' | 'drivers' | 'ask'>,
   instance: Instance,

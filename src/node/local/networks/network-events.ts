@@ -1,6 +1,7 @@
 /**
- * Records what this host has restored as events. They are not part of the replicated state, so that a host can record
- * them without a quorum. The nodes that it is connected to get a copy, because users follow the events on any node.
+ * Records what this host has restored as events. They are not part of the replicated state, so that a host
+ * can record them without a quorum. The nodes that it is connected to get a copy, because users follow the
+ * events on any node.
  */
 import type { NetworkEvent, NetworkProblems } from '../../../drivers/network/problems.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -37,7 +38,8 @@ export function recordNetworkEvents(
     waiting = [];
     for (const { uuid, member } of state.list('nodes'))
       if (uuid !== node_uuid && mesh.isUp(member))
-        // A peer of an earlier release does not know the call. This host's own events and its log are complete.
+        // A peer of an earlier release does not know the call. This host's own events and its log are
+        // complete.
         mesh.call(member, 'network.events', params, { timeout_ms: call_timeout_ms }).catch(() => undefined);
   }
 

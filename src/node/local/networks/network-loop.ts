@@ -42,7 +42,10 @@ export interface NetworkLoop {
   stop(): void;
 }
 
-/** Runs `act`, which must not reject, at most once at a time. Calls that arrive meanwhile share one further run. */
+/**
+ * Runs `act`, which must not reject, at most once at a time. Calls that arrive meanwhile share one further
+ * run.
+ */
 function coalesced(act: () => Promise<void>): () => Promise<void> {
   let last = Promise.resolve();
   let is_queued = false;

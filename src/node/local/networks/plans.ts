@@ -159,7 +159,10 @@ export function createPlans(host: HostView): Plans {
     if (!remembered.has(key)) remembered.set(key, memberAddresses(state, group, scope));
     return remembered.get(key)!;
   };
-  /** An unchanged instance yields the same objects, so that plans with thousands of members are compared quickly. */
+  /**
+   * An unchanged instance yields the same objects, so that plans with thousands of members are compared
+   * quickly.
+   */
   const known = new WeakMap<Instance, Memberships>();
   const memberships = (instance: Instance): Memberships => {
     if (!known.has(instance)) known.set(instance, membershipsOf(instance, host.node_uuid));

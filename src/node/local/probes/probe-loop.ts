@@ -1,6 +1,6 @@
 /**
- * Repeats the probes of this host, and keeps their last results. Nothing waits for a probe without a limit, and one that
- * hangs or fails loses its result and is reported itself.
+ * Repeats the probes of this host, and keeps their last results. Nothing waits for a probe without a limit,
+ * and one that hangs or fails loses its result and is reported itself.
  */
 import { sameData } from '../../../config/store/canonical.ts';
 import type { HostProblem, ProbeReport } from '../../../ops/host-problems.ts';

@@ -18,16 +18,24 @@ export interface ProbeWorld extends ActionWorld {
 export interface Probe {
   /** A plural noun for users, such as `mirror ports`. */
   readonly name: string;
-  /** The pause between two runs, under the default lease. A probe that has found a problem is repeated sooner. */
+  /**
+   * The pause between two runs, under the default lease. A probe that has found a problem is repeated sooner.
+   */
   readonly every_ms: number;
   /**
    * Resolves with all problems that exist now. A run never overlaps another of the same probe.
-   * @param is_requested an administrator is waiting for the result, so nothing that may have changed is taken from a cache
+   * @param is_requested an administrator is waiting for the result, so nothing that may have changed is taken
+   * from a cache
    */
   run(is_requested: boolean): Promise<readonly HostProblem[]>;
-  /** Whether the configuration now needs something that the last run did not test. It is asked after changes. */
+  /**
+   * Whether the configuration now needs something that the last run did not test. It is asked after changes.
+   */
   isOutdated?(): boolean;
-  /** Its result is void as soon as anything else finds a change on this host, so that no two reports contradict each other. */
+  /**
+   * Its result is void as soon as anything else finds a change on this host, so that no two reports
+   * contradict each other.
+   */
   readonly follows_others?: true;
   /** What repair must know about the networks of guests, as of the last run. Only one probe has it. */
   guestNetworks?(): GuestNetworkFaults | undefined;

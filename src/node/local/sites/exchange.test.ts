@@ -7,7 +7,9 @@ import { accept, stateWith, three_nodes, now as time } from '../../../config/tes
 import { exchange } from './exchange.ts';
 import type { SiteWorld } from './types.ts';
 
-/** Returns a function that lets the other site call, and returns the addresses at which it is then dialled. */
+/**
+ * Returns a function that lets the other site call, and returns the addresses at which it is then dialled.
+ */
 function pairedAt(addresses: readonly string[]): (...announced: string[]) => Promise<readonly string[]> {
   const state = stateWith(
     ...three_nodes,

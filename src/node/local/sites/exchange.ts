@@ -1,4 +1,6 @@
-/** What two sites tell each other about their roles. The caller and the site that answers do the same with it. */
+/**
+ * What two sites tell each other about their roles. The caller and the site that answers do the same with it.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { type Command, levelHasCommand } from '../../../config/commands.ts';
@@ -16,8 +18,8 @@ const replicasOf = (state: TableReader, site: string): readonly SiteReplica[] =>
   state.list('site_replicas').filter((replica) => replica.site === site);
 
 /**
- * Guests stop in the reverse of their start order, so the other site must learn of all handovers of a switch at once.
- * Until then an instance is reported as it was before its demotion.
+ * Guests stop in the reverse of their start order, so the other site must learn of all handovers of a switch
+ * at once. Until then an instance is reported as it was before its demotion.
  */
 function announced(state: TableReader, replica: SiteReplica): ReplicaReport {
   const report = reportOf(replica);

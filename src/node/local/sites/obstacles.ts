@@ -1,4 +1,7 @@
-/** Tells the other site, around a planned switch, what would keep its instances from running or failing over here. */
+/**
+ * Tells the other site, around a planned switch, what would keep its instances from running or failing over
+ * here.
+ */
 
 import type { SiteReplica } from '../../../config/sites/replica.ts';
 import { runsOutOfSync } from '../../../ops/opcodes/site/out-of-sync.ts';

@@ -39,7 +39,10 @@ export const site_calls = {
     }),
     result: z.object({ problems: z.array(replicaReport.shape.error).max(2_000) }),
   },
-  /** Before a planned switch: compares the standbys. The caller repeats it with the first answer's `since` until none is pending. */
+  /**
+   * Before a planned switch: compares the standbys. The caller repeats it with the first answer's `since`
+   * until none is pending.
+   */
   verify: {
     params: z.object({ instances: z.array(is.id).max(2_000), since: z.nullable(is.jobId) }),
     result: z.nullable(
@@ -57,7 +60,10 @@ export const site_calls = {
     params: z.object({ instances: z.array(is.id).max(2_000) }),
     result: z.object({ instances: z.array(is.id).max(2_000) }),
   },
-  /** The receiver names the new point, and the point that it may build on. `wait` says why it is not ready yet. */
+  /**
+   * The receiver names the new point, and the point that it may build on. `wait` says why it is not ready
+   * yet.
+   */
   begin: {
     params: sender.extend({ ...identity_fields, name: is.instanceName }),
     result: z.union([z.object({ id: pointId, base: z.nullable(pointId) }), z.object({ wait: is.text })]),
@@ -74,7 +80,10 @@ export const site_calls = {
   },
   /** The recovery points, rehearsals and room of the caller's standbys. */
   status: status_call,
-  /** Each side describes what its replicated instances use. The answer also says what the caller's standbys lack. */
+  /**
+   * Each side describes what its replicated instances use. The answer also says what the caller's standbys
+   * lack.
+   */
   compare: compare_call,
   ...file_calls,
 };

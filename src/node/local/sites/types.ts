@@ -14,8 +14,8 @@ export interface SiteWorld
 }
 
 /**
- * The site is authenticated, paired and not paused, and the parameters are valid. A call may arrive twice, also at
- * two nodes. The other site sees the message of an error.
+ * The site is authenticated, paired and not paused, and the parameters are valid. A call may arrive twice,
+ * also at two nodes. The other site sees the message of an error.
  */
 export type SiteHandler<C extends SiteCall> = (
   world: SiteWorld,

@@ -63,7 +63,10 @@ export const verifyStandbys: SiteHandler<'verify'> = async ({ state, env, propos
   return { since, pending: left.length, findings };
 };
 
-/** An earlier release never calls `verify`. Its question about obstacles is the only sign that a switch will follow. */
+/**
+ * An earlier release never calls `verify`. Its question about obstacles is the only sign that a switch will
+ * follow.
+ */
 export function expectingSwitch<C extends 'check' | 'obstacles'>(answer: SiteHandler<C>): SiteHandler<C> {
   return async (world, site, asked) => {
     const { state, env } = world;

@@ -1,4 +1,7 @@
-/** Deletes the snapshot volumes that the Raft log marks as stale on this node, and reports that. It is idle while there are none. */
+/**
+ * Deletes the snapshot volumes that the Raft log marks as stale on this node, and reports that. It is idle
+ * while there are none.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';

@@ -1,4 +1,6 @@
-/** Takes a snapshot on the primary node. Neither method changes the guest's block devices or its image format. */
+/**
+ * Takes a snapshot on the primary node. Neither method changes the guest's block devices or its image format.
+ */
 
 import type { Instance, Snapshot } from '../../../config/model.ts';
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';

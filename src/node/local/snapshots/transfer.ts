@@ -1,4 +1,7 @@
-/** Copies the volumes of a snapshot from another node. Ranges that are equal already, such as holes, are not sent. */
+/**
+ * Copies the volumes of a snapshot from another node. Ranges that are equal already, such as holes, are not
+ * sent.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Snapshot } from '../../../config/model.ts';
@@ -31,8 +34,9 @@ const write_limit_ms = 60_000;
 const zeroing_ms_per_mib = 50;
 
 /**
- * A context whose next report of progress fails the step if the primary node of the snapshot's instance goes down. The job
- * holds that instance's lock, and its failover must not wait for a long copy between other nodes.
+ * A context whose next report of progress fails the step if the primary node of the snapshot's instance goes
+ * down. The job holds that instance's lock, and its failover must not wait for a long copy between other
+ * nodes.
  */
 export function yieldingToFailover(
   { state }: ActionWorld,

@@ -3,8 +3,8 @@ import type { Env } from '../../../runtime/env.ts';
 import type { ActionContext } from '../../base/steps/types.ts';
 
 /**
- * `work` calls `allow` with the time that may pass until each next report of progress. If that runs out, its signal is
- * aborted, and it must clean up after itself when the storage answers again.
+ * `work` calls `allow` with the time that may pass until each next report of progress. If that runs out, its
+ * signal is aborted, and it must clean up after itself when the storage answers again.
  */
 export function unlessStalled<T>(
   { after }: Pick<Env, 'after'>,

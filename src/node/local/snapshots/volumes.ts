@@ -1,4 +1,7 @@
-/** Opens and deletes the volumes of a snapshot on this host, whether they are copies or the storage's own snapshots. */
+/**
+ * Opens and deletes the volumes of a snapshot on this host, whether they are copies or the storage's own
+ * snapshots.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
@@ -65,8 +68,8 @@ export async function withOpenVolume<T>(
 }
 
 /**
- * Also removes what an interrupted attempt has left. A copy that the Raft log lists as complete is never removed.
- * Resolves to false if a volume was left for that reason, or because `isUnwanted` said no.
+ * Also removes what an interrupted attempt has left. A copy that the Raft log lists as complete is never
+ * removed. Resolves to false if a volume was left for that reason, or because `isUnwanted` said no.
  */
 export async function removeVolumes(
   deps: RemovalDeps,
@@ -84,8 +87,8 @@ export async function removeVolumes(
 }
 
 /**
- * Runs `write`, and removes the volumes if it fails or its step has ended. The removal of stale copies may have passed
- * already, and would not come back for them.
+ * Runs `write`, and removes the volumes if it fails or its step has ended. The removal of stale copies may
+ * have passed already, and would not come back for them.
  */
 export async function writeOrRemove<T>(
   deps: RemovalDeps,

@@ -1,7 +1,8 @@
 /**
- * Hands a step's program to the keeper before it begins (docs/internals/fencing.md, "Programs that write to disks").
- * An agent that was frozen after it accepted the step may have a new lease without having read that the step has ended.
- * As for a guest, there is therefore no await between checking the Raft log and sending the request.
+ * Hands a step's program to the keeper before it begins (docs/internals/fencing.md, "Programs that write to
+ * disks"). An agent that was frozen after it accepted the step may have a new lease without having read that
+ * the step has ended. As for a guest, there is therefore no await between checking the Raft log and sending
+ * the request.
  */
 
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
@@ -11,7 +12,10 @@ import type { ActionWorld } from '../../base/steps/types.ts';
 import { withActiveDisks } from '../guests/disk-activation.ts';
 
 const poll_ms = 100;
-/** A renewal that is late is no reason to fail. One that does not come ends the step, unless the host is disarmed. */
+/**
+ * A renewal that is late is no reason to fail. One that does not come ends the step, unless the host is
+ * disarmed.
+ */
 const timeout_ms = 60_000;
 
 /** Resolves when the program may begin. @param signal aborted when its step is over */
@@ -29,7 +33,10 @@ export async function fenceProgram(
   throw new Error('the script was not started');
 }
 
-/** Activates disks for a step that fills them. If another host can take them over, a fenced process writes them. */
+/**
+ * Activates disks for a step that fills them. If another host can take them over, a fenced process writes
+ * them.
+ */
 export function withFencedStorage<T>(
   world: ActionWorld,
   template: string,

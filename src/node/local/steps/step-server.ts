@@ -1,14 +1,16 @@
 /**
- * The node's side of a step: what is checked before it acts, that it acts once per key, and that an act whose step is
- * over ends.
+ * The node's side of a step: what is checked before it acts, that it acts once per key, and that an act whose
+ * step is over ends.
  *
- * A call carries its key, the leader's term and the index of its *step begun* entry. The node first applies to there,
- * then checks that this very step is still open, that the caller's term is not superseded, and, for a verb that writes
- * disks or starts guests, that its own lease lives; so a call that was delayed on the way finds nothing to do.
+ * A call carries its key, the leader's term and the index of its *step begun* entry. The node first applies
+ * to there, then checks that this very step is still open, that the caller's term is not superseded, and, for
+ * a verb that writes disks or starts guests, that its own lease lives; so a call that was delayed on the way
+ * finds nothing to do.
  *
- * An act belongs to its step in the log, not to the call that began it: a caller that goes away (a leader that died or
- * lost the lead) ends nothing, because the next leader joins the same act. It is ended when the log says that its step
- * is over, when the operation is being rolled back here, and, if it writes disks, when the lease has run out.
+ * An act belongs to its step in the log, not to the call that began it: a caller that goes away (a leader
+ * that died or lost the lead) ends nothing, because the next leader joins the same act. It is ended when the
+ * log says that its step is over, when the operation is being rolled back here, and, if it writes disks, when
+ * the lease has run out.
  */
 
 import { cluster_key, stepKey } from '../../../config/keys.ts';
@@ -35,7 +37,9 @@ export interface StepServer {
   wake(): void;
   /** The lease has run out: programs that write disks are ended. */
   leaseLost(): void;
-  /** This host leaves the cluster: everything is ended and nothing begun any more. Resolves when nothing runs. */
+  /**
+   * This host leaves the cluster: everything is ended and nothing begun any more. Resolves when nothing runs.
+   */
   close(reason: string): Promise<void>;
 }
 
@@ -127,7 +131,8 @@ export function createStepServer(deps: StepServerDeps): StepServer {
 
   async function act(call: StepCall, ctx: ActionContext): Promise<Outcome> {
     try {
-      // Its key was written, which may have taken long; the outcome is kept, so only what stays true is asked again.
+      // Its key was written, which may have taken long; the outcome is kept, so only what stays true is asked
+      // again.
       if (ctx.signal.aborted) return { ok: false, message: String(ctx.signal.reason) };
       return { ok: true, value: (await actWhenCurrent(actions, world, call, ctx)) ?? null };
     } catch (error) {

@@ -1,8 +1,8 @@
 /**
- * Who may manage users, API tokens and join tokens. The caller must be an administrator, and can neither create nor
- * change a credential that has more rights or roles than their own. The admin of a project manages only its tokens,
- * and an operator only those that they have made.
- * What a token grants must expire no later than it does. Pure.
+ * Who may manage users, API tokens and join tokens. The caller must be an administrator, and can neither
+ * create nor change a credential that has more rights or roles than their own. The admin of a project manages
+ * only its tokens, and an operator only those that they have made. What a token grants must expire no later
+ * than it does. Pure.
  */
 import { expandPresets } from '../../../config/access/api-token.ts';
 import { type Holder, missingRight } from '../../../config/access/grants.ts';

@@ -1,16 +1,16 @@
 /**
- * Counts failed logins in memory, so that they write nothing to the Raft log. A wait always applies to the address that
- * failed, never to a name alone: a stranger at another address cannot lock a user out.
+ * Counts failed logins in memory, so that they write nothing to the Raft log. A wait always applies to the
+ * address that failed, never to a name alone: a stranger at another address cannot lock a user out.
  */
 import { isIPv6 } from 'node:net';
 
 export interface LoginEvent {
   /**
-   * An `attempt` counts as a failure from the start, so that parallel requests get no more tries. `undecided` takes one
-   * attempt back. `success` also forgets the earlier failures of this name at this address.
+   * An `attempt` counts as a failure from the start, so that parallel requests get no more tries. `undecided`
+   * takes one attempt back. `success` also forgets the earlier failures of this name at this address.
    *
-   * `right` and `wrong` are attempts whose outcome is already known. Basic authentication uses them, because a client may
-   * send many requests with the right password at once.
+   * `right` and `wrong` are attempts whose outcome is already known. Basic authentication uses them, because
+   * a client may send many requests with the right password at once.
    */
   readonly type: 'attempt' | 'undecided' | 'success' | 'right' | 'wrong';
   readonly name: string;

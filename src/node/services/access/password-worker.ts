@@ -1,4 +1,6 @@
-/** Hashes passwords on a thread of their own, because the four threads of Node's pool also write the Raft log. */
+/**
+ * Hashes passwords on a thread of their own, because the four threads of Node's pool also write the Raft log.
+ */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { HashTask } from './password-thread.ts';

@@ -13,7 +13,10 @@ const max_memory_bytes = 128 * 1024 * 1024;
 const min_password_chars = 8;
 export const max_password_chars = 1024;
 
-/** No password matches it. It is checked for an unknown user, so that the time of an answer does not reveal who exists. */
+/**
+ * No password matches it. It is checked for an unknown user, so that the time of an answer does not reveal
+ * who exists.
+ */
 export const no_password = `${settings}$${'A'.repeat(22)}$${'A'.repeat(43)}`;
 
 const queue = new FairQueue({

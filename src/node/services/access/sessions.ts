@@ -1,6 +1,7 @@
 /**
- * Sessions are in the replicated state, so every node knows them. A login without a leader cannot be stored: it is kept
- * in this node's memory, is valid only where the local replica will do, and is stored once there is a leader.
+ * Sessions are in the replicated state, so every node knows them. A login without a leader cannot be stored:
+ * it is kept in this node's memory, is valid only where the local replica will do, and is stored once there
+ * is a leader.
  */
 
 import { createHash } from 'node:crypto';
@@ -29,7 +30,9 @@ export interface Account extends Omit<User, 'password_hash'> {
   readonly roles: Roles;
 }
 
-/** A valid session with its user. `pending` means that it was made without a leader, and is not stored yet. */
+/**
+ * A valid session with its user. `pending` means that it was made without a leader, and is not stored yet.
+ */
 export type Login = { readonly secret: string; readonly session: Session; readonly pending: boolean } & (
   | { readonly user: Account; readonly file_user: null }
   | { readonly user: null; readonly file_user: FileUser }
@@ -50,7 +53,9 @@ export const csrfTokenOf = (secret: string): string => digest('csrf', secret);
 
 export const isDenied = (error: unknown): boolean => (error as { code?: string }).code === 'denied';
 
-/** A session that is not stored yet has no lifetime in the state, so its beginning is computed from its end. */
+/**
+ * A session that is not stored yet has no lifetime in the state, so its beginning is computed from its end.
+ */
 function isOpen(state: StateView, session: Session, wall_s: number): boolean {
   const has_begun = wall_s >= session.expires - session_lifetime_s - clock_tolerance_s;
   return has_begun && isValidNow(state, 'session', session, wall_s);
@@ -136,7 +141,10 @@ export class Sessions {
     await this.deps.propose({ type: 'session-remove', time: this.deps.env.wall_s(), id });
   }
 
-  /** Reads the state as {@link AccountDeps.read} does, after storing this session if it was made without a leader. */
+  /**
+   * Reads the state as {@link AccountDeps.read} does, after storing this session if it was made without a
+   * leader.
+   */
   async read(secret: string, stale_ok: boolean): Promise<Reading> {
     const reading = await this.deps.read(stale_ok);
     const pending = this.#pending.get(idOf(secret));

@@ -44,7 +44,10 @@ function needNics(who: Bearer, nics: unknown): void {
   }
 }
 
-/** A new or replaced NIC would evade the filters that an administrator has set, and a new address would pass them. */
+/**
+ * A new or replaced NIC would evade the filters that an administrator has set, and a new address would pass
+ * them.
+ */
 function needFilteredNics(who: Bearer, op: OpInput): void {
   const changes = nic_changes.read(op['nics']) ?? [];
   if (
@@ -58,7 +61,10 @@ function needFilteredNics(who: Bearer, op: OpInput): void {
     needAll(who, 'cluster', 'modify', 'changing the NICs of an instance that has filters');
 }
 
-/** The other fields of a disk can name any volume of a host, a storage server, or the parameters of a script that root runs. */
+/**
+ * The other fields of a disk can name any volume of a host, a storage server, or the parameters of a script
+ * that root runs.
+ */
 function needDisks(who: Bearer, disks: unknown): void {
   for (const [key, value] of [disks].flat(2).filter(isObject).flatMap(Object.entries))
     if (value !== null && !['size', 'mode', 'name', 'uuid', 'skein_from'].includes(key))
@@ -66,8 +72,9 @@ function needDisks(who: Bearer, disks: unknown): void {
 }
 
 /**
- * A detached disk is its last instance's: to give it to another one is to change that one and to carry its data off.
- * Answers the changes with each disk as it was judged. One that is not there is refused as another's is.
+ * A detached disk is its last instance's: to give it to another one is to change that one and to carry its
+ * data off. Answers the changes with each disk as it was judged. One that is not there is refused as
+ * another's is.
  */
 function pinnedDisks(who: Bearer, op: OpInput): unknown {
   // This comes first, or a refusal would reveal the disks of another instance.
@@ -111,7 +118,10 @@ const checksOf = (who: Bearer): RightsCheck => ({
   permitOp: (op) => permitOp(who, op),
 });
 
-/** The opcode as it is to be submitted. Roles do not count here, because they allow fewer parameters. @throws HttpError 403 */
+/**
+ * The opcode as it is to be submitted. Roles do not count here, because they allow fewer parameters.
+ * @throws HttpError 403
+ */
 export function permitOp({ roles: _roles, ...who }: Bearer, op: OpInput): OpInput {
   const rights = opcodes.get(op.OP_ID)?.rights ?? 'internal';
   if (rights === 'internal' || rights === 'cluster') {

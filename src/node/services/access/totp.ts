@@ -1,4 +1,7 @@
-/** One-time codes (RFC 6238) with the settings that every authenticator app supports: SHA-1, 6 digits, 30 seconds. */
+/**
+ * One-time codes (RFC 6238) with the settings that every authenticator app supports: SHA-1, 6 digits, 30
+ * seconds.
+ */
 import { Secret, TOTP } from 'otpauth';
 import { encode } from 'uqr';
 import type { User } from '../../../config/access/user-schemas.ts';
@@ -28,7 +31,10 @@ export function stepOfCode(secret: string, code: string, wall_s: number): number
   return delta === null ? null : Math.floor(wall_s / period_s) + delta;
 }
 
-/** Returns what is stored for an offered secret. @throws ApiFailure `invalid` unless the code belongs to it */
+/**
+ * Returns what is stored for an offered secret.
+ * @throws ApiFailure `invalid` unless the code belongs to it
+ */
 export async function confirmTotp(
   { env, seal }: Pick<Member, 'seal'> & { readonly env: Pick<Env, 'wall_s'> },
   secret: string,

@@ -1,4 +1,7 @@
-/** Ganeti's file of users: `NAME PASSWORD [read,write]` a line. Who a request is from, and whether it may. Pure. */
+/**
+ * Ganeti's file of users: `NAME PASSWORD [read,write]` a line. Who a request is from, and whether it may.
+ * Pure.
+ */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { undecodable } from '../../../text/decode.ts';
 
@@ -10,7 +13,10 @@ export type Access = 'any' | 'read' | 'write';
 /** Who may use a route. */
 export interface RouteAccess {
   readonly access: Access;
-  /** Without a leader, credentials are checked against the local replica. Only for metrics and the read-only overview. */
+  /**
+   * Without a leader, credentials are checked against the local replica. Only for metrics and the read-only
+   * overview.
+   */
   readonly stale_ok?: true;
   /** It concerns only the caller's own account, so it needs credentials but no right. */
   readonly own_account?: true;
@@ -30,7 +36,10 @@ export interface User {
 
 export interface Users {
   readonly users: ReadonlyMap<string, User>;
-  /** Of each line that means nothing, and lets nobody in: which it is and what was expected; never its password. */
+  /**
+   * Of each line that means nothing, and lets nobody in: which it is and what was expected; never its
+   * password.
+   */
   readonly problems: readonly string[];
 }
 

@@ -49,8 +49,8 @@ const tokens = {
 };
 
 /**
- * A key names the tokens that are allowed, with `*` if the request is rewritten for them. Its value lists the cases. A
- * case such as `submit+urgent` adds parameters from `variants`.
+ * A key names the tokens that are allowed, with `*` if the request is rewritten for them. Its value lists the
+ * cases. A case such as `submit+urgent` adds parameters from `variants`.
  */
 type Verdicts = Readonly<Record<string, string>>;
 

@@ -27,7 +27,10 @@ function instancesOf({ state }: Bearer, { ops }: Job): readonly string[] {
   return [...new Set(names)];
 }
 
-/** Many changes have no event but that of their job. The reader learns of the change, and nothing about the job. */
+/**
+ * Many changes have no event but that of their job. The reader learns of the change, and nothing about the
+ * job.
+ */
 function jobEvents(who: Bearer, event: ClusterEvent): readonly ClusterEvent[] {
   const job = who.state.get('jobs', jobKey(Number(event.name)));
   if (mayAll(who, 'job', 'read') || (job && seesJob(who)(job))) return [event];

@@ -11,7 +11,9 @@ export interface WatchDeps {
 
 export interface Watch {
   readonly client: { recheck(): void };
-  /** Authorizes the request again. It notices an expiry, a changed users file, and that this node is cut off. */
+  /**
+   * Authorizes the request again. It notices an expiry, a changed users file, and that this node is cut off.
+   */
   admit(): Promise<unknown>;
   /** Keeps the connection alive. */
   beat(): void;

@@ -1,4 +1,6 @@
-/** Opens the port for HTTP-01 on every node while an order is open, because a name may point at any of them. */
+/**
+ * Opens the port for HTTP-01 on every node while an order is open, because a name may point at any of them.
+ */
 import { type AcmeSettings, acme_key } from '../../../config/acme/acme-schemas.ts';
 import { serveChallenges } from '../../../drivers/acme/challenge-server.ts';
 import { order_timeout_ms } from '../../../drivers/acme/run-order.ts';

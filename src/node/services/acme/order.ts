@@ -1,4 +1,7 @@
-/** One order, as the leader runs it. It is recorded before the CA is contacted, so a deposed leader cannot begin one. */
+/**
+ * One order, as the leader runs it. It is recorded before the CA is contacted, so a deposed leader cannot
+ * begin one.
+ */
 import { type Acme, type AcmeCertificate, acme_key } from '../../../config/acme/acme-schemas.ts';
 import type { Command } from '../../../config/commands.ts';
 import { most_secret_bytes } from '../../../config/limits.ts';
@@ -50,7 +53,10 @@ export async function recordFailure(member: Member, acme: Acme, message: string)
   member.env.log('warn', 'the ACME order failed', { error });
 }
 
-/** Ends early if the settings change or a new leader ends the order. Rejects if the outcome cannot be recorded. */
+/**
+ * Ends early if the settings change or a new leader ends the order. Rejects if the outcome cannot be
+ * recorded.
+ */
 export async function placeOrder(member: Member, due: Acme, stopped: AbortSignal): Promise<void> {
   const begin = stepAfter(member, due);
   await commit(member, { type: 'acme-order-begin', ...begin });

@@ -5,7 +5,9 @@ const first_retry_s = 120;
 const longest_retry_s = 6 * 3_600;
 const shortest_wait_s = 10;
 
-/** When a third of the lifetime is left. A certificate that was dated far back must not be renewed at once. */
+/**
+ * When a third of the lifetime is left. A certificate that was dated far back must not be renewed at once.
+ */
 export function renewalTime(
   { starts, ends }: Pick<AcmeCertificate, 'starts' | 'ends'>,
   now_s: number,
@@ -21,7 +23,10 @@ export function isOrderDue(
   return next_order <= now_s || (failure !== null && next_order > now_s + 2 * longest_retry_s);
 }
 
-/** The wait doubles with each failure, but leaves a short-lived certificate about ten attempts before it expires. */
+/**
+ * The wait doubles with each failure, but leaves a short-lived certificate about ten attempts before it
+ * expires.
+ */
 export function retryTime(
   { certificate, failure }: Pick<Acme, 'certificate' | 'failure'>,
   now_s: number,

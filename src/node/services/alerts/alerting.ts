@@ -1,6 +1,6 @@
 /**
- * Starts the health report and alerting of a member. Both run beside the HA loop and share nothing with it, so a slow
- * target cannot delay a failover. While there is no target, no timer runs here.
+ * Starts the health report and alerting of a member. Both run beside the HA loop and share nothing with it,
+ * so a slow target cannot delay a failover. While there is no target, no timer runs here.
  */
 
 import type { AlertTarget } from '../../../config/alerts/alert-schemas.ts';

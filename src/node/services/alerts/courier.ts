@@ -1,6 +1,7 @@
 /**
- * Delivers alerts at least once. Each target has at most one message under way and its own backoff, so a dead target
- * delays no other. There is no queue of messages: each attempt is made from the alerts that the target is still owed.
+ * Delivers alerts at least once. Each target has at most one message under way and its own backoff, so a dead
+ * target delays no other. There is no queue of messages: each attempt is made from the alerts that the target
+ * is still owed.
  */
 import type { Alert, AlertTarget } from '../../../config/alerts/alert-schemas.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -12,7 +13,10 @@ export interface CourierPorts {
   /** How long the alerts must be unchanged before they are sent, so that one failure gives one message. */
   readonly gather_ms: number;
   send(target: AlertTarget, alerts: readonly Alert[]): Promise<void>;
-  /** Records durably that the target is owed nothing up to `serial`. @param sent whether that took a message */
+  /**
+   * Records durably that the target is owed nothing up to `serial`.
+   * @param sent whether that took a message
+   */
   record(target: AlertTarget, serial: number, sent: boolean): Promise<void>;
 }
 

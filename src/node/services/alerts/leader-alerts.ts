@@ -1,4 +1,7 @@
-/** The leader's part in alerting, for one term: it records changes of the problems in the Raft log, and delivers them. */
+/**
+ * The leader's part in alerting, for one term: it records changes of the problems in the Raft log, and
+ * delivers them.
+ */
 import type { Command } from '../../../config/commands.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
 import type { Member } from '../../base/member-types.ts';

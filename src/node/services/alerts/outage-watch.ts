@@ -1,4 +1,7 @@
-/** Reports a lost quorum. The alert cannot go into the Raft log, so the node keeps it in a file that outlasts its agent. */
+/**
+ * Reports a lost quorum. The alert cannot go into the Raft log, so the node keeps it in a file that outlasts
+ * its agent.
+ */
 import { join } from 'node:path';
 import type { Alert } from '../../../config/alerts/alert-schemas.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';

@@ -1,4 +1,7 @@
-/** Decides which node reports a lost quorum, and when. Without a leader nothing can be agreed, so each node decides alone. Pure. */
+/**
+ * Decides which node reports a lost quorum, and when. Without a leader nothing can be agreed, so each node
+ * decides alone. Pure.
+ */
 import type { Alert } from '../../../config/alerts/alert-schemas.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
 import type { Node } from '../../../config/model.ts';
@@ -20,8 +23,8 @@ export function reporters({ state, voters }: Facts): readonly Node[] {
 }
 
 /**
- * This node's alert about the quorum after a look, or null if it does not change. Of the nodes that reach each other, only
- * the first reporter raises one, and the same node resolves it.
+ * This node's alert about the quorum after a look, or null if it does not change. Of the nodes that reach
+ * each other, only the first reporter raises one, and the same node resolves it.
  * @param for_ms how long a leader has been answering, or has not (`facts.leader` says which)
  */
 export function nextOutage(facts: Facts, for_ms: number, last: Alert | null): Alert | null {

@@ -29,7 +29,10 @@ const findings: Readonly<Record<string, Finding>> = {
   f: { ...critical, kind: 'node-fenced' },
 };
 
-/** One look a minute. A letter is a finding, `.` is none, `?` is undecided, and `L` is none under a new leader. Returns `+` and `-` for the changes. */
+/**
+ * One look a minute. A letter is a finding, `.` is none, `?` is undecided, and `L` is none under a new
+ * leader. Returns `+` and `-` for the changes.
+ */
 function play(looks: string): string {
   let memory = no_memory;
   let alerts: readonly Alert[] = [];

@@ -1,10 +1,15 @@
-/** Decides which problems become alerts, and which alerts are resolved. Pure: (memory, view) → (memory, changes). */
+/**
+ * Decides which problems become alerts, and which alerts are resolved. Pure: (memory, view) → (memory,
+ * changes).
+ */
 import type { Alert, NewAlert } from '../../../config/alerts/alert-schemas.ts';
 import { limits } from '../../../config/limits.ts';
 import type { Finding } from '../health/facts.ts';
 import { toProblem } from '../health/find-problems.ts';
 
-/** By the id of the problem, on the leader's own clock. A new leader starts with none, which only delays it. */
+/**
+ * By the id of the problem, on the leader's own clock. A new leader starts with none, which only delays it.
+ */
 export interface ReviewMemory {
   readonly found_ms: ReadonlyMap<string, number>;
   /** Since when the problem of an active alert is gone. */
@@ -42,7 +47,10 @@ export interface Review {
 
 const hour_ms = 3_600_000;
 
-/** How long a problem must be gone before its alert is resolved: 1, 4, 16 and then 60 minutes if it keeps coming back. */
+/**
+ * How long a problem must be gone before its alert is resolved: 1, 4, 16 and then 60 minutes if it keeps
+ * coming back.
+ */
 export const calmMs = (relapses: number): number => Math.min(hour_ms, 60_000 * 4 ** relapses);
 
 const clip = (text: string): string =>

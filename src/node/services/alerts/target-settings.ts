@@ -1,4 +1,7 @@
-/** Checks the settings of an alert target. No message repeats a value, because any of them may be a secret. Pure. */
+/**
+ * Checks the settings of an alert target. No message repeats a value, because any of them may be a secret.
+ * Pure.
+ */
 import * as z from 'zod';
 import { type AlertTarget, severity, webhookFormat } from '../../../config/alerts/alert-schemas.ts';
 import type { NotifySettings } from '../../../drivers/notify/types.ts';
@@ -53,8 +56,8 @@ const mail = z
 export const target_settings = z.discriminatedUnion('kind', [webhook, mail]);
 
 /**
- * Whatever decides which server gets a message can only be changed through `settings`, which replaces the secrets too.
- * A stored secret therefore never reaches a new address.
+ * Whatever decides which server gets a message can only be changed through `settings`, which replaces the
+ * secrets too. A stored secret therefore never reaches a new address.
  */
 export const target_changes = z
   .strictObject({

@@ -1,4 +1,6 @@
-/** What an agent says about itself without a quorum: `status`, the status page, and the notice on API answers. */
+/**
+ * What an agent says about itself without a quorum: `status`, the status page, and the notice on API answers.
+ */
 
 import { disarmedLeft_s, timeOnlyReason } from '../../../config/ha/fencing.ts';
 import { isDisarmedForShutdown } from '../../../config/ha/planned-shutdown.ts';
@@ -41,7 +43,10 @@ export interface StatusDeps {
   stood(): MemberFile | null;
 }
 
-/** Without a standing link, only the replicated state knows whether a node is up. It is current while the leader is connected. */
+/**
+ * Without a standing link, only the replicated state knows whether a node is up. It is current while the
+ * leader is connected.
+ */
 function isPeerUp(mesh: Member['mesh'], { member, health }: Node, leader: number): boolean {
   if (mesh.isUp(member)) return true;
   return !mesh.isStanding(member) && mesh.isUp(leader) && (health === 'member' || health === 'returning');

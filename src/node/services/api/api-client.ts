@@ -1,7 +1,7 @@
 /**
- * The client's end of the agent's unix-socket API (api-types.ts), for the CLI, the lab and tests. It needs nothing
- * but node:net, since its load time is part of every command. A request that may have reached the agent without an
- * answer ends with `unknown-outcome`, never with a guess.
+ * The client's end of the agent's unix-socket API (api-types.ts), for the CLI, the lab and tests. It needs
+ * nothing but node:net, since its load time is part of every command. A request that may have reached the
+ * agent without an answer ends with `unknown-outcome`, never with a guess.
  */
 import { connect, type Socket } from 'node:net';
 import type { ByteStream } from '../../../mesh/mesh-types.ts';
@@ -33,7 +33,9 @@ export interface CallOptions {
 }
 
 export interface ConsoleStream extends ByteStream {
-  /** Why it has closed, unless the guest closed it. With the code `unavailable`, another node may serve it. */
+  /**
+   * Why it has closed, unless the guest closed it. With the code `unavailable`, another node may serve it.
+   */
   failure?(): ApiCallError | null;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Every method of the local API. Reads are linearizable: the leader confirms an index by a quorum round begun after the
- * request, and the answer comes from this host's own replica once it has applied it.
+ * Every method of the local API. Reads are linearizable: the leader confirms an index by a quorum round begun
+ * after the request, and the answer comes from this host's own replica once it has applied it.
  */
 
 import { ApiFailure, type ApiHandler } from '../../base/api/api-server.ts';

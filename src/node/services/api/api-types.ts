@@ -1,7 +1,7 @@
 /**
- * The agent's local API: JSON lines over a unix socket (mode 0600). A request is `{id, method, params}`; the answer is
- * `{id, result}` or `{id, error}`; a streaming method sends `{id, event}` lines until its `{id, result}`.
- * The CLI is its first user; names of fields are Ganeti's where Ganeti has the thing.
+ * The agent's local API: JSON lines over a unix socket (mode 0600). A request is `{id, method, params}`; the
+ * answer is `{id, result}` or `{id, error}`; a streaming method sends `{id, event}` lines until its
+ * `{id, result}`. The CLI is its first user; names of fields are Ganeti's where Ganeti has the thing.
  */
 
 import type { Input } from '../../base/api/method.ts';

@@ -1,6 +1,6 @@
 /**
- * For what a person asks of another host through this one: an agent that has just started, or a link that was cut a moment
- * ago, may need another moment. Agents themselves do not wait: they look again.
+ * For what a person asks of another host through this one: an agent that has just started, or a link that was
+ * cut a moment ago, may need another moment. Agents themselves do not wait: they look again.
  */
 import type { Member } from '../../base/member-types.ts';
 

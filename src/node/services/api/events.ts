@@ -1,6 +1,6 @@
 /**
- * What happened, in words, from the changes of the replicated state: numbered by log index, so that a client can go
- * on from where it was. The last events are kept in memory, bounded.
+ * What happened, in words, from the changes of the replicated state: numbered by log index, so that a client
+ * can go on from where it was. The last events are kept in memory, bounded.
  */
 import type { Change } from '../../../config/api.ts';
 import { faultOn } from '../../../config/disks/generations.ts';
@@ -11,14 +11,19 @@ import { jobSummary } from '../../base/api/job-summary.ts';
 
 const kept_events = 5000;
 
-/** `project` is the UUID of the project that owned the instance at that time. Its name may now be another's. */
+/**
+ * `project` is the UUID of the project that owned the instance at that time. Its name may now be another's.
+ */
 type Follower = (event: ClusterEvent, project?: string) => void;
 
 export interface EventLog {
   /** @param before the object that the change replaced, if it is known. */
   add(index: number, time: number, change: Change): void;
   note(index: number, time: number, kind: string, name: string, text: string): void;
-  /** Events after `index`, oldest first; then `handler` for each new one until the returned function is called. */
+  /**
+   * Events after `index`, oldest first; then `handler` for each new one until the returned function is
+   * called.
+   */
   follow(since: number, handler: Follower): () => void;
 }
 

@@ -1,7 +1,13 @@
-/** Names of removed nodes. The configuration forgets them, but the evidence of a change of owner names the former one. */
+/**
+ * Names of removed nodes. The configuration forgets them, but the evidence of a change of owner names the
+ * former one.
+ */
 import type { OwnerChange } from '../../../config/model.ts';
 
-/** How each kind of evidence names its node. The texts are stored, so the wording of older releases counts too. */
+/**
+ * How each kind of evidence names its node. The texts are stored, so the wording of older releases counts
+ * too.
+ */
 const naming = [
   /\b(?:on|from) node ([^\s,;]+)/,
   /^node (\S+) is in boot /,

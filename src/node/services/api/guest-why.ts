@@ -1,4 +1,7 @@
-/** What `instance why` says about the guest itself: that it is starting or paused, and how it last ended. Pure. */
+/**
+ * What `instance why` says about the guest itself: that it is starting or paused, and how it last ended.
+ * Pure.
+ */
 import type { StateView } from '../../../config/api.ts';
 import type { Instance, Job } from '../../../config/model.ts';
 import { recordedEnding, reportedEnding } from '../../../ops/guest-endings.ts';

@@ -1,7 +1,7 @@
 /**
- * Why an instance is where it is, and why nobody starts it where it does not run: the first line says how it stands,
- * each other one names a reason. Pure. It must name every rule that keeps repair from starting what is declared up on a
- * node that is gone (docs/reference/repair.md); an unexplained standstill is a bug.
+ * Why an instance is where it is, and why nobody starts it where it does not run: the first line says how it
+ * stands, each other one names a reason. Pure. It must name every rule that keeps repair from starting what
+ * is declared up on a node that is gone (docs/reference/repair.md); an unexplained standstill is a bug.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -212,7 +212,9 @@ function behind(state: StateView, instance: Instance, disks: readonly Disk[]): r
   return [...reasons, ...lastReplica(state, instance, disks)];
 }
 
-/** It is offered only when the primary node has been given up, because waiting for that node loses nothing. */
+/**
+ * It is offered only when the primary node has been given up, because waiting for that node loses nothing.
+ */
 function lastReplica(state: StateView, { name, owner }: Instance, disks: readonly Disk[]): readonly string[] {
   const secondary = state.get('nodes', disks[0]?.mirror?.nodes.find((uuid) => uuid !== owner.node) ?? '');
   if (!state.get('nodes', owner.node)?.word || !secondary || !isOutOfSyncOn(disks, secondary.uuid)) return [];
@@ -264,8 +266,9 @@ interface Tried {
 }
 
 /**
- * What was tried last, if it failed: no node has the memory, say. Repair tries again, at most 5 minutes later. What repair met with
- * is told also when somebody has tried since: to start it where it was, mostly, which says nothing of other nodes.
+ * What was tried last, if it failed: no node has the memory, say. Repair tries again, at most 5 minutes
+ * later. What repair met with is told also when somebody has tried since: to start it where it was, mostly,
+ * which says nothing of other nodes.
  */
 function lastRepair(state: StateView, { name }: Instance): readonly string[] {
   const last: { repair: Tried | null; somebody: Tried | null } = { repair: null, somebody: null };

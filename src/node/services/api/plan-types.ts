@@ -50,7 +50,10 @@ export interface WhatIf {
     readonly to: string;
     readonly warning: string | null;
   }[];
-  /** For each target: the seconds since it checked that it can start its guests, or null if it has no current result. */
+  /**
+   * For each target: the seconds since it checked that it can start its guests, or null if it has no current
+   * result.
+   */
   readonly checks?: readonly { readonly node: string; readonly age_s: number | null }[];
   readonly stay_down: readonly { readonly name: string; readonly reason: string }[];
   /** Instances of the node that are not meant to run. */
@@ -92,7 +95,9 @@ export interface BackupTargetRow {
   readonly location: string;
   /** The node of a local directory. */
   readonly node: string | null;
-  /** How many instances have been backed up to it, or tried to be, and for how many the latest attempt failed. */
+  /**
+   * How many instances have been backed up to it, or tried to be, and for how many the latest attempt failed.
+   */
   readonly instances: number;
   readonly failing: number;
   readonly last_success: number | null;

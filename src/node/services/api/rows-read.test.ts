@@ -1,4 +1,7 @@
-/** What is done to one instance, node or network reads no more instances, disks and jobs in a large cluster than in a small one. */
+/**
+ * What is done to one instance, node or network reads no more instances, disks and jobs in a large cluster
+ * than in a small one.
+ */
 
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
@@ -35,7 +38,10 @@ function countingList(list: readonly unknown[]): readonly unknown[] {
   return counting.get(list)!;
 }
 
-/** How often a table hands out an instance, a disk, a job or a request meanwhile, to whomever: of a list, those that are looked at. */
+/**
+ * How often a table hands out an instance, a disk, a job or a request meanwhile, to whomever: of a list,
+ * those that are looked at.
+ */
 async function rowsRead(work: () => unknown): Promise<number> {
   count = 0;
   const { get, find, list } = Table.prototype;
@@ -163,7 +169,10 @@ test('in their own group only the first question to placement reads them', async
   assert.deepEqual(await growth((others) => costs(others, false)), { OP_INSTANCE_CREATE: 2 });
 });
 
-/** By what the loop of HA looks at. @param others instances that run on a node where nothing happens, and have each had a job */
+/**
+ * By what the loop of HA looks at.
+ * @param others instances that run on a node where nothing happens, and have each had a job
+ */
 async function looks(others: number): Promise<ReadonlyMap<string, number>> {
   const world = createFakeWorld(4);
   const { state } = world;

@@ -1,6 +1,7 @@
 /**
- * The archive of jobs as if it were the cluster's. A host lacks what left the state before it joined, or while it was away; jobs are
- * numbered without gaps, so it knows which those are, and asks others. Nothing that they send is kept.
+ * The archive of jobs as if it were the cluster's. A host lacks what left the state before it joined, or
+ * while it was away; jobs are numbered without gaps, so it knows which those are, and asks others. Nothing
+ * that they send is kept.
  */
 import type { StateView } from '../../../config/api.ts';
 import { jobKey, meta_key } from '../../../config/keys.ts';
@@ -25,7 +26,11 @@ import type { QueryFilter } from '../query/types.ts';
 
 /** Archived jobs, wherever they are. */
 export interface SharedArchive {
-  /** A host that does not answer is a warning in the log. @param ids null: any. @throws when they are too many */
+  /**
+   * A host that does not answer is a warning in the log.
+   * @param ids null: any.
+   * @throws when they are too many
+   */
   read(ids: readonly number[] | null, filter: QueryFilter | null, pace?: Pace): Promise<readonly Job[]>;
 }
 
@@ -121,7 +126,8 @@ export function shareArchive(
       if (!(error instanceof RpcError)) throw error;
       if (error.code === 'invalid')
         throw new ApiFailure('invalid', error.message, "skein job list --archived 'id > NUMBER'");
-      // Unlike a node that is down, it will soon answer, so a list without its jobs would be needlessly incomplete.
+      // Unlike a node that is down, it will soon answer, so a list without its jobs would be needlessly
+      // incomplete.
       if (error.code === 'remote-busy') throw new Overloaded('a node with archived jobs is too busy', false);
       env.log('warn', 'cannot read the job archive of another node', {
         member: other,

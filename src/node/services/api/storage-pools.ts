@@ -1,4 +1,7 @@
-/** The storage pools of the enabled disk templates, with the space that the nodes last reported, and the backup targets. Pure. */
+/**
+ * The storage pools of the enabled disk templates, with the space that the nodes last reported, and the
+ * backup targets. Pure.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { lastBackupFailed } from '../../../config/backups/backups.ts';
 import {
@@ -33,7 +36,9 @@ function localPools(cluster: Cluster, { name }: Node, report: LiveNode | undefin
   ];
 }
 
-/** Node groups may have different pools of one template. Each is listed once, with the problem of any node. */
+/**
+ * Node groups may have different pools of one template. Each is listed once, with the problem of any node.
+ */
 function sharedPools(cluster: Cluster, template: string, reports: readonly LiveNode[]): StoragePoolRow[] {
   const shared = { type: poolOf(template)!.storage_type, node: null };
   const spaces = reports.flatMap(({ shared_pools }) => shared_pools?.[template] ?? []);

@@ -1,6 +1,7 @@
 /**
- * How much of the trail each member of a project has filled today. Without a limit, one of them could push out all older
- * records and then act unrecorded. The holders count what they store, and tell the nodes that send them records.
+ * How much of the trail each member of a project has filled today. Without a limit, one of them could push
+ * out all older records and then act unrecorded. The holders count what they store, and tell the nodes that
+ * send them records.
  */
 import type { AuditRecord } from './record.ts';
 import { day_s, type Retention } from './retention.ts';
@@ -28,7 +29,9 @@ export class Allowances {
   /** The highest total of any node. It may include records that this node has yet to count. */
   readonly #highest = new Map<string, number>();
 
-  /** Counts records that this node has stored for the first time, and returns the totals of their accounts. */
+  /**
+   * Counts records that this node has stored for the first time, and returns the totals of their accounts.
+   */
   count(records: readonly AuditRecord[]): Spent {
     const totals = new Map<string, number>();
     for (const record of records.filter(({ kind }) => kind !== 'refusal')) {

@@ -1,4 +1,7 @@
-/** Which project a record belongs to. That project's admins can read it, so in case of doubt it belongs to none. Pure. */
+/**
+ * Which project a record belongs to. That project's admins can read it, so in case of doubt it belongs to
+ * none. Pure.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { jobKey } from '../../../config/keys.ts';
 import { limits } from '../../../config/limits.ts';

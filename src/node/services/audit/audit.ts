@@ -1,4 +1,7 @@
-/** The audit trail of a member: it takes events and the ends of jobs to the disk, the holders and syslog. No failure leaves it. */
+/**
+ * The audit trail of a member: it takes events and the ends of jobs to the disk, the holders and syslog. No
+ * failure leaves it.
+ */
 
 import { join } from 'node:path';
 import type { Change } from '../../../config/api.ts';
@@ -77,7 +80,10 @@ export class Audit {
     this.#guarded(() => this.#chooseHolders());
   }
 
-  /** Never rejects. After {@link stop} it still writes to this host's disk, because a recovery may fail after that. */
+  /**
+   * Never rejects. After {@link stop} it still writes to this host's disk, because a recovery may fail after
+   * that.
+   */
   async record(given: AuditEvent): Promise<void> {
     const project = eventProject(this.#member.state, given);
     const event = { ...given, sources: [], project: project && { name: project.name, uuid: project.uuid } };
@@ -89,7 +95,10 @@ export class Audit {
     if (event.kind !== 'job') await stored;
   }
 
-  /** A method may answer before this node has applied its change. If the node cannot catch up, no values are recorded. */
+  /**
+   * A method may answer before this node has applied its change. If the node cannot catch up, no values are
+   * recorded.
+   */
   async watchCall(method: string, params: object): ReturnType<ChangeWatcher> {
     const { state, readBarrier } = this.#member;
     const isCurrent = (): Promise<boolean> =>
@@ -210,7 +219,10 @@ export class Audit {
     }
   }
 
-  /** Tokens are removed without a request when their creator loses rights. Entries that are only replayed do not count. */
+  /**
+   * Tokens are removed without a request when their creator loses rights. Entries that are only replayed do
+   * not count.
+   */
   #recordLostTokens(changes: readonly Change[]): void {
     if (!changes.some(({ table }) => ['external_users', 'realms', 'projects'].includes(table))) return;
     const { role, established } = this.#member.replica.status();

@@ -9,7 +9,9 @@ import { hidden_setting, type Settings, settings_of } from './settings.ts';
 
 type Table = keyof typeof settings_of;
 
-/** Actions that leave settings alone are not compared, because another job may change the object meanwhile. */
+/**
+ * Actions that leave settings alone are not compared, because another job may change the object meanwhile.
+ */
 const subjects: readonly (readonly [actions: RegExp, table: Table, param: string])[] = [
   [/^CLUSTER_(SET_PARAMS|RENAME|UPGRADE)$/, 'cluster', ''],
   [

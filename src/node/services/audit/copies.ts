@@ -1,6 +1,7 @@
 /**
- * Keeps the whole trail on three nodes, called its holders, without the Raft log. A node sends each new record to them at
- * once. After a failure or a change of holders, it compares its files with theirs and sends those that differ.
+ * Keeps the whole trail on three nodes, called its holders, without the Raft log. A node sends each new
+ * record to them at once. After a failure or a change of holders, it compares its files with theirs and sends
+ * those that differ.
  */
 import type { Node } from '../../../config/model.ts';
 import type { Member } from '../../base/member-types.ts';
@@ -34,7 +35,9 @@ interface Deps extends Pick<Member, 'env' | 'mesh'> {
 export class RemoteCopy {
   readonly #deps: Deps;
   readonly #member: number;
-  /** Both digests of each file when it was last sent. A node that is no holder has only a part of each day. */
+  /**
+   * Both digests of each file when it was last sent. A node that is no holder has only a part of each day.
+   */
   readonly #sent = new Map<string, string>();
   #retry_ms = first_retry_ms;
   #due_ms = Infinity;

@@ -77,7 +77,10 @@ function describeOps(ops: readonly unknown[]): Subject {
   return { action: names.join(',') || 'submit', ...described(opcode_rule, ops, actionOf) };
 }
 
-/** Yields one subject for each job of a submission, and one for any other call. Each is computed when it is asked for. */
+/**
+ * Yields one subject for each job of a submission, and one for any other call. Each is computed when it is
+ * asked for.
+ */
 export function* subjectsOf(method: string, params: unknown, result: unknown): Generator<Subject, void> {
   const numberOf = (value: unknown): number | null => (Number.isSafeInteger(value) ? Number(value) : null);
   if (method !== 'submit') {

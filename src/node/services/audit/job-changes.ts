@@ -1,4 +1,7 @@
-/** Collects the old and new values of a job. An opcode holds the lock of its object, so what changes while it runs is its work. */
+/**
+ * Collects the old and new values of a job. An opcode holds the lock of its object, so what changes while it
+ * runs is its work.
+ */
 import type { StateView } from '../../../config/api.ts';
 import type { Job } from '../../../config/model.ts';
 import type { ValueChange } from '../../../text/audit/actions.ts';

@@ -6,7 +6,9 @@
 
 export interface MethodRule {
   readonly kind?: 'console' | 'job';
-  /** The agent exits just after its answer, which cannot wait for a record. So the request is recorded first. */
+  /**
+   * The agent exits just after its answer, which cannot wait for a record. So the request is recorded first.
+   */
   readonly ends_agent?: true;
   /** The parameters that name objects. */
   readonly objects?: readonly string[];

@@ -3,7 +3,9 @@ import type { Env } from '../../../runtime/env.ts';
 import type { AuditEvent } from './record.ts';
 
 const window_ms = 60_000;
-/** Known users and unknown clients each have this many, so that strangers cannot hide what a user has tried. */
+/**
+ * Known users and unknown clients each have this many, so that strangers cannot hide what a user has tried.
+ */
 const max_distinct = 10;
 const max_objects = 4;
 

@@ -1,4 +1,7 @@
-/** Which file a record belongs in, and which files are kept. Each day has one file for refusals and one for the rest. */
+/**
+ * Which file a record belongs in, and which files are kept. Each day has one file for refusals and one for
+ * the rest.
+ */
 import type { AuditRecord } from './record.ts';
 
 export interface Retention {
@@ -21,9 +24,10 @@ export const budgetOf = (file: string, { bytes }: Retention): number =>
   (bytes * (holdsRefusals(file) ? 1 : 7)) / 8;
 
 /**
- * The files that are young enough and fit into their budget. Today's come first, even before those from a clock that was
- * ahead, and then the newest.
- * @param ageOf for how long a file has really been unchanged. A file is too old only if this agrees with its date.
+ * The files that are young enough and fit into their budget. Today's come first, even before those from a
+ * clock that was ahead, and then the newest.
+ * @param ageOf for how long a file has really been unchanged. A file is too old only if this agrees with its
+ * date.
  */
 export function keptFiles(
   sizes: ReadonlyMap<string, number>,

@@ -1,11 +1,16 @@
-/** The settings of objects that the trail compares. A field that is not named here is never recorded. Pure. */
+/**
+ * The settings of objects that the trail compares. A field that is not named here is never recorded. Pure.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { cluster_parameters } from '../../../config/cluster/cluster-parameters.ts';
 import type { Tables } from '../../../config/model.ts';
 
 export type Settings = Readonly<Record<string, unknown>>;
 
-/** Free text and the parameters of other programs may hold secrets, so the trail says only that they have changed. */
+/**
+ * Free text and the parameters of other programs may hold secrets, so the trail says only that they have
+ * changed.
+ */
 export const hidden_setting =
   /^(description|osparams\w*|diskparams\.ext|password|secret|s3|encryption_key|delivery|cluster_domain_secret)(\.|$)|(_args|_extra|auth_params)$/;
 

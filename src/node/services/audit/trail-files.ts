@@ -1,7 +1,7 @@
 /**
- * This host's copy of the audit trail. A file is a set of records, each on a line behind its checksum. Adding a record
- * twice has no effect, and a damaged line counts as missing, so other nodes can repair the copy by sending theirs.
- * It makes one file call at a time, so a hung disk occupies only one thread.
+ * This host's copy of the audit trail. A file is a set of records, each on a line behind its checksum. Adding
+ * a record twice has no effect, and a damaged line counts as missing, so other nodes can repair the copy by
+ * sending theirs. It makes one file call at a time, so a hung disk occupies only one thread.
  */
 
 import { appendFile, mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises';
@@ -181,7 +181,10 @@ export class TrailFiles {
     return summaries;
   }
 
-  /** Deletes the days that are too old or do not fit. @param confirm must resolve before anything is deleted */
+  /**
+   * Deletes the days that are too old or do not fit.
+   * @param confirm must resolve before anything is deleted
+   */
   async prune(now_s: number, confirm: () => Promise<void>, countAges?: FileAges): Promise<void> {
     const sizes = new Map<string, number>();
     for (const file of await this.#files()) sizes.set(file, (await this.#stat(file)).bytes);

@@ -1,4 +1,7 @@
-/** An ACME certificate that is not being renewed. The limits follow its lifetime, which may be only hours. Pure. */
+/**
+ * An ACME certificate that is not being renewed. The limits follow its lifetime, which may be only hours.
+ * Pure.
+ */
 import { acme_key } from '../../../config/acme/acme-schemas.ts';
 import { counted } from '../../../text/quantities.ts';
 import { clusterSubject, type Facts, type Finding, sentence } from './facts.ts';

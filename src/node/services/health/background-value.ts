@@ -1,8 +1,14 @@
-/** A value that is slow to compute. Readers get the last one at once, and it costs nothing while nobody reads it. */
+/**
+ * A value that is slow to compute. Readers get the last one at once, and it costs nothing while nobody reads
+ * it.
+ */
 import type { Env } from '../../../runtime/env.ts';
 
 export interface BackgroundValue<T> {
-  /** The last value, or null if there is no usable one. It starts a new computation if the value is older than that. */
+  /**
+   * The last value, or null if there is no usable one. It starts a new computation if the value is older than
+   * that.
+   */
   get(max_age_ms: number): T | null;
   /** Resolves when the computation that runs now has ended. It never rejects. */
   settled(): Promise<void>;

@@ -1,4 +1,7 @@
-/** Collects the facts about a cluster's health on any member. It has no timer: the slow parts are renewed when somebody asks. */
+/**
+ * Collects the facts about a cluster's health on any member. It has no timer: the slow parts are renewed when
+ * somebody asks.
+ */
 
 import { poolOf } from '../../../config/disk-templates.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';

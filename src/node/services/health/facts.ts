@@ -50,7 +50,10 @@ export interface Finding extends Problem {
   readonly detail: string;
   /** Replaces an ID and a remedy that may name other objects, for readers who do not get the detail. */
   readonly restricted?: Pick<Problem, 'id' | 'next'>;
-  /** The IDs of the problems that would explain this one, the likeliest first. It is listed below the first that exists. */
+  /**
+   * The IDs of the problems that would explain this one, the likeliest first. It is listed below the first
+   * that exists.
+   */
   readonly causes?: readonly string[];
   /** How long it must last before it is worth an alert, with the default lease. */
   readonly alert_after_s: number;

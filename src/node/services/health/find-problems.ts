@@ -1,4 +1,7 @@
-/** The one definition of what is wrong with a cluster. Alerts, the health route and `skein alert list` all use it. Pure. */
+/**
+ * The one definition of what is wrong with a cluster. Alerts, the health route and `skein alert list` all use
+ * it. Pure.
+ */
 
 import { redactSecrets } from '../../../text/redact.ts';
 import { acmeProblems } from './acme-problems.ts';
@@ -38,7 +41,10 @@ const finders = [
 const rank = ({ severity }: Finding): number => (severity === 'critical' ? 0 : 1);
 const scope = ({ subject }: Finding): number => ['cluster', 'node', 'instance'].indexOf(subject.type);
 
-/** The worst come first. Among equals, causes (the cluster, then nodes) come before their effects, and then the oldest. */
+/**
+ * The worst come first. Among equals, causes (the cluster, then nodes) come before their effects, and then
+ * the oldest.
+ */
 export function findProblems(facts: Facts): readonly Finding[] {
   const began = ({ since }: Finding): number => since ?? facts.wall_s;
   return finders

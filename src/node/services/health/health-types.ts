@@ -1,4 +1,7 @@
-/** The answer of `GET /skein/v1/health`. This file has no imports, so that the web interface and the CLI can use its types. */
+/**
+ * The answer of `GET /skein/v1/health`. This file has no imports, so that the web interface and the CLI can
+ * use its types.
+ */
 
 export type Severity = 'warning' | 'critical';
 
@@ -112,11 +115,16 @@ export interface Health {
   /** Of the reachable nodes; null if none has reported. */
   readonly capacity: Readonly<Record<'memory_mib' | 'vcpus' | 'storage_mib', Amount>> | null;
   readonly redundancy: {
-    /** Whether the cluster survives the loss of any one host; null if that is not known, or there is only one. */
+    /**
+     * Whether the cluster survives the loss of any one host; null if that is not known, or there is only one.
+     */
     readonly survives: boolean | null;
     readonly failing: readonly string[];
     readonly time: number | null;
-    /** The running instances that would not fail over, and the names of the first few. Absent if there are none. */
+    /**
+     * The running instances that would not fail over, and the names of the first few. Absent if there are
+     * none.
+     */
     readonly unprotected?: { readonly count: number; readonly first: readonly string[] };
   };
 }

@@ -14,9 +14,14 @@ import { causesOn, failoverCauses, formerCauses, fullPoolCauses } from './guest-
 import { maintenance_s } from './node-problems.ts';
 import { restartWording } from './restarted-guests.ts';
 
-/** A crash or a failover counts as a problem for this long. It exceeds the longest pause between two restarts. */
+/**
+ * A crash or a failover counts as a problem for this long. It exceeds the longest pause between two restarts.
+ */
 export const recent_s = 10 * 60;
-/** A job may keep a guest stopped for this long before that is reported. It exceeds the default timeout of a shutdown. */
+/**
+ * A job may keep a guest stopped for this long before that is reported. It exceeds the default timeout of a
+ * shutdown.
+ */
 const short_job_s = 150;
 /** Guests that start in order may take this long after their host's return. */
 const cold_start_s = 60 * 60;
@@ -94,7 +99,10 @@ function fullDisks(facts: Facts): readonly Finding[] {
   });
 }
 
-/** Guests that have a process but do not run. Jobs pause guests on purpose, and a full disk is a problem of its own. */
+/**
+ * Guests that have a process but do not run. Jobs pause guests on purpose, and a full disk is a problem of
+ * its own.
+ */
 function halted(facts: Facts): readonly Finding[] {
   const guests = facts.state.list('nodes').flatMap((node) => reportOf(facts, node)?.guests ?? []);
   return guests.flatMap(({ uuid, epoch, halt, full_disks = [] }): Finding[] => {
@@ -118,7 +126,10 @@ function halted(facts: Facts): readonly Finding[] {
   });
 }
 
-/** IDs of the jobs that came next after a stop which left the instance marked as running, as at a host's shutdown. */
+/**
+ * IDs of the jobs that came next after a stop which left the instance marked as running, as at a host's
+ * shutdown.
+ */
 function afterPlannedStop(succeeded: readonly Job[]): ReadonlySet<number> {
   const stopped = new Set<unknown>();
   const found = new Set<number>();
@@ -131,7 +142,9 @@ function afterPlannedStop(succeeded: readonly Job[]): ReadonlySet<number> {
   return found;
 }
 
-/** Whether the job started a guest in place after a reboot, on a node that no longer has the name in the job. */
+/**
+ * Whether the job started a guest in place after a reboot, on a node that no longer has the name in the job.
+ */
 function isAfterRebootOfRenamed({ state }: Facts, { ops, reason }: Job): boolean {
   const target = ops[0]?.input['target_node'];
   const is_in_place = reason[0]?.[1].startsWith(`${target} has rebooted`) === true;
@@ -139,8 +152,8 @@ function isAfterRebootOfRenamed({ state }: Facts, { ops, reason }: Job): boolean
 }
 
 /**
- * IDs of the jobs that first started each instance after its host's return, because a host stops guests without a job
- * too. Earlier starts on that node are included: only its last return is recorded.
+ * IDs of the jobs that first started each instance after its host's return, because a host stops guests
+ * without a job too. Earlier starts on that node are included: only its last return is recorded.
  */
 function afterPlannedRestart(facts: Facts, succeeded: readonly Job[]): readonly number[] {
   return facts.state.list('nodes').flatMap(({ name, planned_restart }) => {

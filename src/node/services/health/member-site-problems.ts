@@ -1,4 +1,7 @@
-/** Tells members which of their instances the second site does not protect. The texts are fixed, so they name nobody else. Pure. */
+/**
+ * Tells members which of their instances the second site does not protect. The texts are fixed, so they name
+ * nobody else. Pure.
+ */
 
 import { blockedText } from '../../../config/firewall/missing-groups.ts';
 import type { Instance } from '../../../config/model.ts';

@@ -1,4 +1,6 @@
-/** One problem for each of the two networks between the nodes, however many pairs of nodes it affects. Pure. */
+/**
+ * One problem for each of the two networks between the nodes, however many pairs of nodes it affects. Pure.
+ */
 import type { Node } from '../../../config/model.ts';
 import type { MeshNetwork } from '../../../mesh/mesh-types.ts';
 import type { HostProblem } from '../../../ops/host-problems.ts';

@@ -24,7 +24,10 @@ const about = ({ name }: Node) =>
 /** One id covers unreachable, lost and fenced, so that a change among them is not announced as a recovery. */
 export const absenceId = ({ name }: Node): string => `node-down/${name}`;
 
-/** A failure that is over, such as the outage of a node that is back, still explains the failovers that it led to. */
+/**
+ * A failure that is over, such as the outage of a node that is back, still explains the failovers that it led
+ * to.
+ */
 export const pastFailureId = (node_name: string): string => `instance-failover/from/${node_name}`;
 
 function absence(facts: Facts, node: Node): Finding | null {

@@ -60,8 +60,8 @@ export function probeProblems(facts: Facts): readonly Finding[] {
 }
 
 /**
- * One switch takes the same bridge from several nodes, and often the primary network too. The returned function gives the
- * problem below which that of a bridge is listed.
+ * One switch takes the same bridge from several nodes, and often the primary network too. The returned
+ * function gives the problem below which that of a bridge is listed.
  */
 function sharedSwitches(
   all: readonly NodeProblem[],

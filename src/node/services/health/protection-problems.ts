@@ -1,4 +1,6 @@
-/** Guests that repair would leave down after their host's failure, although there may be room for them. Pure. */
+/**
+ * Guests that repair would leave down after their host's failure, although there may be room for them. Pure.
+ */
 import { outlivesItsHost, policyOfTags } from '../../../config/ha/protected.ts';
 import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';
 import { meta_key } from '../../../config/keys.ts';
@@ -9,7 +11,9 @@ import { clusterSubject, type Facts, type Finding, instanceState, isReachable, s
 import { aboutInstance } from './instance-problems.ts';
 import { maintenance_s } from './node-problems.ts';
 
-/** The running guests that would stay down after the failure of their node, whatever capacity the others have. */
+/**
+ * The running guests that would stay down after the failure of their node, whatever capacity the others have.
+ */
 export function guestsWithoutFailover(
   facts: Facts,
 ): readonly { readonly node: Node; readonly name: string }[] {

@@ -1,4 +1,7 @@
-/** Problems of replication between sites. Each is reported once for a site, because one cause affects many instances. Pure. */
+/**
+ * Problems of replication between sites. Each is reported once for a site, because one cause affects many
+ * instances. Pure.
+ */
 
 import { oneLine } from '../../../text/escape.ts';
 import { counted } from '../../../text/quantities.ts';

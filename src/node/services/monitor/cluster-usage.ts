@@ -12,7 +12,10 @@ const ask_timeout_ms = 2_000;
 const byName = (a: { readonly name: string }, b: { readonly name: string }): number =>
   a.name < b.name ? -1 : 1;
 
-/** A node that is down, slow or of an older release counts as unreachable. The answers keep the order of `nodes`. */
+/**
+ * A node that is down, slow or of an older release counts as unreachable. The answers keep the order of
+ * `nodes`.
+ */
 export async function askNodes<M extends PeerMethod>(
   { mesh }: Pick<GatherDeps, 'mesh'>,
   nodes: readonly Node[],
@@ -48,7 +51,10 @@ export async function gatherUsage(deps: GatherDeps): Promise<Usage> {
   };
 }
 
-/** Each node keeps the part of an instance's history from when the instance ran there, so all nodes are asked for it. */
+/**
+ * Each node keeps the part of an instance's history from when the instance ran there, so all nodes are asked
+ * for it.
+ */
 export async function gatherHistory(
   deps: GatherDeps,
   kind: 'node' | 'instance',

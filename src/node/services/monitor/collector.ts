@@ -6,8 +6,8 @@ import { within } from '../../../runtime/within.ts';
 const default_patience_ms = 1_000;
 
 /**
- * Wraps `read`, so that it resolves with null instead of failing or taking long. While a reading hangs, no other one is
- * started and nobody waits.
+ * Wraps `read`, so that it resolves with null instead of failing or taking long. While a reading hangs, no
+ * other one is started and nobody waits.
  */
 export function guardCollector<T>(
   env: Pick<Env, 'after' | 'log'>,

@@ -1,4 +1,7 @@
-/** Keeps the history across restarts of the agent. The file is not synced, because a damaged one is simply ignored. */
+/**
+ * Keeps the history across restarts of the agent. The file is not synced, because a damaged one is simply
+ * ignored.
+ */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { pack, unpack } from 'msgpackr';

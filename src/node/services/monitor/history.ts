@@ -1,6 +1,6 @@
 /**
- * The history of a host and its guests, in rings of a fixed size: the last hour in steps of 15 seconds, and the last day
- * in steps of 2 minutes. A subject takes about 64 kB. Pure.
+ * The history of a host and its guests, in rings of a fixed size: the last hour in steps of 15 seconds, and
+ * the last day in steps of 2 minutes. A subject takes about 64 kB. Pure.
  */
 import { rounded } from './rates.ts';
 import { max_history_s, type Series } from './usage-types.ts';
@@ -31,7 +31,10 @@ export const timesOf = ({ step_s, end_s, count }: Grid): readonly number[] =>
 
 type Figures = Readonly<Record<string, number | null>>;
 
-/** One row for each step. `steps` tells which step a row holds, so that a row from an earlier round is recognized. */
+/**
+ * One row for each step. `steps` tells which step a row holds, so that a row from an earlier round is
+ * recognized.
+ */
 class Ring {
   readonly steps: Uint32Array;
   readonly values: Float32Array;

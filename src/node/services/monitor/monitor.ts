@@ -1,4 +1,7 @@
-/** Starts the monitoring of a member: the sampler, its history, Ganeti's monitoring agent, and the methods that serve them. */
+/**
+ * Starts the monitoring of a member: the sampler, its history, Ganeti's monitoring agent, and the methods
+ * that serve them.
+ */
 
 import { join } from 'node:path';
 import { readHostCounters } from '../../../drivers/host/host-counters.ts';

@@ -1,4 +1,7 @@
-/** The space in this node's storage pools. Most of it is taken from the last lease report, so no command runs for it. */
+/**
+ * The space in this node's storage pools. Most of it is taken from the last lease report, so no command runs
+ * for it.
+ */
 
 import { storageDirsOf, volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
 import { templateOf } from '../../../config/disk-templates.ts';
@@ -16,7 +19,10 @@ function pool(type: string, name = '', total_mib = 0, free_mib = 0): readonly Po
   return [{ type, name, total_bytes: total_mib * bytes_per_mib, free_bytes: free_mib * bytes_per_mib }];
 }
 
-/** The returned function never waits for storage: it gives the last known space of a share, and starts the next reading. */
+/**
+ * The returned function never waits for storage: it gives the last known space of a share, and starts the
+ * next reading.
+ */
 export function watchPools(member: Member): () => readonly PoolFigures[] {
   const { env, state, lease, node_uuid } = member;
   let shares: readonly PoolFigures[] = [];

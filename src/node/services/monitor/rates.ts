@@ -96,7 +96,10 @@ export function guestRates(
   };
 }
 
-/** Keeps four significant digits, or the whole number if that has more. Further digits would only lengthen the JSON. */
+/**
+ * Keeps four significant digits, or the whole number if that has more. Further digits would only lengthen the
+ * JSON.
+ */
 export const rounded = (value: number): number =>
   value >= 1_000 ? Math.round(value) : Number(value.toPrecision(4));
 

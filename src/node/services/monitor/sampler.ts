@@ -1,4 +1,7 @@
-/** Reads the counters of this host and its guests: every 15 seconds for the history, and in between for whoever asks. */
+/**
+ * Reads the counters of this host and its guests: every 15 seconds for the history, and in between for
+ * whoever asks.
+ */
 import type { HostCounters } from '../../../drivers/host/host-counters.ts';
 import type { GuestCounters } from '../../../drivers/hypervisor/usage-types.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -7,7 +10,10 @@ import { fine_step_s } from './history.ts';
 import { guestRates, nodeRates } from './rates.ts';
 import type { InstanceFigures, NodeFigures } from './usage-types.ts';
 
-/** A sample is reused for this long. Rates over a shorter time would be noisy, because CPU time is counted in ticks. */
+/**
+ * A sample is reused for this long. Rates over a shorter time would be noisy, because CPU time is counted in
+ * ticks.
+ */
 const fresh_ms = 1_500;
 
 export interface Sample {

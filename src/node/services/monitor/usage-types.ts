@@ -1,6 +1,6 @@
 /**
- * What hosts and guests use, as the API reports it. A figure is null if it is unknown, and a ratio is between 0 and 1.
- * This file imports nothing, so that the web interface and the CLI can use it.
+ * What hosts and guests use, as the API reports it. A figure is null if it is unknown, and a ratio is between
+ * 0 and 1. This file imports nothing, so that the web interface and the CLI can use it.
  */
 
 export const node_series = [

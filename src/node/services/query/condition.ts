@@ -1,6 +1,6 @@
 /**
- * What is shown of a node beyond its logged health, from what the leader has heard (docs/reference/repair.md, "Node conditions").
- * Nothing is decided by it. Pure.
+ * What is shown of a node beyond its logged health, from what the leader has heard (docs/reference/repair.md,
+ * "Node conditions"). Nothing is decided by it. Pure.
  */
 
 import { isLostTooOften } from '../../../config/ha/losses.ts';

@@ -1,5 +1,6 @@
 /**
- * What the rows of one query share: the world, and looks through all of it that are made once, when first needed.
+ * What the rows of one query share: the world, and looks through all of it that are made once, when first
+ * needed.
  */
 import type { Cluster, Instance, Node, Params } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';

@@ -1,6 +1,6 @@
 /**
- * A field of a query's rows: what it is called, and how its value is found. Tables of them are all that differs
- * between resources.
+ * A field of a query's rows: what it is called, and how its value is found. Tables of them are all that
+ * differs between resources.
  */
 import type { Cell, FieldDefinition, FieldKind } from './types.ts';
 
@@ -12,7 +12,10 @@ export interface FieldTraits {
   readonly live?: true;
   /** Said by another field, too: left out where everything is asked for. */
   readonly part?: true;
-  /** `hostname`: the first parts of a name are equal to the whole. `moment`: [seconds, microseconds] are compared by seconds. */
+  /**
+   * `hostname`: the first parts of a name are equal to the whole. `moment`: [seconds, microseconds] are
+   * compared by seconds.
+   */
   readonly compared?: 'hostname' | 'moment';
 }
 

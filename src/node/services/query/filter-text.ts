@@ -1,6 +1,6 @@
 /**
- * Filters as people write them, `status == "running" and "web" in tags`, in Ganeti's language; what comes out is the
- * wire form.
+ * Filters as people write them, `status == "running" and "web" in tags`, in Ganeti's language; what comes out
+ * is the wire form.
  *
  *     expression  and-part { "or" and-part }          and-part   not-part { "and" not-part }
  *     not-part    "not" not-part | "(" expression ")" | condition

@@ -1,8 +1,8 @@
 /**
  * Filters in Ganeti's wire form (nested lists, each with its operator first), compiled once for a query.
  *
- * A comparison does not hold where the object has no value to compare; `!=` does, as it is the opposite of `==`.
- * Ganeti lets such an object pass every comparison.
+ * A comparison does not hold where the object has no value to compare; `!=` does, as it is the opposite of
+ * `==`. Ganeti lets such an object pass every comparison.
  */
 import { canonical } from '../../../config/networks/addresses.ts';
 import { normalizeName } from '../../../config/validate.ts';
@@ -148,8 +148,8 @@ export interface CompiledFilter<Row> {
 }
 
 /**
- * @throws QueryError where it is malformed, or names a field that is not there. The predicate throws it, too: for a value
- * that cannot be compared.
+ * @throws QueryError where it is malformed, or names a field that is not there. The predicate throws it, too:
+ * for a value that cannot be compared.
  */
 export function compileFilter<Row>(
   filter: QueryFilter,
@@ -214,7 +214,8 @@ export function compileFilter<Row>(
 }
 
 /**
- * Rows among which are all that pass a filter, some perhaps twice; null: any may. The filter is one that compiles.
+ * Rows among which are all that pass a filter, some perhaps twice; null: any may. The filter is one that
+ * compiles.
  * @param equal the same of one comparison with `==`
  */
 export function* candidates<Row>(

@@ -1,6 +1,6 @@
 /**
- * Fields that only an instance's node knows. They are in neither the Raft log nor lease renewals, so a query that
- * reads one asks the nodes of its rows. A node answers from memory, without waiting for any guest.
+ * Fields that only an instance's node knows. They are in neither the Raft log nor lease renewals, so a query
+ * that reads one asks the nodes of its rows. A node answers from memory, without waiting for any guest.
  */
 import { wantsCommonCpu } from '../../../config/hypervisors/common-cpu.ts';
 import type { GuestDetails } from '../../../drivers/hypervisor/types.ts';

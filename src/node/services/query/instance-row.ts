@@ -1,6 +1,6 @@
 /**
- * An instance as queries see it: configuration joined with what the nodes reported last. What takes time is worked out
- * when a field needs it, once.
+ * An instance as queries see it: configuration joined with what the nodes reported last. What takes time is
+ * worked out when a field needs it, once.
  */
 
 import { currentNodes } from '../../../config/disks/generations.ts';
@@ -103,7 +103,9 @@ export class InstanceRow {
     return runs === undefined || runs === offline ? undefined : runs === true;
   }
 
-  /** Which copies are behind, and how far they have been brought up to date; null: it has no mirrored disks. */
+  /**
+   * Which copies are behind, and how far they have been brought up to date; null: it has no mirrored disks.
+   */
   get mirror(): string | null {
     const { context, disks } = this;
     const mirrors = disks.flatMap(({ mirror }) => mirror ?? []);

@@ -74,7 +74,9 @@ interface Answer extends QueryAnswer {
 
 type Question = z.output<typeof cells_schema>;
 
-/** Runs the query again if its first run shows that nodes must be asked about their guests. Usually none must. */
+/**
+ * Runs the query again if its first run shows that nodes must be asked about their guests. Usually none must.
+ */
 async function runInSlices(
   member: Member,
   query: PreparedQuery,
@@ -174,8 +176,8 @@ async function answer(member: Member, question: Question, { pace }: ApiContext):
 
 export const query_methods = {
   /**
-   * Rows are plain objects: with every field, or with those of `fields` that the resource has; null where there is no value.
-   * `names`: names, uuids or globs; empty: all. Linearizable unless `stale`.
+   * Rows are plain objects: with every field, or with those of `fields` that the resource has; null where
+   * there is no value. `names`: names, uuids or globs; empty: all. Linearizable unless `stale`.
    */
   query: clusterMethod({
     params: z.object({
@@ -199,8 +201,8 @@ export const query_methods = {
     },
   }),
   /**
-   * As Ganeti answers: cells with a status. `fields` absent: all. `filter`: its wire form, or as people write it. `ganeti`: in
-   * its words, mirrored disks are `drbd`.
+   * As Ganeti answers: cells with a status. `fields` absent: all. `filter`: its wire form, or as people write
+   * it. `ganeti`: in its words, mirrored disks are `drbd`.
    */
   query2: clusterMethod({
     params: cells_schema,

@@ -22,9 +22,15 @@ export interface NetworkRow extends Network {
   /** Of IPv4 addresses; null: it has none. */
   readonly free_count: number | null;
   readonly reserved_count: number | null;
-  /** `X` for each IPv4 address that is taken, `.` for each that is free; null: it has none, or more than a /16. */
+  /**
+   * `X` for each IPv4 address that is taken, `.` for each that is free; null: it has none, or more than a
+   * /16.
+   */
   readonly map: string | null;
-  /** IPv4 addresses that no instance is given, the network's own and the gateway as well. Clients expect single ones, so at most 65,536. */
+  /**
+   * IPv4 addresses that no instance is given, the network's own and the gateway as well. Clients expect
+   * single ones, so at most 65,536.
+   */
   readonly external_reservations: readonly string[];
   /** All of them as ranges. */
   readonly reserved_ranges: readonly string[];

@@ -1,4 +1,7 @@
-/** All that nodes know of their OS definitions. Asked for when a query wants it: it is too much for every renewal of a lease. */
+/**
+ * All that nodes know of their OS definitions. Asked for when a query wants it: it is too much for every
+ * renewal of a lease.
+ */
 import type { Cluster } from '../../../config/model.ts';
 import type { OsDefinition } from '../../../drivers/os/types.ts';
 import type { Member } from '../../base/member-types.ts';

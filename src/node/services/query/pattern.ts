@@ -10,7 +10,10 @@ export type Matcher = (text: string) => boolean;
 const costly_part = /(\)|\\E)?\{(\d+)(?:,(\d*))?\}|\\[pP]|-(?:\\x\{|[^\0-\xff])/g;
 const sizes = { pattern: 20, unicode_class: 100, folded_range: 2_500 } as const;
 
-/** An upper estimate of the work of compiling. A count after a group is taken to repeat all that comes before it. */
+/**
+ * An upper estimate of the work of compiling. A count after a group is taken to repeat all that comes before
+ * it.
+ */
 function estimatedSize(pattern: string): number {
   const folds_case = /\(\?[a-zA-Z]*i/.test(pattern);
   let size = 0;
@@ -30,7 +33,10 @@ function estimatedSize(pattern: string): number {
   return sizes.pattern + size + tables + pattern.length - counted;
 }
 
-/** @throws QueryError when it is none, is too large, or uses what has no bound in time (back references, looking around) */
+/**
+ * @throws QueryError when it is none, is too large, or uses what has no bound in time (back references,
+ * looking around)
+ */
 export function compilePattern(pattern: string, budget: QueryBudget = new QueryBudget()): Matcher {
   const { pattern_chars, match_steps } = query_limits;
   if (pattern.length > pattern_chars)
@@ -62,8 +68,8 @@ export function isGlob(text: string): boolean {
 }
 
 /**
- * The regular expression of a glob, by Ganeti's rules for host names: `*` and `?` stand for no dot, and the first parts of
- * a name are enough.
+ * The regular expression of a glob, by Ganeti's rules for host names: `*` and `?` stand for no dot, and the
+ * first parts of a name are enough.
  */
 export function globPattern(glob: string): string {
   const inner = glob

@@ -3,9 +3,15 @@ import { QueryError } from './types.ts';
 
 export const query_limits = {
   pattern_chars: 1_000,
-  /** Of all regular expressions and globs together, as `pattern.ts` estimates it. They are compiled in one piece. */
+  /**
+   * Of all regular expressions and globs together, as `pattern.ts` estimates it. They are compiled in one
+   * piece.
+   */
   pattern_size: 10_000,
-  /** The length of a text times the size of the expression that it is matched with. A match cannot be interrupted. */
+  /**
+   * The length of a text times the size of the expression that it is matched with. A match cannot be
+   * interrupted.
+   */
   match_steps: 1_000_000,
   /** Comparisons, or work that takes as long, to select the rows. */
   comparisons: 100_000_000,

@@ -34,7 +34,9 @@ export function runQuery(
   return prepareQuery(what, fields, filter).run(world);
 }
 
-/** What a resource's fields are; those that it lacks are of kind `unknown`. null: all that it has, by name. */
+/**
+ * What a resource's fields are; those that it lacks are of kind `unknown`. null: all that it has, by name.
+ */
 export function fieldsOf(what: QueryKind, names: readonly string[] | null): readonly FieldDefinition[] {
   const { fields } = resources[what];
   if (names === null) return [...fields.values()];
@@ -43,7 +45,8 @@ export function fieldsOf(what: QueryKind, names: readonly string[] | null): read
 
 function rowMaker(fields: QueryAnswer['fields']): (cells: readonly Cell[]) => Record<string, unknown> {
   const known = fields.flatMap(({ name, kind }, at) => (kind === 'unknown' ? [] : [{ name, at }]));
-  // Copies of one object share its layout. Adding hundreds of properties one by one takes seven times the memory.
+  // Copies of one object share its layout. Adding hundreds of properties one by one takes seven times the
+  // memory.
   const blank: Record<string, unknown> = Object.fromEntries(known.map(({ name }) => [name, null]));
   return (cells) => {
     const row = { ...blank };
@@ -57,7 +60,10 @@ export function plainRows({ fields, data }: QueryAnswer): readonly Record<string
   return data.map(rowMaker(fields));
 }
 
-/** {@link plainRows} for an answer of any size. It empties `data` as it goes, so the rows need no further memory. */
+/**
+ * {@link plainRows} for an answer of any size. It empties `data` as it goes, so the rows need no further
+ * memory.
+ */
 export async function takePlainRows(
   { fields, data }: QueryAnswer,
   pace: Pace,

@@ -1,6 +1,6 @@
 /**
- * One kind of object that can be queried: its fields, where its rows come from, and how a query of it runs. A getter is
- * called for the fields that are asked for, and no other.
+ * One kind of object that can be queried: its fields, where its rows come from, and how a query of it runs. A
+ * getter is called for the fields that are asked for, and no other.
  */
 
 import type { NamedKind } from '../../../ops/rights.ts';
@@ -15,8 +15,9 @@ import { mapInSteps, type Naming, selector, sortedByName } from './select-rows.t
 import type { FieldDefinition, QueryAnswer, QueryFilter, QueryWorld } from './types.ts';
 
 /**
- * Who may read the rows. `cluster` needs `cluster:read`, and `everything` needs `*:read`. Otherwise a token sees the rows
- * whose `field` names an object that it may read. For jobs, that field is the reason trail, which names the submitter.
+ * Who may read the rows. `cluster` needs `cluster:read`, and `everything` needs `*:read`. Otherwise a token
+ * sees the rows whose `field` names an object that it may read. For jobs, that field is the reason trail,
+ * which names the submitter.
  */
 type RowAccess = 'cluster' | 'everything' | { readonly kind: NamedKind | 'job'; readonly field: string };
 

@@ -1,4 +1,7 @@
-/** Finds and orders the rows that a query names, in steps that are short however many names and rows there are. */
+/**
+ * Finds and orders the rows that a query names, in steps that are short however many names and rows there
+ * are.
+ */
 
 import { normalizeName } from '../../../config/validate.ts';
 import type { Steps } from '../../base/api/paced.ts';
@@ -56,7 +59,10 @@ export function selector<Row>(
 
 const rows_per_step = 64;
 
-/** Like `Array.from(items, change)`, for a cheap `change`. @param item_bytes the memory that a result keeps */
+/**
+ * Like `Array.from(items, change)`, for a cheap `change`.
+ * @param item_bytes the memory that a result keeps
+ */
 export function* mapInSteps<T, R>(items: Iterable<T>, change: (item: T) => R, item_bytes = 0): Steps<R[]> {
   const results: R[] = [];
   for (const item of items)

@@ -65,7 +65,9 @@ export interface QueryWorld {
   readonly definitions?: ReadonlyMap<string, readonly OsDefinition[]>;
   /** The storage providers of each node that answered, by its UUID. Only queries about them ask. */
   readonly providers?: ReadonlyMap<string, readonly ProviderReport[]>;
-  /** What a node says about its guests, by instance UUID; undefined if it was not asked (guest-details.ts). */
+  /**
+   * What a node says about its guests, by instance UUID; undefined if it was not asked (guest-details.ts).
+   */
   readonly guestDetails?: (node: string) => ReadonlyMap<string, GuestDetails> | undefined;
   /** For a client of Ganeti's: mirrored disks are `drbd` in what it is told, and in its filters. */
   readonly ganeti?: boolean;

@@ -119,7 +119,10 @@ export const definitions = listOf(
   having({ name: text, title: text, kind: { enum: Object.keys(types) }, doc: text }),
 );
 
-/** `/2/info` is not made of fields. It is asked of a blank cluster; what it only hands on has the type that the model has. */
+/**
+ * `/2/info` is not made of fields. It is asked of a blank cluster; what it only hands on has the type that
+ * the model has.
+ */
 export function infoSchema() {
   const blank = {
     hvparams: {},

@@ -1,4 +1,6 @@
-/** Who a request is from: the bearer of a token, the owner of a session, a user of the users file, or nobody. */
+/**
+ * Who a request is from: the bearer of a token, the owner of a session, a user of the users file, or nobody.
+ */
 import type { IncomingMessage } from 'node:http';
 import { isDeepStrictEqual } from 'node:util';
 import type { StateView } from '../../../config/api.ts';
@@ -40,7 +42,10 @@ export interface Client {
   readonly cluster: ClusterApi;
   /** See {@link Reading}. */
   readonly stale_ms: number | null;
-  /** Looks at the local replica again. @throws HttpError 401 if the credentials have ended, 503 if the rights have changed */
+  /**
+   * Looks at the local replica again.
+   * @throws HttpError 401 if the credentials have ended, 503 if the rights have changed
+   */
   recheck(): void;
 }
 

@@ -36,12 +36,18 @@ function isCrossSite({ headers }: RequestHead): boolean {
   return from !== undefined && from !== 'same-origin' && from !== 'none';
 }
 
-/** A browser sends the password that it remembers along with what another site made it ask. @throws HttpError 403 */
+/**
+ * A browser sends the password that it remembers along with what another site made it ask.
+ * @throws HttpError 403
+ */
 export function refuseForeign(request: RequestHead): void {
   if (request.method !== 'GET' && isCrossSite(request)) throw foreign();
 }
 
-/** Browsers always send an Origin with a WebSocket or a POST; other clients need none. @throws HttpError 403 */
+/**
+ * Browsers always send an Origin with a WebSocket or a POST; other clients need none.
+ * @throws HttpError 403
+ */
 export function refuseForeignOrigin({ headers: { origin, host } }: RequestHead): void {
   if (origin !== undefined && URL.parse(origin)?.host !== (host ?? '').toLowerCase()) throw foreign();
 }

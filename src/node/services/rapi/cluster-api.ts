@@ -1,6 +1,6 @@
 /**
- * What resources ask of the cluster: the methods of the agent's local API (api-methods.ts), so that a request means the
- * same on whichever way it comes.
+ * What resources ask of the cluster: the methods of the agent's local API (api-methods.ts), so that a request
+ * means the same on whichever way it comes.
  */
 
 import type { DrbdSetting } from '../../../config/disk-templates.ts';

@@ -1,6 +1,6 @@
 /**
- * The serial and graphical consoles as WebSockets. A browser cannot see the status of a failed handshake, so every
- * refusal but that of a foreign Origin is a close code with a reason (docs/reference/remote-api.md).
+ * The serial and graphical consoles as WebSockets. A browser cannot see the status of a failed handshake, so
+ * every refusal but that of a foreign Origin is a close code with a reason (docs/reference/remote-api.md).
  */
 
 import type { IncomingMessage } from 'node:http';

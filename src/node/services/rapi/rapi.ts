@@ -1,6 +1,6 @@
 /**
- * The remote API of a member, from when it has a certificate and its port: both may take a while (another program's
- * server may still have the port), and neither is a reason for the agent not to do its work.
+ * The remote API of a member, from when it has a certificate and its port: both may take a while (another
+ * program's server may still have the port), and neither is a reason for the agent not to do its work.
  */
 
 import { join } from 'node:path';
@@ -33,7 +33,9 @@ export interface Rapi {
 }
 
 export interface RapiHooks extends Pick<AuditDeps, 'audit' | 'watchChanges' | 'hasUsedAllowance'> {
-  /** Is told why the server keeps failing to start or to get its certificate, and null when it has succeeded. */
+  /**
+   * Is told why the server keeps failing to start or to get its certificate, and null when it has succeeded.
+   */
   onObstacle?(error: Error | null): void;
 }
 

@@ -1,4 +1,6 @@
-/** The API methods as a client without the right to secrets gets them. Every route goes through these methods. */
+/**
+ * The API methods as a client without the right to secrets gets them. Every route goes through these methods.
+ */
 import { namesAllowed } from '../../../config/access/api-token.ts';
 import { redacted, redactSecrets } from '../../../text/redact.ts';
 import type { ApiHandler } from '../../base/api/api-server.ts';

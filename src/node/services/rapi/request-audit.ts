@@ -1,6 +1,6 @@
 /**
- * What the audit trail learns of one request. The methods that a route calls are recorded by their own rules. A route that
- * calls none is recorded under its path unless it is a GET, so a new route cannot be forgotten.
+ * What the audit trail learns of one request. The methods that a route calls are recorded by their own rules.
+ * A route that calls none is recorded under its path unless it is a GET, so a new route cannot be forgotten.
  */
 import type { IncomingMessage } from 'node:http';
 import { HttpError } from '../../base/api/http-error.ts';

@@ -22,7 +22,9 @@ export interface RapiRequest {
   readonly signal: AbortSignal;
   /** Long work calls this in its loops (request-scheduler.ts). */
   readonly pace: Pace;
-  /** The age of the local replica if the credentials were checked against it (see `stale_ok`); otherwise null. */
+  /**
+   * The age of the local replica if the credentials were checked against it (see `stale_ok`); otherwise null.
+   */
   readonly stale_ms: number | null;
   /** Returns what the user of a command should know about the cluster, or an empty text. */
   readonly notice?: (() => string) | undefined;
@@ -39,7 +41,10 @@ export interface RapiRequest {
     /** @throws HttpError if the credentials have ended, or the rights have changed */
     recheck?(): void;
     setHeader(name: string, value: string): void;
-    /** A login route tells the audit trail whom it has logged in. It passes `failed` if it refuses the login without throwing. */
+    /**
+     * A login route tells the audit trail whom it has logged in. It passes `failed` if it refuses the login
+     * without throwing.
+     */
     noteLogin?(outcome: { readonly user: string } | 'failed'): void;
   };
 }

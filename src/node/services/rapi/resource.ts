@@ -1,6 +1,6 @@
 /**
- * Resources are rows of a table: a method, a path, who may, and how the answer comes about. The server, the description
- * at `/skein/v1/openapi.json` and the tests all read the same table.
+ * Resources are rows of a table: a method, a path, who may, and how the answer comes about. The server, the
+ * description at `/skein/v1/openapi.json` and the tests all read the same table.
  */
 import type { ServerResponse } from 'node:http';
 import type { OpInput } from '../../../config/model.ts';
@@ -37,8 +37,9 @@ export interface Resource extends RouteAccess {
   /** In place of the answer, which only says whether there can be any: sends events until the client goes. */
   readonly events?: (request: RapiRequest, cluster: ClusterApi, send: SendEvent) => Promise<void>;
   /**
-   * Like `events`, but it writes the response itself, which the server then ends. If it rejects after it has sent the
-   * headers, the connection is broken off. Only the methods that it calls are recorded in the audit trail.
+   * Like `events`, but it writes the response itself, which the server then ends. If it rejects after it has
+   * sent the headers, the connection is broken off. Only the methods that it calls are recorded in the audit
+   * trail.
    */
   readonly respond?: (request: RapiRequest, cluster: ClusterApi, response: ServerResponse) => Promise<void>;
 }

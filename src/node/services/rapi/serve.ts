@@ -1,5 +1,6 @@
 /**
- * One request from its first byte to its answer: the rules for everybody (who, how much, how long), then the resource's own.
+ * One request from its first byte to its answer: the rules for everybody (who, how much, how long), then the
+ * resource's own.
  */
 
 import { createHash } from 'node:crypto';
@@ -53,8 +54,8 @@ function parseBody(text: string, type: string | undefined): unknown {
 }
 
 /**
- * A client that repeats a request under the same `Idempotency-Key` gets the job of the first time. The whole request counts:
- * a key that was used for something else by mistake keeps nothing from happening.
+ * A client that repeats a request under the same `Idempotency-Key` gets the job of the first time. The whole
+ * request counts: a key that was used for something else by mistake keeps nothing from happening.
  */
 function requestId(deps: ServeDeps, request: IncomingMessage, user: string | null, body: string): string {
   const key = request.headers['idempotency-key'];
@@ -169,8 +170,9 @@ export async function serve(
     // With this header, a browser would show its own login dialog.
     if (refusal.status === 401 && !of_session && !isFromPage(message))
       headers['www-authenticate'] = `${scheme} realm="${realm}"`;
-    // What is left of the request is not read. Only an upload, or a body that was announced as too large, is discarded, until the
-    // request times out: most clients send all of it before they read the answer, and would only see EPIPE.
+    // What is left of the request is not read. Only an upload, or a body that was announced as too large, is
+    // discarded, until the request times out: most clients send all of it before they read the answer, and
+    // would only see EPIPE.
     const discard = streamed || (refusal.status === 413 && 'content-length' in message.headers);
     if (streamed) message.resume();
     if (!message.complete && !discard) headers['connection'] = 'close';
@@ -188,7 +190,8 @@ async function stream(
   response: ServerResponse,
 ): Promise<void> {
   const refused = Promise.withResolvers<never>();
-  // A short call may finish, because it may be the very change that ends the right, and an error status would deny that it ran.
+  // A short call may finish, because it may be the very change that ends the right, and an error status would
+  // deny that it ran.
   const onLost = (error: unknown): void => void (response.headersSent && refused.reject(error));
   const stop = watchAccess(deps, { ...watch, onLost });
   try {

@@ -1,4 +1,6 @@
-/** The remote API's listener: HTTPS, or plain HTTP on a loopback address. What a request means is in serve.ts. */
+/**
+ * The remote API's listener: HTTPS, or plain HTTP on a loopback address. What a request means is in serve.ts.
+ */
 import { createServer as createPlainServer, type RequestListener, type Server } from 'node:http';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
@@ -15,7 +17,9 @@ import { isWebUiRequest, serveWebUi } from './web-ui.ts';
 const max_connections = 512;
 /** One client, whether it is slow or means harm, leaves room for others. */
 const max_connections_of_one = 64;
-/** Requests whose caller is not known yet, and files of the web interface. The scheduler counts all others. */
+/**
+ * Requests whose caller is not known yet, and files of the web interface. The scheduler counts all others.
+ */
 const max_requests = 128;
 const max_headers = 100;
 const limits = {

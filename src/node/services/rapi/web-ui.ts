@@ -1,4 +1,7 @@
-/** Serves the files of the web interface and the manual under `/ui/`. They hold no data of the cluster, so they need no login. */
+/**
+ * Serves the files of the web interface and the manual under `/ui/`. They hold no data of the cluster, so
+ * they need no login.
+ */
 
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -51,7 +54,10 @@ export function isWebUiRequest(request: IncomingMessage): boolean {
   return path === '/ui' || path.startsWith('/ui/');
 }
 
-/** Returns null for an invalid name of an asset or of a file of the manual. Every other path is a page, which the browser's router shows. */
+/**
+ * Returns null for an invalid name of an asset or of a file of the manual. Every other path is a page, which
+ * the browser's router shows.
+ */
 function fileOf(path: string): string | null {
   if (path === '/ui/licenses.txt') return 'licenses.txt';
   if (path === manual_path) return 'manual/index.html';

@@ -1,8 +1,10 @@
 /**
- * The two halves of an OpenID Connect login. Between them, only a sealed cookie knows of it, so any node can finish it.
+ * The two halves of an OpenID Connect login. Between them, only a sealed cookie knows of it, so any node can
+ * finish it.
  *
- * The provider sends the browser back to a page of the web interface, which posts the answer. That request comes from our
- * own origin, so it needs no exception from SameSite=Strict or from the guards against other sites.
+ * The provider sends the browser back to a page of the web interface, which posts the answer. That request
+ * comes from our own origin, so it needs no exception from SameSite=Strict or from the guards against other
+ * sites.
  */
 
 import { hash } from 'node:crypto';

@@ -31,7 +31,10 @@ export class RealmLogins {
     );
   }
 
-  /** The provider's login page. Anybody may ask for it, so requests share an answer for a while, even a failure. */
+  /**
+   * The provider's login page. Anybody may ask for it, so requests share an answer for a while, even a
+   * failure.
+   */
   async endpoint(realm: Realm): Promise<URL> {
     const now_s = this.#deps.env.wall_s();
     const left_s = (this.#discovered.get(realm)?.until_s ?? 0) - now_s;

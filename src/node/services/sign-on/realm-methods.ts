@@ -31,7 +31,9 @@ const default_valid_s = 900;
 
 const named = z.object({ name: z.string() });
 const grant = named.extend({ group: z.string(), rights: z.array(z.string()) });
-/** An empty secret, CA or optional setting removes the stored one. `settings` take precedence over the preset. */
+/**
+ * An empty secret, CA or optional setting removes the stored one. `settings` take precedence over the preset.
+ */
 const changes = named.extend({
   preset: z.enum(preset_names).optional(),
   settings: z.record(z.string(), z.string()),

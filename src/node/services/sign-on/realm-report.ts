@@ -1,4 +1,7 @@
-/** Takes the steps of a login for `skein realm test`, with the code of a real one. It stores no user and no session. */
+/**
+ * Takes the steps of a login for `skein realm test`, with the code of a real one. It stores no user and no
+ * session.
+ */
 import * as z from 'zod';
 import { externalName, externalRights } from '../../../config/access/external-users.ts';
 import { externalRoles } from '../../../config/access/member-roles.ts';

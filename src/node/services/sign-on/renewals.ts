@@ -1,4 +1,7 @@
-/** The leader asks the providers again for the groups of users who have a session or a token. Realms do not wait for each other. */
+/**
+ * The leader asks the providers again for the groups of users who have a session or a token. Realms do not
+ * wait for each other.
+ */
 
 import { externalName } from '../../../config/access/external-users.ts';
 import type { ExternalUser, Realm } from '../../../config/access/realm-schemas.ts';

@@ -1,7 +1,8 @@
 /**
- * The agent's core as one service sees it. Node passes an asynchronous context on to every timer, promise and socket,
- * and that context says whose failure an error is. A call through this view leaves the service's context, so that work
- * which the core begins for a service is never mistaken for the service's own. Callbacks return to that context.
+ * The agent's core as one service sees it. Node passes an asynchronous context on to every timer, promise and
+ * socket, and that context says whose failure an error is. A call through this view leaves the service's
+ * context, so that work which the core begins for a service is never mistaken for the service's own.
+ * Callbacks return to that context.
  */
 
 export interface Border {

@@ -1,6 +1,6 @@
 /**
- * A service is a part of the agent that guests, leases and Raft do not depend on, such as alerts or the remote API. Its
- * failure is reported, and does not end the agent (docs/architecture.md, "Failures").
+ * A service is a part of the agent that guests, leases and Raft do not depend on, such as alerts or the
+ * remote API. Its failure is reported, and does not end the agent (docs/architecture.md, "Failures").
  */
 import type { HostProblem } from '../../../ops/host-problems.ts';
 
@@ -12,14 +12,16 @@ export interface ServiceSpec<Parts, Running> {
   start(parts: Parts): Running;
   stop(running: Running): unknown;
   /**
-   * It is started again only if its start has failed. This suits a server, where a restart for one failed request would
-   * interrupt all other clients.
+   * It is started again only if its start has failed. This suits a server, where a restart for one failed
+   * request would interrupt all other clients.
    */
   readonly keeps_running?: true;
 }
 
 export interface Service<Running> {
-  /** The last one that has started, which may have been stopped since. It is null until a start has succeeded. */
+  /**
+   * The last one that has started, which may have been stopped since. It is null until a start has succeeded.
+   */
   latest(): Running | null;
   stop(): Promise<void>;
 }

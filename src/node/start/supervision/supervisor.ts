@@ -1,6 +1,7 @@
 /**
- * Runs the agent's services, reports their failures, and restarts them. An error belongs to a service only if it arose
- * in that service's asynchronous context (service-view.ts). Even there, a broken invariant ends the agent.
+ * Runs the agent's services, reports their failures, and restarts them. An error belongs to a service only if
+ * it arose in that service's asynchronous context (service-view.ts). Even there, a broken invariant ends the
+ * agent.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe } from 'node:diagnostics_channel';
@@ -62,7 +63,8 @@ export class Supervisor implements Services {
   absorb(error: unknown): boolean {
     const scope = this.#context.getStore();
     if (scope === undefined || endsAgent(error)) return false;
-    // After an uncaught exception, Node may keep its context and give it to connections that the core accepts later.
+    // After an uncaught exception, Node may keep its context and give it to connections that the core accepts
+    // later.
     this.#context.enterWith(undefined);
     this.#fail(scope, error);
     return true;
@@ -82,7 +84,10 @@ export class Supervisor implements Services {
     this.#guard({ name }, act);
   }
 
-  /** For a service that retries by itself: says what keeps it from working, or null when nothing does any more. */
+  /**
+   * For a service that retries by itself: says what keeps it from working, or null when nothing does any
+   * more.
+   */
   setObstacle(name: string, error: Error | null): void {
     if (error === null) this.#obstacles.delete(name);
     else this.#obstacles.set(name, error.message);

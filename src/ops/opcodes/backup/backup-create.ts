@@ -26,7 +26,9 @@ type CreateParams = ReturnType<typeof parse>;
 
 const error_chars = 1_000;
 
-/** Why the backup cannot begin. It is returned and not thrown, so that it is recorded before the job fails. */
+/**
+ * Why the backup cannot begin. It is returned and not thrown, so that it is recorded before the job fails.
+ */
 function obstacle({ state }: RunContext, { instance_name, target }: CreateParams): string | null {
   const { uuid, node_name, node_offline } = instanceFacts(state, instance_name);
   if (needInstance(state, uuid).burnin !== runOfName(target)) needUnreserved(state, target);

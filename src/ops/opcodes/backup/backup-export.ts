@@ -1,6 +1,7 @@
 /**
- * Exports an instance: its settings, and its disks as they were at one instant. They go to a node (export-to-node.ts), or in
- * mode `remote` to another cluster, which was told to expect them (backup-send.ts).
+ * Exports an instance: its settings, and its disks as they were at one instant. They go to a node
+ * (export-to-node.ts), or in mode `remote` to another cluster, which was told to expect them
+ * (backup-send.ts).
  */
 
 import { hasFilters } from '../../../config/firewall/members.ts';
@@ -51,7 +52,8 @@ const parse = parser({
   // The guest stays down until its disks are copied.
   long_sleep: optional(flag, false),
   skein_dumps: optional(oneOf(...dump_choices), 'raw'),
-  // For a temporary export, which must not replace the instance's own. The result then ends with its directory.
+  // For a temporary export, which must not replace the instance's own. The result then ends with its
+  // directory.
   skein_export_name: nullable(name),
 });
 

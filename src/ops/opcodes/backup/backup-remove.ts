@@ -1,4 +1,7 @@
-/** Removes the exports of an instance from every node that can be asked; the instance itself may be gone long since. */
+/**
+ * Removes the exports of an instance from every node that can be asked; the instance itself may be gone long
+ * since.
+ */
 import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser, wrongInput } from '../../params.ts';

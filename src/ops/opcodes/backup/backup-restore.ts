@@ -47,7 +47,10 @@ interface RestoreParams extends ReturnType<typeof parse> {
   readonly request: CreateParams | null;
 }
 
-/** The node that found the backup has checked this too, unless it runs an earlier release. The disks then show whose it is. */
+/**
+ * The node that found the backup has checked this too, unless it runs an earlier release. The disks then show
+ * whose it is.
+ */
 function refuseOtherInstance({ backup, owner, settings }: LocatedBackup, instance: Instance): void {
   if (owner === identityOf(instance)) return;
   if (owner !== undefined) throw wrongInput(otherInstanceRefusal(backup.id, backup.name));
@@ -109,7 +112,8 @@ function locks(
 export const backupRestore: Opcode<RestoreParams> = {
   id: 'OP_BACKUP_RESTORE',
   version: 1,
-  // A new instance gets its networks and settings from the backup, so it needs cluster:modify, like an import.
+  // A new instance gets its networks and settings from the backup, so it needs cluster:modify, like an
+  // import.
   rights: { kind: 'instance', verb: 'modify', params: ['target', 'id', 'former_name'] },
   parse(input) {
     const given = parse(input);

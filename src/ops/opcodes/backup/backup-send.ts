@@ -1,7 +1,7 @@
 /**
- * Sends the disks of an instance to another cluster, which has made one like it and expects them. Its guest is stopped
- * meanwhile. If anything fails it runs on here as before; once all disks are there it can be removed here, and is never
- * started again in that case.
+ * Sends the disks of an instance to another cluster, which has made one like it and expects them. Its guest
+ * is stopped meanwhile. If anything fails it runs on here as before; once all disks are there it can be
+ * removed here, and is never started again in that case.
  */
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';

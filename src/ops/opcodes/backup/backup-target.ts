@@ -91,7 +91,8 @@ export const backupTargetAdd: Opcode<AddParams> = {
     return given;
   },
   summary: ({ target }) => summary('OP_BACKUP_TARGET_ADD', target),
-  // Targets are added one at a time, so that each is compared with all others. No target can have the name `_new`.
+  // Targets are added one at a time, so that each is compared with all others. No target can have the name
+  // `_new`.
   locks: ({ target }) => [cluster_shared, targetLock(target, true), targetLock('_new', true)],
   async run(ctx: RunContext, given) {
     const [first, ...others] = await ctx.learn('nodes', () => probingNodes(ctx, given));
@@ -154,7 +155,9 @@ function encodingChanges(
   };
 }
 
-/** Every node that may write a backup needs the programs. The target is changed only after they were found. */
+/**
+ * Every node that may write a backup needs the programs. The target is changed only after they were found.
+ */
 async function prepareEncoding(
   ctx: RunContext,
   target: Omit<BackupTarget, 'ctime'>,

@@ -1,4 +1,7 @@
-/** Checks the files of a backup against their checksums. With `boot` it also starts a restored copy without a network, and removes it. */
+/**
+ * Checks the files of a backup against their checksums. With `boot` it also starts a restored copy without a
+ * network, and removes it.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -53,8 +56,8 @@ function bootLocks(given: VerifyParams, state: StateView) {
 }
 
 /**
- * The copy must not take the original's host devices, nor be chosen by rules and schedules that go by tags. It gets no CD-ROM,
- * because an installer that boots says nothing about the backup.
+ * The copy must not take the original's host devices, nor be chosen by rules and schedules that go by tags.
+ * It gets no CD-ROM, because an installer that boots says nothing about the backup.
  */
 function isolated(located: LocatedBackup): LocatedBackup {
   const { usb_devices: _usb, pci_pass: _pci, ...hvparams } = located.settings.hvparams;
@@ -84,7 +87,8 @@ async function bootCopy(
   await ctx.commit('admin-down', [setAdminState(ctx, instance, 'down', 'admin')]);
   await ctx.step('stop', node, 'instance.stop', { ...guest, timeout_ms: 0 });
   ctx.pointOfNoReturn();
-  // A copy that stayed would block the next verification. A node that fails now removes this job's disks when it returns.
+  // A copy that stayed would block the next verification. A node that fails now removes this job's disks when
+  // it returns.
   await removeStopped(ctx, facts, true);
   return not_recorded;
 }

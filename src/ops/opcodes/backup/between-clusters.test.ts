@@ -1,4 +1,6 @@
-/** Which of two clusters has an instance when something fails on its way. Leader deaths are in resume.test.ts. */
+/**
+ * Which of two clusters has an instance when something fails on its way. Leader deaths are in resume.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, type FakeWorld } from '../../testing/fake-world.ts';

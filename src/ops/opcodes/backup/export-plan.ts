@@ -17,7 +17,10 @@ export interface ExportWishes {
 }
 
 export interface ExportMethod {
-  /** `down`: no guest runs during the copy. `restart`: it is down only until the instant is fixed. `up`: it is not stopped. */
+  /**
+   * `down`: no guest runs during the copy. `restart`: it is down only until the instant is fixed. `up`: it is
+   * not stopped.
+   */
   readonly guest: 'down' | 'restart' | 'up';
   readonly by_script: boolean;
 }

@@ -1,4 +1,7 @@
-/** The instance whose disks are copied to a backup or to another cluster: its checks, and how its guest is stopped. */
+/**
+ * The instance whose disks are copied to a backup or to another cluster: its checks, and how its guest is
+ * stopped.
+ */
 
 import type { Command } from '../../../config/commands.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
@@ -38,7 +41,10 @@ export function exportFacts({ state }: RunContext, { instance }: ExportSource): 
   return facts;
 }
 
-/** Stops it, and zeroes its free space if that is asked for. Answers the facts that hold then. @param prepare runs after the checks */
+/**
+ * Stops it, and zeroes its free space if that is asked for. Answers the facts that hold then.
+ * @param prepare runs after the checks
+ */
 export async function readyForExport(
   ctx: RunContext,
   facts: InstanceFacts,
@@ -68,7 +74,10 @@ async function stopForExport(ctx: RunContext, facts: InstanceFacts, timeout_s: n
   );
 }
 
-/** For the entry that ends the copy: whoever hears that it is there knows that one which is to be removed runs no more. */
+/**
+ * For the entry that ends the copy: whoever hears that it is there knows that one which is to be removed runs
+ * no more.
+ */
 export function staysDown(ctx: RunContext, facts: InstanceFacts, given: ExportSource): readonly Command[] {
   return given.remove_instance && facts.admin_state === 'up'
     ? [setAdminState(ctx, facts.uuid, 'down', 'admin')]

@@ -1,4 +1,6 @@
-/** Exports an instance to a node of this cluster. The former export there stays until the new one is complete. */
+/**
+ * Exports an instance to a node of this cluster. The former export there stays until the new one is complete.
+ */
 
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -101,7 +103,8 @@ async function write(
   if (guest === 'up') await needRecordedSizes(ctx, planned.facts).then(prepare);
   const facts = guest === 'up' ? planned.facts : await readyForExport(ctx, planned.facts, given, prepare);
   const { uuid: instance, owner } = facts;
-  // The disks are captured before the new guest has written to them. If that fails, undoing the stop lets it run.
+  // The disks are captured before the new guest has written to them. If that fails, undoing the stop lets it
+  // run.
   if (guest === 'restart')
     await startGuest(ctx, facts, owner.node, owner.epoch, { hvparams: {}, paused: true, undo: false });
   await announce(ctx, facts, planned);

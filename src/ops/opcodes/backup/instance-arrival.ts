@@ -1,6 +1,6 @@
 /**
- * An instance that comes from another cluster: its new disks are filled with what that one sends. Whoever moves it is told in
- * the job's log where they are taken, as by Ganeti, and tells the other cluster.
+ * An instance that comes from another cluster: its new disks are filled with what that one sends. Whoever
+ * moves it is told in the job's log where they are taken, as by Ganeti, and tells the other cluster.
  */
 
 import type { Disk, Instance } from '../../../config/model.ts';
@@ -31,7 +31,10 @@ interface SenderParams {
   readonly compress: boolean;
 }
 
-/** null in other modes than `remote-import`. @throws OpError for what is missing, or of no use in this mode */
+/**
+ * null in other modes than `remote-import`.
+ * @throws OpError for what is missing, or of no use in this mode
+ */
 export function senderOf(mode: string, given: SenderParams): Sender | null {
   const { source_instance_name, source_handshake, source_x509_ca, compress } = given;
   if (mode !== 'remote-import') {
@@ -54,7 +57,10 @@ export function senderOf(mode: string, given: SenderParams): Sender | null {
   };
 }
 
-/** Whoever moves it tells all that the NIC had there; in a network it has the mode and link that this one brings here. */
+/**
+ * Whoever moves it tells all that the NIC had there; in a network it has the mode and link that this one
+ * brings here.
+ */
 export const nicFrom = (nic: Record<string, unknown>): Record<string, unknown> =>
   typeof nic.network === 'string' ? { ...nic, mode: null, link: null, vlan: null } : nic;
 

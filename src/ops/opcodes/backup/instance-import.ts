@@ -1,4 +1,7 @@
-/** Making an instance from a backup: what was not asked for otherwise is as it was, and its disks hold what they held. */
+/**
+ * Making an instance from a backup: what was not asked for otherwise is as it was, and its disks hold what
+ * they held.
+ */
 
 import { dataDisks } from '../../../config/disks/state-disks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -25,7 +28,9 @@ export interface FoundBackup {
   readonly backup: InstanceBackup;
 }
 
-/** @param path Ganeti's: of the backup's directory, whose last part is its name; null: that of the instance */
+/**
+ * @param path Ganeti's: of the backup's directory, whose last part is its name; null: that of the instance
+ */
 export function sourceOf(instance_name: string, node: string | null, path: string | null): BackupSource {
   const name = path?.split('/').findLast((part) => part !== '') ?? instance_name;
   return { node, name, ...(path?.startsWith('/') && { path }) };
@@ -111,8 +116,8 @@ export function withBackupParams(
 }
 
 /**
- * NICs as they were. Only the instance itself, gone since, gets its own addresses again: beside it nobody may have them.
- * For use inside `learn`.
+ * NICs as they were. Only the instance itself, gone since, gets its own addresses again: beside it nobody may
+ * have them. For use inside `learn`.
  */
 export function nicsOf(
   { state }: RunContext,

@@ -17,7 +17,10 @@ function conflictOf(state: StateView, instance_name: string, nic: NicRequest): s
   return null;
 }
 
-/** A guest may have its address in its own configuration, so the address changes only on request. @throws OpError */
+/**
+ * A guest may have its address in its own configuration, so the address changes only on request.
+ * @throws OpError
+ */
 export function withFreeAddresses(
   state: StateView,
   request: CreateParams,

@@ -1,4 +1,6 @@
-/** Whether a backup fits the disks that it is to be written to, and whether its settings can be trusted. Pure. */
+/**
+ * Whether a backup fits the disks that it is to be written to, and whether its settings can be trusted. Pure.
+ */
 
 import type { DiskRole } from '../../../config/disks/state-disks.ts';
 import { isSafeValue } from '../../../config/hypervisors/host-access.ts';
@@ -18,8 +20,8 @@ const indexesOf = (disks: Sized, role: DiskRole | undefined): readonly number[] 
   disks.flatMap((disk, at) => (disk.role === role ? [at] : []));
 
 /**
- * For each disk of the backup, the index of the instance's disk that takes it. State disks that only the instance has are
- * left alone.
+ * For each disk of the backup, the index of the instance's disk that takes it. State disks that only the
+ * instance has are left alone.
  * @param pending the uuids of disks that the instance had, but its guest did not; they are left alone too
  * @throws OpError
  */
@@ -46,8 +48,8 @@ export function matchDisks(saved: Sized, present: Sized, pending: readonly strin
 }
 
 /**
- * The hypervisor parameters of a backup that can give its guest files, devices or privileges of the host. Whoever can
- * write to the target can set them.
+ * The hypervisor parameters of a backup that can give its guest files, devices or privileges of the host.
+ * Whoever can write to the target can set them.
  * @param trusted those of the instance that was backed up, if it still exists
  */
 export function hostSettings(

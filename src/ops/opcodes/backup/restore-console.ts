@@ -4,8 +4,9 @@ import type { Params } from '../../../config/model.ts';
 import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 
 /**
- * Closes the port that `--iso` and `--guest windows` open. An edited backup could otherwise give every user of the host
- * a console without a password. The web interface reaches a KVM guest through a private socket, and needs no port.
+ * Closes the port that `--iso` and `--guest windows` open. An edited backup could otherwise give every user
+ * of the host a console without a password. The web interface reaches a KVM guest through a private socket,
+ * and needs no port.
  * @param trusted the parameters of the instance that was backed up, if it still exists
  */
 export function withoutLocalVnc(settings: InstanceBackup, trusted: Params): InstanceBackup {

@@ -19,7 +19,10 @@ export function recreatedTags(
   return [...new Set([...kept, ...latest_tags.filter(selects)])];
 }
 
-/** A schedule may also go by the node group, which a backup does not record. Null if there is nothing to warn of. */
+/**
+ * A schedule may also go by the node group, which a backup does not record. Null if there is nothing to warn
+ * of.
+ */
 export function unscheduledWarning(state: StateView, uuid: string, target: string): string | null {
   const instance = state.get('instances', uuid);
   const schedules = schedulesOf(state, target).filter(

@@ -28,7 +28,8 @@ function knownParams(state: StateView, template: string, original: Instance | un
 }
 
 /**
- * Whoever can write to the target could otherwise put a disk into another tenant's pool, or use another tenant's key.
+ * Whoever can write to the target could otherwise put a disk into another tenant's pool, or use another
+ * tenant's key.
  * @param original the instance that was backed up, if it still exists
  * @throws OpError for a parameter that needs `trust_settings`
  */

@@ -1,4 +1,7 @@
-/** What a project had in a lost cluster comes back, whatever its quota is and whatever members have done to its security groups. Pure. */
+/**
+ * What a project had in a lost cluster comes back, whatever its quota is and whatever members have done to
+ * its security groups. Pure.
+ */
 
 import { findByIdentity } from '../../../config/backups/backup-owner.ts';
 import { withFoundGroups, withGroups } from '../../../config/firewall/missing-groups.ts';
@@ -10,7 +13,10 @@ import { clusterOf } from '../common/lookup.ts';
 import type { CreateSettings } from '../instance/create/create-params.ts';
 import type { LocatedBackup } from './target-lookup.ts';
 
-/** A member's restore stays within the quota, because the backups also include instances that were removed long ago. */
+/**
+ * A member's restore stays within the quota, because the backups also include instances that were removed
+ * long ago.
+ */
 export function asLostInstance(
   ctx: RunContext,
   { same_cluster, owner }: LocatedBackup,

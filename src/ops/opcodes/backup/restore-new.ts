@@ -42,7 +42,10 @@ export const copy_params = {
   default_storage: optional(flag, false),
 };
 
-/** A request for a stopped instance with nothing installed. @param more further parameters of OP_INSTANCE_CREATE */
+/**
+ * A request for a stopped instance with nothing installed.
+ * @param more further parameters of OP_INSTANCE_CREATE
+ */
 export function copyRequest(
   instance_name: string,
   { pnode, snode, disk_template }: Parsed<typeof copy_params>,
@@ -60,7 +63,10 @@ export function copyRequest(
   });
 }
 
-/** The locks of OP_INSTANCE_CREATE. Those of the nodes that were not chosen are given up once the instance exists. */
+/**
+ * The locks of OP_INSTANCE_CREATE. Those of the nodes that were not chosen are given up once the instance
+ * exists.
+ */
 export function copyLocks(request: CreateParams, state: StateView): readonly LockWish[] {
   return instanceCreate.locksLeft?.(request, state, null) ?? instanceCreate.locks(request, state);
 }
@@ -81,7 +87,10 @@ function refuseLoneReplica(state: StateView, template: string): void {
     );
 }
 
-/** An ISO stays in its drive if the catalog has it, and a path or a URL if the administrator asks for the saved settings. */
+/**
+ * An ISO stays in its drive if the catalog has it, and a path or a URL if the administrator asks for the
+ * saved settings.
+ */
 function unavailableMedia(state: StateView, settings: InstanceBackup, trust: Trust): readonly string[] {
   return mediaOf(settings).flatMap(([name, image]) => {
     const stays = os_iso_params.includes(name)
@@ -91,7 +100,10 @@ function unavailableMedia(state: StateView, settings: InstanceBackup, trust: Tru
   });
 }
 
-/** Whether the new instance takes the place of a removed one. Under another name, or beside the original, it is a copy. */
+/**
+ * Whether the new instance takes the place of a removed one. Under another name, or beside the original, it
+ * is a copy.
+ */
 function isRecreation(
   state: StateView,
   { backup, owner, left_project }: LocatedBackup,
@@ -102,7 +114,10 @@ function isRecreation(
   return name === backup.name && (owner === undefined || findByIdentity(state, owner) === undefined);
 }
 
-/** The requested project, where '' means none; or that of the original; or that of the backup, if it still exists. */
+/**
+ * The requested project, where '' means none; or that of the original; or that of the backup, if it still
+ * exists.
+ */
 function projectOfCopy(
   state: StateView,
   { owner, project }: LocatedBackup,
@@ -112,7 +127,10 @@ function projectOfCopy(
   return request.project ?? (original ? original.project : projectByUuid(state, project)?.name);
 }
 
-/** A replicated instance gets back its UUID and the serial numbers of its disks, and with them its role and its standby. */
+/**
+ * A replicated instance gets back its UUID and the serial numbers of its disks, and with them its role and
+ * its standby.
+ */
 function continuingReplica(ctx: RunContext, given: CreateSettings, saved: InstanceBackup): CreateSettings {
   const replica = given.original_uuid && recordToContinue(ctx.state, given.original_uuid);
   if (!replica) return given;
@@ -122,7 +140,10 @@ function continuingReplica(ctx: RunContext, given: CreateSettings, saved: Instan
   return { ...given, disks, uuid: replica.instance, continues_replica: true };
 }
 
-/** A removed standby returns by itself, at first perhaps under another name. The restore would then create a second guest. */
+/**
+ * A removed standby returns by itself, at first perhaps under another name. The restore would then create a
+ * second guest.
+ */
 function refuseBesideStandby(
   state: StateView,
   { backup, owner }: LocatedBackup,

@@ -45,7 +45,10 @@ export function duplicateTargets(state: StateView, name: string): readonly strin
   return target === undefined ? [] : duplicatesOf(target, state.list('backup_targets'));
 }
 
-/** The locks also cover the duplicates of the target, which have the same files. @param exclusive for jobs that add or remove files */
+/**
+ * The locks also cover the duplicates of the target, which have the same files.
+ * @param exclusive for jobs that add or remove files
+ */
 export function seriesLocks(
   state: StateView,
   target: string,
@@ -130,8 +133,8 @@ export interface SeriesRequest extends Pick<SeriesRef, 'pruning'> {
 }
 
 /**
- * One recorded step, which limits the job to the backups of the instance that has the name now. The limit is part of the
- * series, so that a leader of an earlier release passes it on when it resumes the job.
+ * One recorded step, which limits the job to the backups of the instance that has the name now. The limit is
+ * part of the series, so that a leader of an earlier release passes it on when it resumes the job.
  */
 export function placeSeries(ctx: RunContext, step: string, request: SeriesRequest): Promise<PlacedSeries> {
   const { instance_name, target, pruning, former_name = null } = request;

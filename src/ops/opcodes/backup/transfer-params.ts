@@ -1,4 +1,7 @@
-/** Parameters of moves between clusters. What is signed is read by the node that has the secret; here only its shape. */
+/**
+ * Parameters of moves between clusters. What is signed is read by the node that has the secret; here only its
+ * shape.
+ */
 import { listOf, oneOf, type Param } from '../../params.ts';
 import { max_disks } from '../instance/instance-spec.ts';
 

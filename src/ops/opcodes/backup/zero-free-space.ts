@@ -1,6 +1,7 @@
 /**
- * Before an export, the instance is booted once from the cluster's `zeroing_image`, which fills what is free on its disks with
- * zeros. That helper is the instance's guest, under its epoch and guard: for fencing and mirrors it is a start like any other.
+ * Before an export, the instance is booted once from the cluster's `zeroing_image`, which fills what is free
+ * on its disks with zeros. That helper is the instance's guest, under its epoch and guard: for fencing and
+ * mirrors it is a start like any other.
  */
 import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';
 import { fillHvParams } from '../../../config/params.ts';

@@ -154,7 +154,8 @@ for (const [disk_template, id] of [
     const world = cluster(2);
     await runOp(world, { ...create, pnode: 'n1', beparams: { memory: 3_000 } });
     await begin(world);
-    // It fits beside web on n1. On n2 it leaves no room for web, because a guest with local disks is there too.
+    // It fits beside web on n1. On n2 it leaves no room for web, because a guest with local disks is there
+    // too.
     await runOp(world, { ...create, instance_name: 'db', disk_template: 'file', beparams: { memory: 800 } });
     const beparams = { memory: 512, auto_balance: false };
     const on_n2 = guest({ disk_template, beparams, ...(disk_template === 'mirror' && { snode: 'n1' }) });

@@ -101,7 +101,10 @@ async function removeOnce(ctx: RunContext, round: number, selection: Selection):
   await removeTargets(ctx, `targets-${round}`, selection);
 }
 
-/** If a node is down, the rest is removed when it returns or is marked offline. @throws OpError if something stays */
+/**
+ * If a node is down, the rest is removed when it returns or is marked offline.
+ * @throws OpError if something stays
+ */
 export async function cleanUp(ctx: RunContext, selection: Selection): Promise<void> {
   const troubleNow = (): string | null => troubleOf(ctx.state, ctx.ports.live);
   for (let round = 1; ; round++) {

@@ -1,6 +1,7 @@
 /**
- * Keeps test guests out of the N+1 reserve. Admission would not do: by default it only warns, and it refuses neither a
- * move nor anything in a group that already lacks the reserve. This check is that of `cluster verify`.
+ * Keeps test guests out of the N+1 reserve. Admission would not do: by default it only warns, and it refuses
+ * neither a move nor anything in a group that already lacks the reserve. This check is that of
+ * `cluster verify`.
  */
 
 import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';

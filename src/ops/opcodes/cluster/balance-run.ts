@@ -1,6 +1,7 @@
 /**
- * Balances the cluster, one move after the other, each the best in the cluster as it is then and a job of its own. It
- * ends when nothing is worth a move any more, after so many moves, or as soon as anything is not well.
+ * Balances the cluster, one move after the other, each the best in the cluster as it is then and a job of its
+ * own. It ends when nothing is worth a move any more, after so many moves, or as soon as anything is not
+ * well.
  */
 
 import { counted } from '../../../text/quantities.ts';

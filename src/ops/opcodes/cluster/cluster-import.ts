@@ -1,8 +1,10 @@
 /**
- * Enters objects that another cluster had: networks, node groups, and instances as they are, on disks that exist or are
- * brought by hand. Nothing is made, no node is asked, and no instance is up: its guest may still run over there.
+ * Enters objects that another cluster had: networks, node groups, and instances as they are, on disks that
+ * exist or are brought by hand. Nothing is made, no node is asked, and no instance is up: its guest may still
+ * run over there.
  *
- * All of it is one entry. What is there already, by its UUID, is left as it is, so that the same job may come again.
+ * All of it is one entry. What is there already, by its UUID, is left as it is, so that the same job may come
+ * again.
  */
 import type { StateView } from '../../../config/api.ts';
 import { type Command, checkCommand } from '../../../config/commands.ts';
@@ -29,7 +31,9 @@ export const added_object: Param<Record<string, unknown>> = {
 };
 const parse = parser({
   objects: listOf(added_object, most_objects),
-  /** By uuid of their instances, which have them sealed: what is private is in parameters of this name only. */
+  /**
+   * By uuid of their instances, which have them sealed: what is private is in parameters of this name only.
+   */
   osparams_private: nullable(paramsByName),
 });
 

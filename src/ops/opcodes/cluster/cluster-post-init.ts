@@ -1,4 +1,7 @@
-/** Nothing but its hooks, those of `cluster-init`. A founder runs them by itself; this is to have them run again. */
+/**
+ * Nothing but its hooks, those of `cluster-init`. A founder runs them by itself; this is to have them run
+ * again.
+ */
 import { clusterHooks } from '../../hooks/declare-hooks.ts';
 import { parser } from '../../params.ts';
 import { summary } from '../../summary.ts';

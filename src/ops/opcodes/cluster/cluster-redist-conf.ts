@@ -1,4 +1,7 @@
-/** Does nothing, and says why: every node has the configuration as soon as it is in force. For scripts of Ganeti's. */
+/**
+ * Does nothing, and says why: every node has the configuration as soon as it is in force. For scripts of
+ * Ganeti's.
+ */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';

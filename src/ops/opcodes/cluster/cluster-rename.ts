@@ -1,6 +1,6 @@
 /**
- * Gives the cluster another name, and another master IP if one is given. Ganeti looks the address up under the name;
- * here whoever submits the job does that, since the answer depends on where it is asked.
+ * Gives the cluster another name, and another master IP if one is given. Ganeti looks the address up under
+ * the name; here whoever submits the job does that, since the answer depends on where it is asked.
  */
 
 import { checkIp } from '../../../config/validate.ts';

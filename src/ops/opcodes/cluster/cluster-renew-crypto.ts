@@ -1,7 +1,7 @@
 /**
- * A new authority for the remote API, with a new key, and new certificates on every node. The opcode only withdraws the
- * present one and waits: keys are made by whoever leads (node/rapi/tls/authority.ts), and are never in the log.
- * Or an operator's certificate for all nodes, which the log has sealed.
+ * A new authority for the remote API, with a new key, and new certificates on every node. The opcode only
+ * withdraws the present one and waits: keys are made by whoever leads (node/rapi/tls/authority.ts), and are
+ * never in the log. Or an operator's certificate for all nodes, which the log has sealed.
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, idle, nullable, optional, parser, text, wrongInput } from '../../params.ts';

@@ -1,4 +1,7 @@
-/** Records the sizes of disks whose files were made larger by hand. No disk shrinks: of a smaller file there is a warning. */
+/**
+ * Records the sizes of disks whose files were made larger by hand. No disk shrinks: of a smaller file there
+ * is a warning.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { isReplicated } from '../../../config/disk-templates.ts';

@@ -1,4 +1,6 @@
-/** Changes parameters of the cluster. Parameter sets are merged; the value `default` takes one setting back. */
+/**
+ * Changes parameters of the cluster. Parameter sets are merged; the value `default` takes one setting back.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { cluster_parameter_list, clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
@@ -335,7 +337,10 @@ function changedOsHvp(
   );
 }
 
-/** Nodes use no disk outside of the directory: instances with disks in the one of now could not be started any more. */
+/**
+ * Nodes use no disk outside of the directory: instances with disks in the one of now could not be started any
+ * more.
+ */
 function needNoDisksIn(
   state: StateView,
   field: 'file_storage_dir' | 'shared_file_storage_dir' | 'volume_group_name',

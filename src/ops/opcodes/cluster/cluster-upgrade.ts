@@ -1,7 +1,8 @@
 /**
- * Raises the feature level of the cluster once every node's software knows a higher one, or lowers it before an older
- * version is installed again. A node that is marked offline holds nothing up, nor does one that is lost if whoever asks
- * says so (`force`): it is named, and takes part again when it has a version that knows the level.
+ * Raises the feature level of the cluster once every node's software knows a higher one, or lowers it before
+ * an older version is installed again. A node that is marked offline holds nothing up, nor does one that is
+ * lost if whoever asks says so (`force`): it is named, and takes part again when it has a version that knows
+ * the level.
  */
 
 import { switch_level } from '../../../config/disks/switched.ts';
@@ -59,7 +60,10 @@ function choose(ctx: RunContext, { level: asked, force }: ReturnType<typeof pars
   };
 }
 
-/** Has each node save its state, so that an older version finds no unknown log entry, and says whether one may be installed. */
+/**
+ * Has each node save its state, so that an older version finds no unknown log entry, and says whether one may
+ * be installed.
+ */
 async function prepareDowngrade(ctx: RunContext, { level, here, away }: Choice): Promise<void> {
   const answers = await Promise.all(
     here.map(({ name, uuid }) => ctx.step(`flush-${name}`, uuid, 'node.flush', {}, { tolerate_lost: true })),

@@ -1,4 +1,7 @@
-/** Asks the nodes about new defaults of the cluster: a mistake in them would otherwise show at the next failover. */
+/**
+ * Asks the nodes about new defaults of the cluster: a mistake in them would otherwise show at the next
+ * failover.
+ */
 
 import { template_without_disks } from '../../../config/disk-templates.ts';
 import type { Cluster, Params } from '../../../config/model.ts';
@@ -52,7 +55,10 @@ function questionsOf(before: Defaults, after: Defaults): readonly Question[] {
   return [...found.values()];
 }
 
-/** A node that does not answer holds nothing up. @throws OpError `wrong_input`, which `force` makes a warning */
+/**
+ * A node that does not answer holds nothing up.
+ * @throws OpError `wrong_input`, which `force` makes a warning
+ */
 export async function checkDefaults(
   ctx: RunContext,
   changes: Partial<Defaults>,

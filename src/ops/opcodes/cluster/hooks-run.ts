@@ -1,4 +1,7 @@
-/** Hooks of a join, which is no job, and of a job that could not wait for them: a repair (docs/reference/hooks.md). */
+/**
+ * Hooks of a join, which is no job, and of a job that could not wait for them: a repair
+ * (docs/reference/hooks.md).
+ */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { runPost, runPre } from '../../hooks/run-hooked.ts';

@@ -1,6 +1,6 @@
 /**
- * Ganeti's queries that are jobs, for scripts that submit them; commands and the remote API ask without the queue. Nothing
- * is recorded but the result: the next leader asks anew.
+ * Ganeti's queries that are jobs, for scripts that submit them; commands and the remote API ask without the
+ * queue. Nothing is recorded but the result: the next leader asks anew.
  */
 import { limits } from '../../../config/limits.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -98,7 +98,10 @@ export const clusterConfigQuery = query(
   },
 );
 
-/** Answers a row for each definition. Those that are hidden, blacklisted or invalid: only with the field that says so. */
+/**
+ * Answers a row for each definition. Those that are hidden, blacklisted or invalid: only with the field that
+ * says so.
+ */
 export const osDiagnose = query(
   'OP_OS_DIAGNOSE',
   parser({ output_fields: fields, names: optional(listOf(name, 100), []) }),

@@ -1,4 +1,6 @@
-/** The cluster's pool of users for `security_model=pool`: ranges, which come and go whole, as in Ganeti. Pure. */
+/**
+ * The cluster's pool of users for `security_model=pool`: ranges, which come and go whole, as in Ganeti. Pure.
+ */
 import { limits } from '../../../config/limits.ts';
 import type { Cluster } from '../../../config/model.ts';
 import { integer, listOf, type Param, wrongInput } from '../../params.ts';

@@ -1,6 +1,7 @@
 /**
- * Refuses changes that would leave an instance with exclusive resources that it cannot have. Older releases allowed such
- * combinations and hosts still start them, so a problem that an instance has already does not block other changes.
+ * Refuses changes that would leave an instance with exclusive resources that it cannot have. Older releases
+ * allowed such combinations and hosts still start them, so a problem that an instance has already does not
+ * block other changes.
  */
 import { parseCpuMask } from '../../../config/hypervisors/cpu-mask.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';

@@ -1,6 +1,7 @@
 /**
- * Parameters of Ganeti's that mean nothing here, each with the reason. Scripts that set them to what they are anyway
- * go on working; any other value is refused, since it would not have the effect that somebody counts on.
+ * Parameters of Ganeti's that mean nothing here, each with the reason. Scripts that set them to what they are
+ * anyway go on working; any other value is refused, since it would not have the effect that somebody counts
+ * on.
  */
 import { idle } from '../../params.ts';
 

@@ -1,6 +1,7 @@
 /**
- * The `ipolicy` parameter of opcodes: a change of an instance policy in Ganeti's form. Each key replaces what was there;
- * `default` (or null) takes it back, so that it is inherited again; `std` may name some of its amounts only.
+ * The `ipolicy` parameter of opcodes: a change of an instance policy in Ganeti's form. Each key replaces what
+ * was there; `default` (or null) takes it back, so that it is inherited again; `std` may name some of its
+ * amounts only.
  */
 import {
   checkIPolicyParts,
@@ -33,7 +34,10 @@ export const ipolicySchema = (...others: readonly object[]) => ({
   ),
 });
 
-/** Only the outer shape: what is in it is checked when it is merged, with an error that names the part. An empty one is none. */
+/**
+ * Only the outer shape: what is in it is checked when it is merged, with an error that names the part. An
+ * empty one is none.
+ */
 export const ipolicyChange: Param<IPolicyChange | null> = {
   expected: 'an object with instance policy settings',
   required: true,

@@ -42,7 +42,10 @@ export function clusterOf(state: StateView): Cluster {
   return cluster;
 }
 
-/** @param os `name` or `name+variant`, which is to be installed. @throws OpError when it is blacklisted, or all of its variants are */
+/**
+ * @param os `name` or `name+variant`, which is to be installed.
+ * @throws OpError when it is blacklisted, or all of its variants are
+ */
 export function refuseBlacklisted(cluster: Cluster, os: string): void {
   const listed = [os, os.split('+')[0]!].find((each) => cluster.blacklisted_os?.includes(each));
   if (listed !== undefined)
@@ -90,8 +93,9 @@ export function groupOfNode(state: StateView, node_uuid: string): NodeGroup | nu
 }
 
 /**
- * uuids of the nodes that a maintenance is for: those named, or all of a group, or all; marked offline ones only if
- * named. @throws OpError for a node or group that is not there
+ * uuids of the nodes that a maintenance is for: those named, or all of a group, or all; marked offline ones
+ * only if named.
+ * @throws OpError for a node or group that is not there
  */
 export function nodesToReboot(
   state: StateView,
@@ -171,7 +175,10 @@ interface ChosenNodes {
   readonly second?: string | null;
 }
 
-/** What is left of {@link moveLocks} when a plan has chosen: where the instance was, is and goes. null: it has not. */
+/**
+ * What is left of {@link moveLocks} when a plan has chosen: where the instance was, is and goes. null: it has
+ * not.
+ */
 export function chosenLocks(
   { instance }: { readonly instance: string },
   state: StateView,
@@ -279,8 +286,8 @@ export function factsOfAny(state: StateView, ref: string): InstanceFacts {
 }
 
 /**
- * Whether the instance would be guarded otherwise than it is if it were started under a new epoch: so much may have
- * changed since (tags, policies, hosts that joined). `wall_s`: now, in seconds.
+ * Whether the instance would be guarded otherwise than it is if it were started under a new epoch: so much
+ * may have changed since (tags, policies, hosts that joined). `wall_s`: now, in seconds.
  */
 export function guardWouldChange(state: StateView, uuid: string, wall_s: number): boolean {
   const instance = needInstance(state, uuid);

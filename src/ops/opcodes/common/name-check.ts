@@ -1,4 +1,6 @@
-/** Ganeti's checks of a name that an instance is to get: that it has an address, and that nobody has that yet. */
+/**
+ * Ganeti's checks of a name that an instance is to get: that it has an address, and that nobody has that yet.
+ */
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, optional, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';

@@ -1,7 +1,7 @@
 /**
- * Checks and merges of parameter sets (hvparams, beparams, ...): names and types after the table of defaults, the
- * value `default` takes a setting back. Ganeti's spellings are understood: numbers as text, sizes like `256m`,
- * yes and no.
+ * Checks and merges of parameter sets (hvparams, beparams, ...): names and types after the table of defaults,
+ * the value `default` takes a setting back. Ganeti's spellings are understood: numbers as text, sizes like
+ * `256m`, yes and no.
  */
 
 import { levelHasCommand } from '../../../config/commands.ts';

@@ -1,4 +1,7 @@
-/** The parameters `hv_state` and `disk_state` of the cluster, of groups and of nodes. `default` takes one setting back. */
+/**
+ * The parameters `hv_state` and `disk_state` of the cluster, of groups and of nodes. `default` takes one
+ * setting back.
+ */
 
 import { disk_state_keys, hv_state_keys } from '../../../config/defaults.ts';
 import { disk_state_templates } from '../../../config/disk-templates.ts';

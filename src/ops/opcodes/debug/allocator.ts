@@ -1,4 +1,7 @@
-/** What an allocator would be asked about this cluster, or what hail answers. Nothing is changed, and no room is kept. */
+/**
+ * What an allocator would be asked about this cluster, or what hail answers. Nothing is changed, and no room
+ * is kept.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import {

@@ -1,4 +1,7 @@
-/** Sleeps, on the leader and on nodes; for tests and for putting a pause between jobs. With duration 0 the cheapest job there is. */
+/**
+ * Sleeps, on the leader and on nodes; for tests and for putting a pause between jobs. With duration 0 the
+ * cheapest job there is.
+ */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, listOf, name, nullable, number, optional, parser } from '../../params.ts';

@@ -1,4 +1,7 @@
-/** Whether secret OS parameters reach a node that can read them. Ganeti repeats them; here only their names and lengths are told. */
+/**
+ * Whether secret OS parameters reach a node that can read them. Ganeti repeats them; here only their names
+ * and lengths are told.
+ */
 import type { RunContext } from '../../engine/op-context.ts';
 import { nullable, params, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';

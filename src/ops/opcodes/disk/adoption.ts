@@ -1,6 +1,6 @@
 /**
- * Adoption gives an instance a volume that exists already, with its data. No step of it has an undo that removes a disk, so
- * neither a rollback nor a node's clean-up of leftovers can delete the volume.
+ * Adoption gives an instance a volume that exists already, with its data. No step of it has an undo that
+ * removes a disk, so neither a rollback nor a node's clean-up of leftovers can delete the volume.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -35,8 +35,8 @@ function sourceOf(
   const location = poolLocation(clusterOf(state), template);
   const unnamed = { uuid: '', instance_name: '', sub_directory: null };
   const [place = ''] = row.logicalId({ ...unnamed, location, ...(params && { params }) });
-  // The name of each volume that Skein creates, also of a replica or a temporary one, begins with its disk's UUID.
-  // Volumes from Ganeti have other names.
+  // The name of each volume that Skein creates, also of a replica or a temporary one, begins with its disk's
+  // UUID. Volumes from Ganeti have other names.
   const base = adopt.replace(/_(data|meta)$/, '');
   const owner = state
     .list('disks')

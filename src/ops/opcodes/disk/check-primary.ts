@@ -18,8 +18,8 @@ function canCheck({ state }: RunContext, ref: string): boolean {
 }
 
 /**
- * Afterwards the Raft log says whether they are outdated. Without generations it records no step, so a leader of an
- * earlier release can resume the job.
+ * Afterwards the Raft log says whether they are outdated. Without generations it records no step, so a leader
+ * of an earlier release can resume the job.
  */
 export async function checkPrimaryReplicas(ctx: RunContext, ref: string): Promise<void> {
   if (ctx.upcoming() === null ? !canCheck(ctx, ref) : ctx.upcoming() !== step) return;

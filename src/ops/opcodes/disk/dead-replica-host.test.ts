@@ -1,4 +1,7 @@
-/** A job that begins after a host has died, but before anybody has noticed, must leave the surviving replica in sync. */
+/**
+ * A job that begins after a host has died, but before anybody has noticed, must leave the surviving replica
+ * in sync.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
@@ -74,7 +77,10 @@ function mirrorOf({ state }) {
   return state.get('disks', state.get('instances', 'inst-web').disks[0]).mirror;
 }
 
-/** The leader and the node with the last replica die while the commit is proposed. Another leader resumes the job. */
+/**
+ * The leader and the node with the last replica die while the commit is proposed. Another leader resumes the
+ * job.
+ */
 async function dieAtCommit([verb, params, commit, last], fate, hooks) {
   const world = createFakeWorld();
   world.addInstance('web', { template: 'mirror', up: verb !== 'FAILOVER' });

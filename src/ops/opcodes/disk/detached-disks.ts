@@ -1,4 +1,7 @@
-/** Finding disks that no instance has, by name or UUID. Names are nobody's alone: one that several have is refused. */
+/**
+ * Finding disks that no instance has, by name or UUID. Names are nobody's alone: one that several have is
+ * refused.
+ */
 import type { StateView } from '../../../config/api.ts';
 import type { Disk } from '../../../config/model.ts';
 import { shorten, wrongInput } from '../../params.ts';
@@ -22,7 +25,10 @@ export function needDetached(state: StateView, ref: string): Disk {
   throw wrongInput(`there is no detached disk ${shorten(ref)}; see skein disk list`);
 }
 
-/** The disk that the fields of an `attach` name. `skein_from`: only if it is still that instance which had it last. */
+/**
+ * The disk that the fields of an `attach` name. `skein_from`: only if it is still that instance which had it
+ * last.
+ */
 export function diskToAttach(state: StateView, fields: Readonly<Record<string, unknown>>): Disk {
   const { uuid, name, skein_from, ...others } = fields;
   const ref = uuid ?? name;

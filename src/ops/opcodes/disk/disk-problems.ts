@@ -72,7 +72,9 @@ export function stalledResyncs(
     .map((copy) => `has a stalled resync of disk/${disks.indexOf(copy.disk)}: ${stallText(copy)}`);
 }
 
-/** What a second copy of the instance keeps failing with, by the report of its owner's node; null: none does. */
+/**
+ * What a second copy of the instance keeps failing with, by the report of its owner's node; null: none does.
+ */
 export function lastingProblem(
   { disks }: Pick<Instance, 'disks'>,
   mirrorOf: (disk: string) => DiskMirror | undefined,

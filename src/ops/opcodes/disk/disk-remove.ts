@@ -1,4 +1,7 @@
-/** Deletes a detached disk: from the configuration first, so that nobody attaches what is half gone. Not Ganeti's. */
+/**
+ * Deletes a detached disk: from the configuration first, so that nobody attaches what is half gone. Not
+ * Ganeti's.
+ */
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';

@@ -6,7 +6,8 @@ import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 
 /**
- * The template whose volumes the new disks get. All disks of an instance get the same, because placement counts one pool for it.
+ * The template whose volumes the new disks get. All disks of an instance get the same, because placement
+ * counts one pool for it.
  * @param own the checked parameters of each new disk
  * @param first the first disk that the instance has already
  */

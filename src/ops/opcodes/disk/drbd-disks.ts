@@ -9,7 +9,10 @@ import { OpError } from '../../types.ts';
 
 const port_count = drbd_ports.last - drbd_ports.first + 1;
 
-/** Ports are handed out in a cycle, because other jobs may have chosen ports that the Raft log does not have yet. */
+/**
+ * Ports are handed out in a cycle, because other jobs may have chosen ports that the Raft log does not have
+ * yet.
+ */
 const last_offsets = new WeakMap<StateView, number>();
 
 function freePort(state: StateView, seed: number): number {

@@ -1,6 +1,6 @@
 /**
- * New space needs no resync, because the storage drivers make it read as zeros on both replicas of a mirrored disk
- * (docs/internals/mirror.md, "Growing, adding and removing disks").
+ * New space needs no resync, because the storage drivers make it read as zeros on both replicas of a mirrored
+ * disk (docs/internals/mirror.md, "Growing, adding and removing disks").
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -19,7 +19,10 @@ export function skipsEmptySpace(state: StateView, facts: InstanceFacts): boolean
   return is_allowed && usesDiskGate(facts.disk_template) && !facts.forthcoming;
 }
 
-/** The commands that record disks as identical which were just created on both nodes, and which nothing has written. */
+/**
+ * The commands that record disks as identical which were just created on both nodes, and which nothing has
+ * written.
+ */
 export function emptyDiskCommands(
   { uuid, owner }: InstanceFacts,
   disks: readonly string[],

@@ -1,13 +1,15 @@
 /**
- * Disks that an instance has no more. Each host that has a copy is told of them while they are still the instance's, so that
- * it removes them by itself if it is lost when it comes to that.
+ * Disks that an instance has no more. Each host that has a copy is told of them while they are still the
+ * instance's, so that it removes them by itself if it is lost when it comes to that.
  */
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
 
-/** Before the log takes them from the instance; hosts that were told by another step need not be told again. */
+/**
+ * Before the log takes them from the instance; hosts that were told by another step need not be told again.
+ */
 export async function announceRemoval(
   ctx: RunContext,
   former: readonly PlacedDisk[],

@@ -1,7 +1,8 @@
 /**
- * Waits until the second copy of an instance's mirrored disks counts. Between the ops of a job that makes a copy and then
- * goes there, as `hbal -X` submits it: `replace-disks` itself ends when the copy has begun. It takes no lock of the
- * instance, but the other ops of its job do, and a repair would wait for that: so it fails where nothing can be copied.
+ * Waits until the second copy of an instance's mirrored disks counts. Between the ops of a job that makes a
+ * copy and then goes there, as `hbal -X` submits it: `replace-disks` itself ends when the copy has begun. It
+ * takes no lock of the instance, but the other ops of its job do, and a repair would wait for that: so it
+ * fails where nothing can be copied.
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';

@@ -1,7 +1,8 @@
 /**
- * Converts the disks of an instance that is down to another template (docs/reference/instance-operations.md): new ones are made and filled,
- * one log entry puts them in the place of the former ones, then those go. Whoever dies at whatever moment, the instance has the
- * former disks or the new ones, complete. live-convert.ts has the steps for an instance that is up.
+ * Converts the disks of an instance that is down to another template (docs/reference/instance-operations.md):
+ * new ones are made and filled, one log entry puts them in the place of the former ones, then those go.
+ * Whoever dies at whatever moment, the instance has the former disks or the new ones, complete.
+ * live-convert.ts has the steps for an instance that is up.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -191,8 +192,8 @@ function checkPolicy(
 }
 
 /**
- * When it runs again, it is one of those that others have to make room for. Answers what there is to say of that; throws where the
- * second node cannot take it, or the cluster's parameter `admission` says so.
+ * When it runs again, it is one of those that others have to make room for. Answers what there is to say of
+ * that; throws where the second node cannot take it, or the cluster's parameter `admission` says so.
  */
 async function admit(
   ctx: RunContext,
@@ -206,7 +207,8 @@ async function admit(
   const where = { node: changed.owner.node, ...(second === null ? {} : { second: second.uuid }) };
   const ask = { type: 'admit', instance, ...where, ...admissionOf(cluster) } as const;
   let answer = await ports.placement.choose(ask, () => null);
-  // A stopped instance reserves memory on its secondary node, even if its primary node has no room to start it.
+  // A stopped instance reserves memory on its secondary node, even if its primary node has no room to start
+  // it.
   if (ask.admission === 'refuse' && answer.refused.some(({ node }) => node === where.node))
     answer = await ports.placement.choose(
       { ...ask, instance: { ...instance, status: 'ADMIN_down' } },

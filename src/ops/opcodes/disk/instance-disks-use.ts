@@ -1,6 +1,6 @@
 /**
- * Ganeti's verbs for the disks of an instance that does not run. Only DRBD devices and the volumes of storage providers are opened
- * and closed; for the others, activation checks that they exist and reports their paths.
+ * Ganeti's verbs for the disks of an instance that does not run. Only DRBD devices and the volumes of storage
+ * providers are opened and closed; for the others, activation checks that they exist and reports their paths.
  */
 
 import { usesDiskGate, usesDrbd } from '../../../config/disk-templates.ts';
@@ -83,8 +83,8 @@ export const instanceActivateDisks: Opcode<ActivateParams> = {
 };
 
 /**
- * Whoever has the path of a stopped instance's mirrored disk writes only its primary replica. The secondary is therefore out of
- * sync, and is not resynced, until the disks are deactivated or the guest is started.
+ * Whoever has the path of a stopped instance's mirrored disk writes only its primary replica. The secondary
+ * is therefore out of sync, and is not resynced, until the disks are deactivated or the guest is started.
  */
 async function markActivated(ctx: RunContext, uuid: string, activated: boolean): Promise<void> {
   await ctx.commitNow('activated', () => {

@@ -1,6 +1,7 @@
 /**
- * Makes a disk larger, whether its guest runs or not. The log says so first; then each host that has a copy makes it as
- * large, the owner's last, and a guest that runs is told. Who dies halfway does that when the disk is used next.
+ * Makes a disk larger, whether its guest runs or not. The log says so first; then each host that has a copy
+ * makes it as large, the owner's last, and a guest that runs is told. Who dies halfway does that when the
+ * disk is used next.
  */
 
 import { dirname } from 'node:path';
@@ -79,7 +80,8 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     // The size is recorded before the volume grows, so the nodes are asked first whether it can.
     const size = await fitGrownDisk(ctx, nodes, { template, spec: { ...spec, size: plan.size } });
     const grow = { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size } as const;
-    // A provider can refuse, and a disk that is smaller than its recorded size would keep the guest from starting.
+    // A provider can refuse, and a disk that is smaller than its recorded size would keep the guest from
+    // starting.
     if (usesProviders(facts.disk_template) && !facts.forthcoming) {
       if (size > spec.size) await holdQuotaFor(ctx, uuid, [grow]);
       await ctx.step('extend', owner.node, 'disk.extend', {

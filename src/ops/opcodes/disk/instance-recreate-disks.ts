@@ -1,6 +1,7 @@
 /**
- * Makes disks anew that are gone from the instance's node, empty: what was on them is lost. One that is there is never
- * touched. Where the node is gone with them, and its data given up, they are made on another, and the instance is that one's.
+ * Makes disks anew that are gone from the instance's node, empty: what was on them is lost. One that is there
+ * is never touched. Where the node is gone with them, and its data given up, they are made on another, and
+ * the instance is that one's.
  */
 
 import { isReplicated, usesProviders } from '../../../config/disk-templates.ts';

@@ -1,7 +1,7 @@
 /**
- * Gives an instance with mirrored disks other second copies: on another node, or anew where they are. What counts until
- * they are up to date is the owner's copies alone; a guest that runs goes on meanwhile, and its host brings them up to date.
- * The former node keeps its replicas until then (docs/internals/deletion.md).
+ * Gives an instance with mirrored disks other second copies: on another node, or anew where they are. What
+ * counts until they are up to date is the owner's copies alone; a guest that runs goes on meanwhile, and its
+ * host brings them up to date. The former node keeps its replicas until then (docs/internals/deletion.md).
  */
 
 import { isReplicated, listTemplates } from '../../../config/disk-templates.ts';
@@ -60,7 +60,10 @@ interface ReplaceParams {
   readonly ignore_ipolicy: boolean;
   /** Former replicas are deleted at once, including those that were kept before. */
   readonly early_release: boolean;
-  /** Submitted because the host of the second copy is lost, or cannot write it: not done any more if that is over. */
+  /**
+   * Submitted because the host of the second copy is lost, or cannot write it: not done any more if that is
+   * over.
+   */
   readonly skein_repair: boolean;
 }
 
@@ -203,8 +206,8 @@ function hasFailedVolume({ ports }: RunContext, { owner, disks }: Instance): boo
 }
 
 /**
- * As long as the former files are there, and until the new ones are, the log knows of no second copy: what the guest's host
- * copied to a file that is removed would be taken for what the new one has.
+ * As long as the former files are there, and until the new ones are, the log knows of no second copy: what
+ * the guest's host copied to a file that is removed would be taken for what the new one has.
  */
 async function removeFormer(ctx: RunContext, { facts, to, keeps }: Plan): Promise<void> {
   const { uuid, name: instance, owner } = facts;

@@ -1,6 +1,7 @@
 /**
- * Compares the copies of an instance's mirrored disks, byte by byte, while its guest runs, and fails naming what differs. It
- * mends nothing: which copy is wrong no comparison tells. (Ours; Ganeti has nothing like it.)
+ * Compares the copies of an instance's mirrored disks, byte by byte, while its guest runs, and fails naming
+ * what differs. It mends nothing: which copy is wrong no comparison tells. (Ours; Ganeti has nothing like
+ * it.)
  */
 import { isReplicated, listTemplates } from '../../../config/disk-templates.ts';
 import type { RunContext } from '../../engine/op-context.ts';

@@ -5,8 +5,8 @@ import { OpError } from '../../types.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
 
 /**
- * Asks that node just before the change, because a dead host looks healthy until the failover timeout has passed.
- * The change must be the next recorded step, or a new leader would not ask again.
+ * Asks that node just before the change, because a dead host looks healthy until the failover timeout has
+ * passed. The change must be the next recorded step, or a new leader would not ask again.
  * @throws OpError if it is down
  */
 export async function needLastReplica(ctx: RunContext, { name }: InstanceFacts, node: string): Promise<void> {

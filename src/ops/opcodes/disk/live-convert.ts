@@ -1,4 +1,7 @@
-/** Converts the disks of a running instance. docs/internals/live-conversion.md explains why no write can be lost. */
+/**
+ * Converts the disks of a running instance. docs/internals/live-conversion.md explains why no write can be
+ * lost.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { isLocal, isReplicated, isShared } from '../../../config/disk-templates.ts';

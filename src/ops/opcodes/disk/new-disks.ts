@@ -1,7 +1,7 @@
 /**
- * Disks that are to take the place of an instance's: made before any instance has them, complete when one log entry gives them
- * to it. Each host that makes or has any is told of the former and the new ones, so that it removes by itself whichever no
- * instance has when the job is over.
+ * Disks that are to take the place of an instance's: made before any instance has them, complete when one log
+ * entry gives them to it. Each host that makes or has any is told of the former and the new ones, so that it
+ * removes by itself whichever no instance has when the job is over.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -21,7 +21,10 @@ import { diskHomeOf } from './sub-directory.ts';
 
 export type NewDisk = Extract<Command, { type: 'instance-disks' }>['disks'][number];
 
-/** Requests for disks like those of the instance. @param params for each, on top of those that it takes over */
+/**
+ * Requests for disks like those of the instance.
+ * @param params for each, on top of those that it takes over
+ */
 export function requestsLike(
   state: StateView,
   instance: Instance,
@@ -79,8 +82,8 @@ export function placed(instance_name: string, disks: readonly NewDisk[]): readon
 }
 
 /**
- * Makes them on `node`, and empty second copies on `second`. The second ones first: where the node finds them there too, both
- * have the same storage.
+ * Makes them on `node`, and empty second copies on `second`. The second ones first: where the node finds them
+ * there too, both have the same storage.
  * @param former what is copied to them, each to its own; null: they are empty, or that one is
  */
 export async function makeNewDisks(

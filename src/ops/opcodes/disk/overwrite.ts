@@ -16,8 +16,9 @@ function mark(
 }
 
 /**
- * Marks the secondary replicas out of sync and blocks every start, runs `write`, and allows starts again if that succeeded.
- * The old data is lost from here on, so the caller first runs `refuseUnlessDown` and `awaitDown`, and checks its source.
+ * Marks the secondary replicas out of sync and blocks every start, runs `write`, and allows starts again if
+ * that succeeded. The old data is lost from here on, so the caller first runs `refuseUnlessDown` and
+ * `awaitDown`, and checks its source.
  * @param by completes "… has not finished", such as `the rollback to snapshot monday`
  */
 export async function overwriteDisks(

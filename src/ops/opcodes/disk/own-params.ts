@@ -14,7 +14,9 @@ function allowedFor(template: string): Params {
   return { ...params, ...own_params, ...storageParam(template), ...no_limits };
 }
 
-/** The fields of a disk request other than `standard`. Ganeti's clients send null for those that are not set. */
+/**
+ * The fields of a disk request other than `standard`. Ganeti's clients send null for those that are not set.
+ */
 export function readOwnParams(
   what: string,
   given: Record<string, unknown>,
@@ -28,8 +30,8 @@ export function readOwnParams(
 }
 
 /**
- * Refuses a misspelled field before a job exists. Until then the template is not certain: it may be the cluster's default,
- * or another name for a template.
+ * Refuses a misspelled field before a job exists. Until then the template is not certain: it may be the
+ * cluster's default, or another name for a template.
  */
 export function refuseUnknownFields(what: string, template: string | null, given: Params = {}): void {
   if (template === null ? 'provider' in given : templateOf(template).any_params) return;
@@ -57,7 +59,10 @@ export function checkOwnParams(what: string, template: string, given: Params = {
   return mergeParams({}, { ...Object.fromEntries(others), ...checked });
 }
 
-/** What a new disk stores: its own parameters, and the inherited ones that must not change under an existing volume. */
+/**
+ * What a new disk stores: its own parameters, and the inherited ones that must not change under an existing
+ * volume.
+ */
 export function paramsToStore(template: string, own: Params, inherited: Params): Params | undefined {
   const fixed = (templateOf(template).fixed_params ?? []).flatMap((key) =>
     inherited[key] === undefined ? [] : [[key, inherited[key]]],

@@ -1,4 +1,7 @@
-/** A create whose node is lost midway: its disks on shared storage are removed by another node, or a warning says why not. */
+/**
+ * A create whose node is lost midway: its disks on shared storage are removed by another node, or a warning
+ * says why not.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';

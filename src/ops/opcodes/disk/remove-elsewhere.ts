@@ -1,16 +1,18 @@
 /**
- * Removes a disk that a lost node made on storage which other nodes reach too: on one of those, as a step of the same
- * op. Otherwise the file would stay for ever if the lost node were removed from the cluster before it is back.
+ * Removes a disk that a lost node made on storage which other nodes reach too: on one of those, as a step of
+ * the same op. Otherwise the file would stay for ever if the lost node were removed from the cluster before
+ * it is back.
  *
- * Safe, because evidence against the node is at hand, the same as ended a step of it: its lease is over, so that it begins
- * nothing that makes disks or starts guests, and installing programs and guarded guests have ended or stand still. The
- * path holds the disk's uuid, which nobody else is ever given: whatever is there is this job's, and its instance goes with
- * this very undo. So does the data of an unguarded guest that may run on there: it is ended when its host is back. What a
- * lost lease does not end is the making of the file itself: a host that was frozen in it makes the file late, and removes
- * it by itself when it is back as a member (node/leftovers.ts).
+ * Safe, because evidence against the node is at hand, the same as ended a step of it: its lease is over, so
+ * that it begins nothing that makes disks or starts guests, and installing programs and guarded guests have
+ * ended or stand still. The path holds the disk's uuid, which nobody else is ever given: whatever is there is
+ * this job's, and its instance goes with this very undo. So does the data of an unguarded guest that may run
+ * on there: it is ended when its host is back. What a lost lease does not end is the making of the file
+ * itself: a host that was frozen in it makes the file late, and removes it by itself when it is back as a
+ * member (node/leftovers.ts).
  *
- * Resumable by any leader: each try is a recorded step of its own, found again by its name; a file that is not there is
- * fine.
+ * Resumable by any leader: each try is a recorded step of its own, found again by its name; a file that is
+ * not there is fine.
  */
 
 import { usesProviders } from '../../../config/disk-templates.ts';
@@ -34,8 +36,9 @@ function templatesToRemove({ undo }: Step): readonly string[] {
 }
 
 /**
- * Whether another node may roll this step back. The lost node may still be zeroing or filling the new volume. That is
- * harmless in a deleted file or RBD image, but a storage provider may give the same blocks to another guest.
+ * Whether another node may roll this step back. The lost node may still be zeroing or filling the new volume.
+ * That is harmless in a deleted file or RBD image, but a storage provider may give the same blocks to another
+ * guest.
  */
 export function canUndoElsewhere(step: Step): boolean {
   const templates = templatesToRemove(step);

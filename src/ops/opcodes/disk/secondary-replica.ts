@@ -85,7 +85,10 @@ function waitingText(ctx: RunContext, uuid: string): string {
   return `resyncing the secondary replica of instance ${name}${left.length > 0 ? `: ${leftText(left)}` : ''}`;
 }
 
-/** What a node reports for mirrored disks whose guests never open them. Other nodes match this text, so it must not change. */
+/**
+ * What a node reports for mirrored disks whose guests never open them. Other nodes match this text, so it
+ * must not change.
+ */
 export const copiesNoDisks = (hypervisor: string): string => `hypervisor ${hypervisor} copies no disks`;
 
 /** Why its second copy will never be up to date, however long one waits; null: it may be. */
@@ -115,8 +118,8 @@ function hindrance(ctx: RunContext, uuid: string, holds_lock: boolean): string |
 }
 
 /**
- * Parameter `wait_for_sync`, at the end of an op that has done its work. The op has the instance's lock, which a repair would wait
- * for: so it gives up, with a warning, where nothing can be copied.
+ * Parameter `wait_for_sync`, at the end of an op that has done its work. The op has the instance's lock,
+ * which a repair would wait for: so it gives up, with a warning, where nothing can be copied.
  */
 export async function waitForSync(
   ctx: RunContext,
@@ -128,7 +131,10 @@ export async function waitForSync(
   if (behind !== null) await ctx.log(`not waiting for the resync of the instance: ${behind.text}`, 'warning');
 }
 
-/** Whether its guest runs if it should (DRBD does not need that), both hosts are there, and none has said that it cannot. */
+/**
+ * Whether its guest runs if it should (DRBD does not need that), both hosts are there, and none has said that
+ * it cannot.
+ */
 export function canCopy(ctx: RunContext, uuid: string): boolean {
   const instance = ctx.state.get('instances', uuid);
   const live = ctx.ports.live(instance?.owner.node ?? '');

@@ -1,4 +1,6 @@
-/** State disks follow the parameters `uefi`, `secure_boot` and `tpm`, and users cannot lose them by accident. */
+/**
+ * State disks follow the parameters `uefi`, `secure_boot` and `tpm`, and users cannot lose them by accident.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fillHvParams } from '../../../config/params.ts';

@@ -1,4 +1,7 @@
-/** Plans the state disks that an instance's hypervisor parameters need (src/config/disks/state-disks.ts). Pure. */
+/**
+ * Plans the state disks that an instance's hypervisor parameters need (src/config/disks/state-disks.ts).
+ * Pure.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { isLimitName } from '../../../config/disks/disk-limits.ts';
@@ -67,8 +70,8 @@ export function needsStateDisk(state: StateView, instance: Instance, hvparams: P
 }
 
 /**
- * Separates the changes that name a state disk. Such a disk can only be removed, by its name or UUID, and only while
- * it is not in use.
+ * Separates the changes that name a state disk. Such a disk can only be removed, by its name or UUID, and
+ * only while it is not in use.
  */
 export function stateDiskChanges(
   disks: readonly Pick<Disk, 'uuid' | 'name' | 'role'>[],

@@ -1,4 +1,7 @@
-/** An instance's `file_storage_dir`: a directory between the cluster's and its own. Only the paths of its disks record it. */
+/**
+ * An instance's `file_storage_dir`: a directory between the cluster's and its own. Only the paths of its
+ * disks record it.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { poolLocation } from '../../../config/disk-templates.ts';

@@ -14,7 +14,10 @@ type Planned = Pick<Disk, 'uuid' | 'dev_type' | 'size' | 'mode' | 'logical_id' |
 export const hasWholeExtents = (template: string, { logical_id }: Pick<Disk, 'logical_id'>): boolean =>
   templateOf(volumeTemplate(template, logical_id)).pool === 'volume-group';
 
-/** Rounds up the sizes of new disks to what `node` will allocate, so that the recorded size is the volume's. Refuses disks that do not fit. */
+/**
+ * Rounds up the sizes of new disks to what `node` will allocate, so that the recorded size is the volume's.
+ * Refuses disks that do not fit.
+ */
 export async function fitNewDisks<D extends Planned>(
   ctx: RunContext,
   node: string,
@@ -33,7 +36,10 @@ export async function fitNewDisks<D extends Planned>(
   return fitted;
 }
 
-/** The size to record for a disk that is to grow to the size in its `spec`. Refuses if one of the nodes lacks the space. */
+/**
+ * The size to record for a disk that is to grow to the size in its `spec`. Refuses if one of the nodes lacks
+ * the space.
+ */
 export async function fitGrownDisk(
   ctx: RunContext,
   nodes: readonly string[],
@@ -64,7 +70,10 @@ async function logRounding(ctx: RunContext, wanted: number, size: number): Promi
     await ctx.log(`rounded the disk size up from ${wanted} MiB to ${size} MiB, a whole number of extents`);
 }
 
-/** Call it before disks are copied. Refuses if a volume was extended by hand, because the copy would lose its end. */
+/**
+ * Call it before disks are copied. Refuses if a volume was extended by hand, because the copy would lose its
+ * end.
+ */
 export async function needRecordedSizes(ctx: RunContext, facts: InstanceFacts): Promise<void> {
   const on_devices = facts.disks.some(({ template, spec }) =>
     usesBlockDevices(volumeTemplate(template, spec.logical_id)),

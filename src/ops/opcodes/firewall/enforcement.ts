@@ -1,4 +1,7 @@
-/** Lets a job wait until the hosts enforce its change of filters. They follow the state whether or not anyone waits. */
+/**
+ * Lets a job wait until the hosts enforce its change of filters. They follow the state whether or not anyone
+ * waits.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { groupsNaming } from '../../../config/firewall/group-rules.ts';
@@ -11,7 +14,9 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { some } from '../cluster/defaults-check.ts';
 import { isLost, needNode } from '../common/lookup.ts';
 
-/** A part of a job's recorded plan. It is empty if no host is concerned, as in the plans of earlier releases. */
+/**
+ * A part of a job's recorded plan. It is empty if no host is concerned, as in the plans of earlier releases.
+ */
 export interface Enforcers {
   readonly enforcers?: readonly string[];
 }

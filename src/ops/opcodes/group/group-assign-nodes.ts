@@ -1,6 +1,6 @@
 /**
- * Puts nodes into a group. Instances stay on their nodes; one whose two copies would come to be in different groups
- * keeps the nodes from going, unless it is forced.
+ * Puts nodes into a group. Instances stay on their nodes; one whose two copies would come to be in different
+ * groups keeps the nodes from going, unless it is forced.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -92,7 +92,10 @@ export const groupAssignNodes: Opcode<AssignParams> = {
   },
 };
 
-/** Names of instances with a copy on one of `nodes`, and copies in more than one group. @param moved groups of nodes that are to change theirs */
+/**
+ * Names of instances with a copy on one of `nodes`, and copies in more than one group.
+ * @param moved groups of nodes that are to change theirs
+ */
 function splitInstances(
   state: StateView,
   nodes: readonly string[],

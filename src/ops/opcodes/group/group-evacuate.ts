@@ -1,7 +1,7 @@
 /**
- * Takes every instance of a node group into another, each by a job of its own. One after the other, and each is placed when
- * its turn comes: it then sees the room that those before it took. One that cannot go does not keep the others.
- * The job ends well only if nothing is left, not even a second copy.
+ * Takes every instance of a node group into another, each by a job of its own. One after the other, and each
+ * is placed when its turn comes: it then sees the room that those before it took. One that cannot go does not
+ * keep the others. The job ends well only if nothing is left, not even a second copy.
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -1,4 +1,6 @@
-/** Changes parameters of a node group. Parameter sets are merged; the value `default` takes one setting back. */
+/**
+ * Changes parameters of a node group. Parameter sets are merged; the value `default` takes one setting back.
+ */
 
 import type { Command } from '../../../config/commands.ts';
 import type { NodeGroup, Params } from '../../../config/model.ts';

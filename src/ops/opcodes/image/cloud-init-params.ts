@@ -12,7 +12,10 @@ const { network, user_data, user_data_base64 } = cloud_init_params;
 const hasNetworkSettings = (state: StateView): boolean =>
   levelHas(clusterOf(state).feature_level, 'the network settings of cloud-init');
 
-/** Only for a guest whose first boot is still to come. In any other, the administrator may have edited the files that cloud-init wrote. */
+/**
+ * Only for a guest whose first boot is still to come. In any other, the administrator may have edited the
+ * files that cloud-init wrote.
+ */
 export function withNetworkDefault(state: StateView, osparams: Params): Params {
   return usesCloudInit(osparams) && hasNetworkSettings(state)
     ? { [network]: 'every-boot', ...osparams }

@@ -1,4 +1,7 @@
-/** Tells the administrator which settings will not reach a guest through cloud-init, and what to do about it. Pure. */
+/**
+ * Tells the administrator which settings will not reach a guest through cloud-init, and what to do about it.
+ * Pure.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import {
@@ -22,7 +25,9 @@ const settings = [...first_boot_params, dns, when];
 const givenIn = (params: Params, names: readonly string[]): readonly string[] =>
   names.filter((name) => params[name] && params[name] !== 'default');
 
-/** A pool assigns its address only when the change is committed. Until then, any address of that pool serves. */
+/**
+ * A pool assigns its address only when the change is committed. Until then, any address of that pool serves.
+ */
 function sampleAddress(ip: string, network: Network | undefined): string {
   if (!ip.startsWith('pool')) return ip;
   const prefix = (ip === 'pool6' ? null : network?.network) ?? network?.network6;
@@ -87,7 +92,9 @@ function* withoutVolume(given: Params): Iterable<string> {
     yield `these OS parameters have no effect without -O ${enabled}=yes: ${names.join(', ')}`;
 }
 
-/** @param from_image whether it is installed without an OS definition, whose scripts could set the addresses */
+/**
+ * @param from_image whether it is installed without an OS definition, whose scripts could set the addresses
+ */
 export function* creationWarnings(
   state: StateView,
   guest: Guest,

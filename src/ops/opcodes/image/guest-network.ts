@@ -1,4 +1,7 @@
-/** Decides how a guest configures each of its NICs. The cloud-init volume and the warnings of jobs both follow from it. Pure. */
+/**
+ * Decides how a guest configures each of its NICs. The cloud-init volume and the warnings of jobs both follow
+ * from it. Pure.
+ */
 
 import { isIPv6 } from 'node:net';
 import type { Network } from '../../../config/model.ts';
@@ -83,7 +86,8 @@ const mayUseDhcp = ({ mode }: GuestNic, index: number): boolean => index === 0 |
 
 /** Removes the gateways and name servers that private networks do not give to this guest. */
 export function withoutDeadEnds<T extends GuestNic>(nics: readonly T[]): readonly T[] {
-  // A NIC that cloud-init leaves unconfigured is no way out. The host of a routed NIC is one, even without a gateway.
+  // A NIC that cloud-init leaves unconfigured is no way out. The host of a routed NIC is one, even without a
+  // gateway.
   const configured = nics.flatMap((nic, index): Attachment | [] => {
     const addresses = ipsOf(nic).filter((ip) => addressFor(nic, ip, false) !== null);
     if (nic.link === communication_link || (addresses.length === 0 && !mayUseDhcp(nic, index))) return [];
@@ -131,7 +135,8 @@ export function guestNetwork(given: readonly GuestNic[]): readonly GuestInterfac
     const addresses = ipsOf(nic)
       .flatMap((ip) => addressFor(nic, ip, has_gateway) ?? [])
       .map(withRoutes);
-    // Skein's name server is outside the subnet of a network that is not private, and the default route may use another NIC.
+    // Skein's name server is outside the subnet of a network that is not private, and the default route may
+    // use another NIC.
     const [server] = nic.resolver?.servers ?? [];
     const first = addresses[0];
     if (first && !first.gateway && server?.startsWith('169.254.'))

@@ -42,7 +42,10 @@ type AddParams = ReturnType<typeof parse>;
 
 const isUsable = (node: Node): boolean => !node.offline && node.health === 'member';
 
-/** The node that fetches the image, and then those that copy it. Nodes with few images come first, then older members. */
+/**
+ * The node that fetches the image, and then those that copy it. Nodes with few images come first, then older
+ * members.
+ */
 function chooseNodes({ state }: RunContext, given: AddParams): readonly string[] {
   const { image_name, node_name, copies, project } = given;
   if (project !== null) asOpError(() => needProject(state, project));

@@ -1,4 +1,7 @@
-/** Removes an image from the catalog, and its files from every node that answers. Disks that were made from it are copies. */
+/**
+ * Removes an image from the catalog, and its files from every node that answers. Disks that were made from it
+ * are copies.
+ */
 
 import { os_image_param, os_iso_params } from '../../../config/instances/os-parameters.ts';
 import type { RunContext } from '../../engine/op-context.ts';

@@ -36,7 +36,10 @@ export function needImage(state: StateView, name: string): Image {
   );
 }
 
-/** Refuses an image of the catalog that is missing, belongs to another project or does not fit. Only the node can check a path or a URL. */
+/**
+ * Refuses an image of the catalog that is missing, belongs to another project or does not fit. Only the node
+ * can check a path or a URL.
+ */
 export function checkDiskImage(state: StateView, image: string, disk_mib: number, project?: string): void {
   if (image === '' || isImageLocation(image)) return;
   asOpError(() => needUsable('image', needImage(state, image), project));

@@ -1,4 +1,7 @@
-/** Instance communication: one more NIC, known by its name, in a network that every node group is connected to. */
+/**
+ * Instance communication: one more NIC, known by its name, in a network that every node group is connected
+ * to.
+ */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { Instance, Nic } from '../../../config/model.ts';
@@ -62,7 +65,10 @@ export function connection(time: number, uuid: string, group: string): Command {
   };
 }
 
-/** Makes the network if there is none of that name, and connects the groups that are not. For use inside `learn`. */
+/**
+ * Makes the network if there is none of that name, and connects the groups that are not. For use inside
+ * `learn`.
+ */
 export function networkCommands(ctx: RunContext, name: string): readonly Command[] {
   const time = ctx.wall();
   const found = findNetwork(ctx.state, name);

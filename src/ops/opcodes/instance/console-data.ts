@@ -18,8 +18,8 @@ export type ConsoleData = { readonly instance: string } & (
 const vnc_base_port = 5900;
 
 /**
- * As in Ganeti the serial console comes first, and a screen is named by what it is bound to. Any node brings one to the serial
- * console; the guest's own is named.
+ * As in Ganeti the serial console comes first, and a screen is named by what it is bound to. Any node brings
+ * one to the serial console; the guest's own is named.
  * @param hvparams filled
  * @param port of its screen, as its host told
  */

@@ -1,6 +1,6 @@
 /**
- * An OS definition that has `create_untrusted` is not run on the host: the new instance is booted once from the cluster's
- * `install_image`, which fetches the definition over the NIC of instance communication.
+ * An OS definition that has `create_untrusted` is not run on the host: the new instance is booted once from
+ * the cluster's `install_image`, which fetches the definition over the NIC of instance communication.
  */
 
 import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';

@@ -1,6 +1,6 @@
 /**
- * Plans the making of a forthcoming instance, as it was reserved. Its disks get uuids of their own with each try: what one
- * that failed has left on a lost host is a leftover like any other, and never taken for them.
+ * Plans the making of a forthcoming instance, as it was reserved. Its disks get uuids of their own with each
+ * try: what one that failed has left on a lost host is a leftover like any other, and never taken for them.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -91,7 +91,10 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
   };
 }
 
-/** A backup gives a reservation its data, and its OS if that has none. @throws OpError where the disks do not hold it */
+/**
+ * A backup gives a reservation its data, and its OS if that has none.
+ * @throws OpError where the disks do not hold it
+ */
 export function intoReserved(state: StateView, asked: CreateParams, backup: InstanceBackup): CreateParams {
   const found = needInstance(state, asked.name);
   const all = found.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
@@ -123,7 +126,8 @@ export function intoReserved(state: StateView, asked: CreateParams, backup: Inst
 
 /** @throws OpError for a reservation that must not be entered anew */
 export function refuseRecovered(found: Instance): void {
-  // Only a recovery names epochs of one. The entries that it lost may have made it, and started a guest under epoch 1.
+  // Only a recovery names epochs of one. The entries that it lost may have made it, and started a guest under
+  // epoch 1.
   if (found.last_epoch !== undefined)
     throw new OpError(
       'OpPrereqError',

@@ -1,6 +1,6 @@
 /**
- * Everything about one instance, in the form that Ganeti's OP_INSTANCE_QUERY_DATA answers: names, order and nesting are
- * those that its clients read. Pure.
+ * Everything about one instance, in the form that Ganeti's OP_INSTANCE_QUERY_DATA answers: names, order and
+ * nesting are those that its clients read. Pure.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -107,7 +107,10 @@ function diskData(
   };
 }
 
-/** A tuple: path, major, minor, sync percent, estimated seconds, is degraded, state. null: its node says nothing. */
+/**
+ * A tuple: path, major, minor, sync percent, estimated seconds, is degraded, state. null: its node says
+ * nothing.
+ */
 function diskStatus(
   { uuid, size, mirror, dev_type, logical_id }: Disk,
   node: string,

@@ -1,4 +1,7 @@
-/** Disks and NICs that come, go and change: Ganeti's lists, what they make, and what is refused before anything changes. */
+/**
+ * Disks and NICs that come, go and change: Ganeti's lists, what they make, and what is refused before
+ * anything changes.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, type FakeWorld, leftovers, node_uuid } from '../../testing/fake-world.ts';

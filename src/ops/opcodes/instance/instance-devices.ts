@@ -1,7 +1,7 @@
 /**
- * Disks and NICs that an instance gets, loses, or has otherwise from now on. New disks are made before one log entry has them
- * be the instance's; those that it loses are removed after that. A guest that runs has let go of those before, and gets what is
- * new after it (device-plug.ts).
+ * Disks and NICs that an instance gets, loses, or has otherwise from now on. New disks are made before one
+ * log entry has them be the instance's; those that it loses are removed after that. A guest that runs has let
+ * go of those before, and gets what is new after it (device-plug.ts).
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -91,7 +91,10 @@ export interface DevicePlan {
   readonly adopted?: Readonly<Record<string, string>>;
   /** Those that come and go with their data. Absent: none. */
   readonly handed?: Required<Pick<Extract<Command, { type: 'disks-set' }>, 'attach' | 'detach'>>;
-  /** Of a mirrored instance they are copied (apply-detached.ts): the disks that are made to be the detached ones. Absent: none. */
+  /**
+   * Of a mirrored instance they are copied (apply-detached.ts): the disks that are made to be the detached
+   * ones. Absent: none.
+   */
   readonly loose?: readonly NewDisk[];
   /** What those, and those that are made for attached ones, are filled from, by their uuids. */
   readonly sources?: Readonly<Record<string, PlacedDisk>>;
@@ -103,12 +106,18 @@ export interface DevicePlan {
   readonly limited?: readonly NicLink[];
   readonly report: readonly (readonly [string, unknown])[];
   readonly when: Plugging['when'];
-  /** uuids of what a guest that runs is to lose before, and to get after the entry. A NIC that changes is both. */
+  /**
+   * uuids of what a guest that runs is to lose before, and to get after the entry. A NIC that changes is
+   * both.
+   */
   readonly leaving: readonly string[];
   /** NICs that change and stay: their cables are pulled before. Absent in an older log. */
   readonly cables?: readonly string[];
   readonly coming: readonly string[];
-  /** What a guest that runs keeps until its next start, instead of `removed` and `handed.detach`. Absent: nothing. */
+  /**
+   * What a guest that runs keeps until its next start, instead of `removed` and `handed.detach`. Absent:
+   * nothing.
+   */
   readonly retire?: Pick<Extract<Command, { type: 'devices-retire' }>, 'disks' | 'nics'>;
 }
 
@@ -372,7 +381,9 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
   });
 }
 
-/** What a NIC keeps under a change: in another network neither its address nor how it reached the former one. */
+/**
+ * What a NIC keeps under a change: in another network neither its address nor how it reached the former one.
+ */
 function fieldsOf({ state }: RunContext, nic: Nic, fields: Readonly<Record<string, unknown>>) {
   const { mac, network, nicparams } = nic;
   const given = fields.network;

@@ -1,4 +1,7 @@
-/** What those who know Ganeti count on, and no comparison of answers shows: what is refused, and what may be repeated. */
+/**
+ * What those who know Ganeti count on, and no comparison of answers shows: what is refused, and what may be
+ * repeated.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, type FakeWorld, node_uuid } from '../../testing/fake-world.ts';

@@ -1,4 +1,7 @@
-/** Instances made many at once, sent to another group, and disks made anew: what is refused, and which way it goes. */
+/**
+ * Instances made many at once, sent to another group, and disks made anew: what is refused, and which way it
+ * goes.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';

@@ -1,4 +1,6 @@
-/** Parameters of Ganeti's for making, renaming and starting instances: each has its effect, or says why not. */
+/**
+ * Parameters of Ganeti's for making, renaming and starting instances: each has its effect, or says why not.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_beparams } from '../../../config/defaults.ts';

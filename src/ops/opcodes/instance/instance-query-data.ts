@@ -1,4 +1,7 @@
-/** Tells everything about instances. Reads what this leader knows: nothing waits for it, and it waits for nothing. */
+/**
+ * Tells everything about instances. Reads what this leader knows: nothing waits for it, and it waits for
+ * nothing.
+ */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, name, optional, parser } from '../../params.ts';

@@ -1,6 +1,7 @@
 /**
- * Reboots an instance, with Ganeti's meanings: `hard` and `full` shut it down in order and start it with its present parameters;
- * `soft` does not wait for it and keeps those it runs with, by a reset. One that does not run is started.
+ * Reboots an instance, with Ganeti's meanings: `hard` and `full` shut it down in order and start it with its
+ * present parameters; `soft` does not wait for it and keeps those it runs with, by a reset. One that does not
+ * run is started.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';

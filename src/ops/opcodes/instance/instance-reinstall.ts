@@ -1,6 +1,6 @@
 /**
- * Writes the image of a stopped instance and runs the create script of its OS definition: what was on its disks is lost. The
- * parameters given are for this installation only; those of the instance stay as they are.
+ * Writes the image of a stopped instance and runs the create script of its OS definition: what was on its
+ * disks is lost. The parameters given are for this installation only; those of the instance stay as they are.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';

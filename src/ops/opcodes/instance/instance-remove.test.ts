@@ -1,4 +1,7 @@
-/** A host that is lost between the end of its guest and that of the disks. Leader deaths are in resume.test.ts. */
+/**
+ * A host that is lost between the end of its guest and that of the disks. Leader deaths are in
+ * resume.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, leftovers, node_uuid } from '../../testing/fake-world.ts';

@@ -1,6 +1,6 @@
 /**
- * Removes an instance: stopped first, then its disks, its configuration last, so that whatever goes wrong in between
- * it is still listed and can be removed again.
+ * Removes an instance: stopped first, then its disks, its configuration last, so that whatever goes wrong in
+ * between it is still listed and can be removed again.
  */
 
 import type { StateView } from '../../../config/api.ts';

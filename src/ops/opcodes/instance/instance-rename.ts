@@ -1,6 +1,6 @@
 /**
- * Gives a stopped instance another name. Its disks stay where they are, in a directory that has the former name: nothing is
- * moved that could get lost, and the change is one entry of the log.
+ * Gives a stopped instance another name. Its disks stay where they are, in a directory that has the former
+ * name: nothing is moved that could get lost, and the change is one entry of the log.
  */
 
 import { usesProviders } from '../../../config/disk-templates.ts';

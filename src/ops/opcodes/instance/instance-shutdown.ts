@@ -1,6 +1,6 @@
 /**
- * Stops an instance. The wish comes first (admin state `down`), so that nobody starts it again meanwhile; it stays even
- * if the guest cannot be stopped now.
+ * Stops an instance. The wish comes first (admin state `down`), so that nobody starts it again meanwhile; it
+ * stays even if the guest cannot be stopped now.
  */
 
 import type { Command } from '../../../config/commands.ts';
@@ -101,8 +101,8 @@ async function runs(ctx: RunContext, { owner, uuid, hypervisor }: InstanceFacts)
 }
 
 /**
- * A new epoch leaves only the owner's replicas in sync, so the instance could not leave its dead node. No guest runs in that
- * epoch, so these commands, in the same log entry, put the other replicas back.
+ * A new epoch leaves only the owner's replicas in sync, so the instance could not leave its dead node. No
+ * guest runs in that epoch, so these commands, in the same log entry, put the other replicas back.
  */
 function keepInSync(ctx: RunContext, uuid: string): readonly Command[] {
   const instance = needInstance(ctx.state, uuid);
@@ -116,8 +116,9 @@ function keepInSync(ctx: RunContext, uuid: string): readonly Command[] {
 }
 
 /**
- * The node is lost: its guests count as stopped, but one that its keeper froze would be resumed when the node comes back
- * and finds it still its own. Under a new epoch the node ends it instead. Of an earlier boot nothing is left to be ended.
+ * The node is lost: its guests count as stopped, but one that its keeper froze would be resumed when the node
+ * comes back and finds it still its own. Under a new epoch the node ends it instead. Of an earlier boot
+ * nothing is left to be ended.
  */
 async function endWithNode(ctx: RunContext, facts: InstanceFacts): Promise<void> {
   const { uuid, owner, node_boot, proof } = await ctx.learn('after-loss', () => {

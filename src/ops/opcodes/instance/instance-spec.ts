@@ -1,6 +1,6 @@
 /**
- * The disks and NICs of a new instance, read from Ganeti's dictionaries. Pure; whatever must be drawn (uuids, MACs)
- * comes in.
+ * The disks and NICs of a new instance, read from Ganeti's dictionaries. Pure; whatever must be drawn (uuids,
+ * MACs) comes in.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -41,7 +41,10 @@ export interface NicRequest {
   readonly mac: string | null;
   /** Some may be {@link isWish wishes}. */
   readonly ips: readonly string[];
-  /** The user has not chosen `ips`, so a network with DHCP or an overlay gives an address of each family instead. */
+  /**
+   * The user has not chosen `ips`, so a network with DHCP or an overlay gives an address of each family
+   * instead.
+   */
   readonly default_ips?: true;
   /** Name or uuid. */
   readonly network: string | null;
@@ -209,8 +212,10 @@ function readAddresses(what: string, value: unknown, in_network: boolean): reado
 }
 
 /**
- * Disks as they will be in the configuration; their paths are known before they exist, so that undo can name them.
- * @param nodes of mirrored disks: the instance's, then the one of the second copy; null: they are not mirrored
+ * Disks as they will be in the configuration; their paths are known before they exist, so that undo can name
+ * them.
+ * @param nodes of mirrored disks: the instance's, then the one of the second copy; null: they are not
+ * mirrored
  */
 export function planDisks(
   state: StateView,

@@ -1,4 +1,6 @@
-/** Starts an instance on the node that owns it, or on another if that one is dead. It may be running already. */
+/**
+ * Starts an instance on the node that owns it, or on another if that one is dead. It may be running already.
+ */
 
 import { halfWritten } from '../../../config/disks/overwrite.ts';
 import { jobKey } from '../../../config/keys.ts';
@@ -125,7 +127,10 @@ export const instanceStartup: Opcode<StartupParams> = {
   },
 };
 
-/** Whether a repair, a promotion, an undrain or maintenance has submitted the job. The copies of a rehearsal are new guests. */
+/**
+ * Whether a repair, a promotion, an undrain or maintenance has submitted the job. The copies of a rehearsal
+ * are new guests.
+ */
 function bringsBack({ state, job, op }: RunContext): boolean {
   const { ops = [], reason = [] } = state.get('jobs', jobKey(job)) ?? {};
   if (ops[op]?.input['skein_repair'] === true) return true;
@@ -133,7 +138,10 @@ function bringsBack({ state, job, op }: RunContext): boolean {
   return parent !== null && parent !== 'gnt:opcode:site_rehearse';
 }
 
-/** Room is kept, here and for a failover, for what the configuration says: one start may take less, never more. */
+/**
+ * Room is kept, here and for a failover, for what the configuration says: one start may take less, never
+ * more.
+ */
 function checkForOnce({ state }: RunContext, uuid: string, given: StartupParams): void {
   const { beparams } = given;
   if (Object.keys({ ...beparams, ...given.hvparams }).length === 0) return;

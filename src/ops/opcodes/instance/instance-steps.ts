@@ -1,5 +1,6 @@
 /**
- * What several opcodes do with an instance: give it its node's present boot, start, stop, change its admin state.
+ * What several opcodes do with an instance: give it its node's present boot, start, stop, change its admin
+ * state.
  */
 
 import type { Command } from '../../../config/commands.ts';
@@ -10,9 +11,10 @@ import type { InstanceFacts } from '../common/lookup.ts';
 import { releaseRetired, releaseUnused } from './retired-devices.ts';
 
 /**
- * An owner is good for one boot, and whether its keeper guards the guest is good for one epoch: after a restart of the
- * node, or when it is to be guarded otherwise, the instance needs a new epoch before it is started. `guard_changes` only
- * of an instance that is down: a guest of the old epoch is ended. Answers the epoch in force.
+ * An owner is good for one boot, and whether its keeper guards the guest is good for one epoch: after a
+ * restart of the node, or when it is to be guarded otherwise, the instance needs a new epoch before it is
+ * started. `guard_changes` only of an instance that is down: a guest of the old epoch is ended. Answers the
+ * epoch in force.
  */
 export async function ownForStart(
   ctx: RunContext,

@@ -1,6 +1,7 @@
 /**
- * Takes an instance over from Ganeti, on the volumes that it has there. The instance enters the configuration only in the
- * last step, after the checks. Until then no loop, repair or other job knows its disks, and a failure has nothing to undo.
+ * Takes an instance over from Ganeti, on the volumes that it has there. The instance enters the configuration
+ * only in the last step, after the checks. Until then no loop, repair or other job knows its disks, and a
+ * failure has nothing to undo.
  */
 
 import { isTakenInPlace, usesDrbd } from '../../../config/disk-templates.ts';

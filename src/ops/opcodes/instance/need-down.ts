@@ -21,7 +21,10 @@ export function refuseUnlessDown({ name, admin_state, node_name, node_offline }:
     );
 }
 
-/** What its node says: somebody may have started it without having that remembered. @throws OpError if it runs */
+/**
+ * What its node says: somebody may have started it without having that remembered.
+ * @throws OpError if it runs
+ */
 export async function awaitDown(ctx: RunContext, facts: InstanceFacts): Promise<void> {
   const { uuid, name, hypervisor, owner, node_name } = facts;
   const found: { runs: boolean } | null = await ctx.step(

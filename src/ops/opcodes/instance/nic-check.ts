@@ -38,7 +38,9 @@ export function checkNics(
   checkNicRates(clusterOf(state), group, nics);
 }
 
-/** @throws OpError if a NIC names a security group that does not exist, or needs a filter that it cannot have */
+/**
+ * @throws OpError if a NIC names a security group that does not exist, or needs a filter that it cannot have
+ */
 export function checkFilters(
   state: StateView,
   instance: Pick<Instance, 'name' | 'hypervisor' | 'nics' | 'retired'>,

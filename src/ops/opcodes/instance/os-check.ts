@@ -30,7 +30,9 @@ export function osRefused(node_name: string, problem: string): OpError {
   return new OpError('OpExecError', `node ${node_name}: ${problem}`);
 }
 
-/** Of a reinstallation, where the OS definition has `create_untrusted`. Ganeti has no helper for that either. */
+/**
+ * Of a reinstallation, where the OS definition has `create_untrusted`. Ganeti has no helper for that either.
+ */
 export function onlyAtCreation(os: string): OpError {
   return wrongInput(
     `OS ${os} is installed by a helper guest (create_untrusted), which only works for new instances; choose an OS with a create script`,

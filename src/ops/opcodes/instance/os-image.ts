@@ -23,13 +23,19 @@ export const image_source: Param<string> = {
     typeof value === 'string' && (isUrl(value) || checkDirectory(value) === null) ? value : undefined,
 };
 
-/** @throws OpError for a URL that QEMU could not read: each new connection needs the host's resolver and authorities */
+/**
+ * @throws OpError for a URL that QEMU could not read: each new connection needs the host's resolver and
+ * authorities
+ */
 export function checkHelperImage(setting: string, image: string, instance: string, hvparams: Params): void {
   if (isUrl(image) && changesRoot(hvparams))
     throw wrongInput(`instance ${instance} has use_chroot set, so ${setting} must be a path, not a URL`);
 }
 
-/** The image that OS parameters name; '': none. @throws OpError for what is no image, and for one among the `sealed` */
+/**
+ * The image that OS parameters name; '': none.
+ * @throws OpError for what is no image, and for one among the `sealed`
+ */
 export function osImageIn(open: Params | null, ...sealed: readonly (Params | null | undefined)[]): string {
   if (sealed.some((set) => (set?.[os_image_param] ?? null) !== null))
     throw wrongInput(`${os_image_param} cannot be a private or secret OS parameter; pass it with -O`);
@@ -53,7 +59,9 @@ export async function writeOsImage(
   await ctx.step(index === 0 ? 'image' : `image-${index}`, node, 'os.image', args);
 }
 
-/** No script runs over the image of a new instance, so a parameter such as an SSH key does not reach its disk. */
+/**
+ * No script runs over the image of a new instance, so a parameter such as an SSH key does not reach its disk.
+ */
 export async function warnOfUnreadParams(
   ctx: RunContext,
   ...sets: readonly (Params | null)[]

@@ -24,7 +24,9 @@ export async function releaseRetired(ctx: RunContext, facts: InstanceFacts, pref
   if (removed.length > 0) await removeFormer(ctx, removed, owner.node, [], prefix);
 }
 
-/** After a start, which does nothing to a guest that runs already: so its node is asked what the guest has. */
+/**
+ * After a start, which does nothing to a guest that runs already: so its node is asked what the guest has.
+ */
 export async function releaseUnused(ctx: RunContext, facts: InstanceFacts, node: string): Promise<void> {
   const { uuid: instance, name, hypervisor, retired } = facts;
   if (retired === undefined) return;

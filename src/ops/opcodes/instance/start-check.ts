@@ -27,7 +27,10 @@ export function dryStartArgs({
   return { instance: { ...instance, osparams: {}, primary_node: instance.owner.node }, disks: [] };
 }
 
-/** Says that the instance would not fit even if the node were empty; null if it would, or if the node has not reported. */
+/**
+ * Says that the instance would not fit even if the node were empty; null if it would, or if the node has not
+ * reported.
+ */
 export function exceedsHost(
   { state, ports }: Pick<RunContext, 'state' | 'ports'>,
   instance: SizedInstance & Pick<Instance, 'name'>,
@@ -40,8 +43,8 @@ export function exceedsHost(
 }
 
 /**
- * In a dry run, makes the checks of a failover on the guest's own node. A real start finds the same problems by itself,
- * and has stopped nothing that it would have to start again.
+ * In a dry run, makes the checks of a failover on the guest's own node. A real start finds the same problems
+ * by itself, and has stopped nothing that it would have to start again.
  * @param once the parameters for this start only
  * @throws OpError
  */

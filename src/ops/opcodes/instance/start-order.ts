@@ -35,8 +35,8 @@ async function awaitGuest(ctx: RunContext, step: string, guest: Guest, since_s: 
 }
 
 /**
- * Each start is a job of its own, so the op must be declared with `waits_for_jobs` and hold no lock on the instances.
- * A failure does not hold up the others.
+ * Each start is a job of its own, so the op must be declared with `waits_for_jobs` and hold no lock on the
+ * instances. A failure does not hold up the others.
  * @param name unique within the op
  */
 export async function startInOrder(

@@ -1,4 +1,7 @@
-/** Warns that TRIM may free no space on a mirrored disk, because the mirror job of most versions of QEMU drops it. */
+/**
+ * Warns that TRIM may free no space on a mirrored disk, because the mirror job of most versions of QEMU drops
+ * it.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';

@@ -1,7 +1,7 @@
 /**
- * Takes a stopped instance off a dead host, as the first part of its start or its removal. A start also leaves an
- * outdated primary replica. The plan and the change of owner
- * are those of a failover without options, so they need the same evidence and never use a replica that is out of sync.
+ * Takes a stopped instance off a dead host, as the first part of its start or its removal. A start also
+ * leaves an outdated primary replica. The plan and the change of owner are those of a failover without
+ * options, so they need the same evidence and never use a replica that is out of sync.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -34,7 +34,10 @@ export const handlesDeadHosts = (state: StateView): boolean =>
 const disksOf = (state: StateView, { disks }: Instance) =>
   disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
 
-/** The instance, if it is stopped, if its host may be dead, and if its disks are not local. Repair looks after running ones. */
+/**
+ * The instance, if it is stopped, if its host may be dead, and if its disks are not local. Repair looks after
+ * running ones.
+ */
 function findStranded(state: StateView, ref: string): Instance | undefined {
   const instance = findInstance(state, ref);
   const node = instance && state.get('nodes', instance.owner.node);
@@ -78,7 +81,10 @@ function mustLeave({ state, ports, job }: RunContext, ref: string, purpose: Purp
   return purpose === 'start' ? instance.admin_state === 'down' : heirOf(state, instance) !== undefined;
 }
 
-/** It records no step for any other instance. If the rest of the opcode fails, the instance stays stopped on its new node. */
+/**
+ * It records no step for any other instance. If the rest of the opcode fails, the instance stays stopped on
+ * its new node.
+ */
 export async function failOverIfStranded(ctx: RunContext, ref: string, purpose: Purpose): Promise<void> {
   const { state } = ctx;
   if (ctx.upcoming() === null ? !mustLeave(ctx, ref, purpose) : ctx.upcoming() !== step) return;

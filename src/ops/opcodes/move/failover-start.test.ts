@@ -1,4 +1,6 @@
-/** No guest is stopped for a node that could not start it, and one whose start fails goes elsewhere or back. */
+/**
+ * No guest is stopped for a node that could not start it, and one whose start fails goes elsewhere or back.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {

@@ -1,9 +1,11 @@
 /**
- * Starts a guest after a failover, and on another node if that fails (docs/internals/fencing.md, "Failed starts").
+ * Starts a guest after a failover, and on another node if that fails (docs/internals/fencing.md, "Failed
+ * starts").
  *
- * Each further attempt is a failover of its own: a recorded stop on the node whose start failed is the evidence, the owner
- * changes under a new epoch, and the Raft log refuses a node whose copy of a mirrored disk is not in sync. If that stop
- * fails or the node is lost, the instance stays where it is and is left to repair.
+ * Each further attempt is a failover of its own: a recorded stop on the node whose start failed is the
+ * evidence, the owner changes under a new epoch, and the Raft log refuses a node whose copy of a mirrored
+ * disk is not in sync. If that stop fails or the node is lost, the instance stays where it is and is left to
+ * repair.
  */
 
 import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
@@ -118,7 +120,10 @@ function asOpError(error: unknown): OpError {
   throw error;
 }
 
-/** Where a node was named, going back comes first; otherwise it comes last. Without a `target`: no node is left. */
+/**
+ * Where a node was named, going back comes first; otherwise it comes last. Without a `target`: no node is
+ * left.
+ */
 async function pickNext(
   ctx: RunContext,
   { facts, was_stopped, by }: Arrival,

@@ -1,7 +1,7 @@
 /**
- * The end of a post-copy migration: the guest runs on its new node, and what it still lacks of its memory is fetched from its
- * former process. If that is not to be had any more the guest is lost: it is started again from its disks, under an epoch of its
- * own, and the job fails, to say so.
+ * The end of a post-copy migration: the guest runs on its new node, and what it still lacks of its memory is
+ * fetched from its former process. If that is not to be had any more the guest is lost: it is started again
+ * from its disks, under an epoch of its own, and the job fails, to say so.
  */
 import type { Owner } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -37,7 +37,8 @@ export async function fetchMemory(
   const { uuid, name, hypervisor } = facts;
   const args = { instance: uuid, epoch: from.epoch };
   const { failure: why } = await outcomeOf(ctx.step('send-rest', from.node, 'instance.send-rest', args));
-  // Its host has something to put away; and where sending has failed the last of it may have come all the same.
+  // Its host has something to put away; and where sending has failed the last of it may have come all the
+  // same.
   const asked = await outcomeOf(
     ctx.step('is-whole', to.node, 'instance.is-whole', { instance: uuid, epoch: to.epoch }),
   );

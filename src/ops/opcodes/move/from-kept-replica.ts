@@ -1,4 +1,7 @@
-/** The checks of `failover --from-kept-replica` (docs/runbooks/kept-replica.md). Automatic repair never asks for it. */
+/**
+ * The checks of `failover --from-kept-replica` (docs/runbooks/kept-replica.md). Automatic repair never asks
+ * for it.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { choosableNodes } from '../../../config/disks/generations.ts';

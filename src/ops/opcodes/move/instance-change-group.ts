@@ -1,6 +1,6 @@
 /**
- * Takes an instance to another node group: chooses a node there, and leaves the way to the job that it makes. Mirrored disks go
- * one copy after the other.
+ * Takes an instance to another node group: chooses a node there, and leaves the way to the job that it makes.
+ * Mirrored disks go one copy after the other.
  */
 
 import { isLocal, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
@@ -188,7 +188,10 @@ export async function chooseNodes(
   );
 }
 
-/** Its second copy goes to `target`, then the guest does, and then what is left behind is made anew on `second`. */
+/**
+ * Its second copy goes to `target`, then the guest does, and then what is left behind is made anew on
+ * `second`.
+ */
 function opsFor(
   how: HowItMoves,
   instance: Instance,

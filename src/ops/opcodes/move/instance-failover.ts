@@ -1,11 +1,13 @@
 /**
- * Moves an instance's ownership to another node and starts it there. For disks that every node reaches, mirrored ones (to
- * the node whose copy is in sync), or none. The target is asked first whether it could start the guest.
+ * Moves an instance's ownership to another node and starts it there. For disks that every node reaches,
+ * mirrored ones (to the node whose copy is in sync), or none. The target is asked first whether it could
+ * start the guest.
  *
- * Never: an owner change without evidence that the guest does not and will not run under the old epoch. Either the
- * source has stopped it (evidence `stopped`, a recorded step), or its boot has ended (`boot`), or the source is lost, by
- * the evidence of *this* leader at the moment of the proposal, while it grants that node no lease (docs/internals/fencing.md, rule 4 for the leader).
- * Evidence of an earlier leader does not count: the node may have come back to life under the new one.
+ * Never: an owner change without evidence that the guest does not and will not run under the old epoch.
+ * Either the source has stopped it (evidence `stopped`, a recorded step), or its boot has ended (`boot`), or
+ * the source is lost, by the evidence of *this* leader at the moment of the proposal, while it grants that
+ * node no lease (docs/internals/fencing.md, rule 4 for the leader). Evidence of an earlier leader does not
+ * count: the node may have come back to life under the new one.
  */
 
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
@@ -78,7 +80,10 @@ export interface FailoverParams {
   readonly shutdown_timeout: number;
   readonly target: string | null;
   readonly ignore_ipolicy: boolean;
-  /** The word for a second copy that is doubted since a recovery; one that is known to be behind is never taken. */
+  /**
+   * The word for a second copy that is doubted since a recovery; one that is known to be behind is never
+   * taken.
+   */
   readonly ignore_consistency: boolean;
   readonly cleanup?: boolean;
   /** The target's kept replica becomes the primary one, and later writes are given up. */
@@ -109,7 +114,9 @@ export interface Plan {
   readonly needs?: Needs;
   /** Another node will do if the target lacks something. */
   readonly may_choose?: boolean;
-  /** A mirrored guest moves to a secondary that is in sync. With `if_hung`, hung storage is the only reason. */
+  /**
+   * A mirrored guest moves to a secondary that is in sync. With `if_hung`, hung storage is the only reason.
+   */
   readonly to_secondary?: { readonly if_hung: boolean };
 }
 
@@ -229,7 +236,8 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
     : '';
   // A guest that is down already is not kept down by a stricter count of memory than that of placement.
   const held_mib = source === 'ask' && !did_not_start ? 0 : Number.POSITIVE_INFINITY;
-  // The age of a replica that the administrator has chosen does not matter, and prepareKeptDisks checks that it exists.
+  // The age of a replica that the administrator has chosen does not matter, and prepareKeptDisks checks that
+  // it exists.
   const needs = {
     ...needsOn(state, facts.uuid, target.uuid, held_mib),
     ...(kept && { disks: [] }),
@@ -253,7 +261,10 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
   };
 }
 
-/** The nodes that a repair may not choose. One with a named target has locked no other node, and may use those that are free. */
+/**
+ * The nodes that a repair may not choose. One with a named target has locked no other node, and may use those
+ * that are free.
+ */
 function leftOut(
   ctx: RunContext,
   { skein_repair, skein_cause, target }: FailoverParams,
@@ -321,8 +332,8 @@ async function planOnConfirmation(
 }
 
 /**
- * In its own group an instance may stay as it is. Answers what of the policy of another group it breaks, if that is to
- * be ignored (a repair is not held up by a policy), and throws otherwise.
+ * In its own group an instance may stay as it is. Answers what of the policy of another group it breaks, if
+ * that is to be ignored (a repair is not held up by a policy), and throws otherwise.
  */
 export function policyOfMove(
   ctx: RunContext,
@@ -358,7 +369,8 @@ export async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverPa
       },
     }),
   });
-  // The target of a stopped instance has not been checked. It is asked now, and again after each wait for the source.
+  // The target of a stopped instance has not been checked. It is asked now, and again after each wait for the
+  // source.
   async function needTarget(): Promise<void> {
     if (facts.admin_state !== 'up' && isReplicated(facts.disk_template))
       await needLastReplica(ctx, facts, target.uuid);

@@ -1,4 +1,6 @@
-/** Live migration: failures at every step leave the guest where it runs. Leader deaths are in resume.test.ts. */
+/**
+ * Live migration: failures at every step leave the guest where it runs. Leader deaths are in resume.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';

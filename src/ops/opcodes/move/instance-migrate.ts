@@ -1,12 +1,12 @@
 /**
- * Moves a running guest to another node without stopping it (docs/internals/fencing.md). Disks that are files of its node go
- * along; those that every node reaches stay where they are; with mirrored ones it goes to where the other copy is, and the
- * two change their roles.
+ * Moves a running guest to another node without stopping it (docs/internals/fencing.md). Disks that are files
+ * of its node go along; those that every node reaches stay where they are; with mirrored ones it goes to
+ * where the other copy is, and the two change their roles.
  *
- * The order is what keeps it from running twice. The log has the migration before anything is sent; the instance is
- * given to the copy in the very entry that records that the guest stands still and all of its state is sent; the copy
- * goes on under that entry only. What fails before is taken back in this order: the copy ends, the migration is over in
- * the log, and only then does the guest go on where it was.
+ * The order is what keeps it from running twice. The log has the migration before anything is sent; the
+ * instance is given to the copy in the very entry that records that the guest stands still and all of its
+ * state is sent; the copy goes on under that entry only. What fails before is taken back in this order: the
+ * copy ends, the migration is over in the log, and only then does the guest go on where it was.
  *
  * With post-copy part of the memory follows (fetch-memory.ts): from that same entry on there is no way back.
  */
@@ -209,7 +209,10 @@ async function failOverInstead(
   return restarts ? { restarted: failover } : null;
 }
 
-/** A report may be older than the job that has just brought the guest there: only the node can say that it does not run. */
+/**
+ * A report may be older than the job that has just brought the guest there: only the node can say that it
+ * does not run.
+ */
 async function learnPlan(ctx: RunContext, given: MigrateParams): Promise<Plan | Instead> {
   const first = await ctx.learn('plan', async (): Promise<Plan | Instead | Unreported> => {
     await untilCopied(ctx, given.instance, 0);
@@ -245,7 +248,8 @@ async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): P
       `instance ${facts.name} cannot be migrated: ${never}, so its secondary replica never syncs; use the disk template sharedfile or diskless with this hypervisor`,
       'wrong_state',
     );
-  // The guest's data would change under it, and the usual repair would then overwrite the replica that it had used.
+  // The guest's data would change under it, and the usual repair would then overwrite the replica that it had
+  // used.
   const compared = comparisonProblem(ctx.state, needInstance(ctx.state, facts.uuid));
   // The replicas of DRBD can differ harmlessly, in pages that the guest changed while they were written.
   if (compared?.differs && usesDiskGate(facts.disk_template))
@@ -299,8 +303,8 @@ async function planMigration(
 }
 
 /**
- * After a reboot of the other host what was written meanwhile is on its way there. Only while the guest runs: and the repair
- * of one that has ended waits for this op's lock.
+ * After a reboot of the other host what was written meanwhile is on its way there. Only while the guest runs:
+ * and the repair of one that has ended waits for this op's lock.
  * @param trusted_ms for so long it is taken to run, whatever is reported
  */
 async function untilCopied(ctx: RunContext, instance: string, trusted_ms: number): Promise<void> {
@@ -354,8 +358,8 @@ function limitsOf(hvparams: Params, mode: MigrateParams['mode']): MigrationLimit
 }
 
 /**
- * Why all memory has to be there before the guest goes on, though post-copy is asked for; null: it has not, or is not. What
- * `receive` answers comes on top.
+ * Why all memory has to be there before the guest goes on, though post-copy is asked for; null: it has not,
+ * or is not. What `receive` answers comes on top.
  */
 function whyNoPostcopy({ limits, mirrored, with_disks }: Plan): string | null {
   if (!limits.capabilities.includes(postcopy_capability)) return null;
@@ -488,8 +492,8 @@ function heldDisks({ disks, retired }: InstanceFacts): readonly PlacedDisk[] {
 }
 
 /**
- * The hypervisor sends only the disks that the guest has. One that it gets at its next start is made anew on the target, which
- * will do if it was never changed since it was added; one that was attached has data.
+ * The hypervisor sends only the disks that the guest has. One that it gets at its next start is made anew on
+ * the target, which will do if it was never changed since it was added; one that was attached has data.
  */
 async function refuseUnsentData(ctx: RunContext, facts: InstanceFacts, guest: GuestSpec): Promise<void> {
   const unsent = heldDisks(facts).filter(({ spec }) => !guest.disks.some(({ uuid }) => uuid === spec.uuid));
@@ -553,8 +557,8 @@ function needsOf(
 }
 
 /**
- * The copy has the instance now. If its state is of no use after all it is started anew: it was stopped well. Answers for how
- * long its disks held it up; or, if it was restarted, why.
+ * The copy has the instance now. If its state is of no use after all it is started anew: it was stopped well.
+ * Answers for how long its disks held it up; or, if it was restarted, why.
  */
 async function goOn(ctx: RunContext, { facts, target }: Plan, { epoch }: Owner): Promise<number | OpError> {
   const { uuid, name: instance_name, hypervisor } = facts;

@@ -1,10 +1,11 @@
 /**
- * Takes an instance whose disks are its node's own to another node: its guest is stopped, its disks are copied, and it is
- * started there if it ran. For those that are to run on meanwhile there is migration.
+ * Takes an instance whose disks are its node's own to another node: its guest is stopped, its disks are
+ * copied, and it is started there if it ran. For those that are to run on meanwhile there is migration.
  *
- * The log has it as a migration: until the copies are complete the instance is the first node's, and everything is taken
- * back if anything fails, its guest started again; from the entry that gives it to the other node on, that one's disks
- * count, and the first ones are removed, by their host itself if that is lost meanwhile (src/node/local/disks/leftovers.ts).
+ * The log has it as a migration: until the copies are complete the instance is the first node's, and
+ * everything is taken back if anything fails, its guest started again; from the entry that gives it to the
+ * other node on, that one's disks count, and the first ones are removed, by their host itself if that is lost
+ * meanwhile (src/node/local/disks/leftovers.ts).
  */
 
 import { isLocal } from '../../../config/disk-templates.ts';
@@ -152,7 +153,8 @@ async function checkTarget(ctx: RunContext, { facts, target }: Plan): Promise<vo
 
 async function endGuest(ctx: RunContext, facts: InstanceFacts, timeout_s: number): Promise<void> {
   if (facts.admin_state !== 'up') return awaitDown(ctx, facts);
-  // Of a host that was restarted nothing runs, and nothing can be started there under the former boot's epoch.
+  // Of a host that was restarted nothing runs, and nothing can be started there under the former boot's
+  // epoch.
   const restart_epoch = facts.owner.boot === facts.node_boot ? facts.owner.epoch : null;
   if (await stopGuest(ctx, facts, timeout_s, restart_epoch)) return;
   throw new OpError(
@@ -170,7 +172,8 @@ async function copyDisks(
   old_copies: readonly OldCopy[],
 ): Promise<number> {
   const { uuid, name: instance_name, owner, disks } = facts;
-  // Asks nothing that is not known: its host keeps the undo, and removes its disks by it if they are of no use any more.
+  // Asks nothing that is not known: its host keeps the undo, and removes its disks by it if they are of no
+  // use any more.
   await ctx.step(
     'hold',
     owner.node,

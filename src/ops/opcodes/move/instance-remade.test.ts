@@ -1,4 +1,7 @@
-/** What an instance that does not run is made into: what is refused before anything changes, and what is asked of hosts. */
+/**
+ * What an instance that does not run is made into: what is refused before anything changes, and what is asked
+ * of hosts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {

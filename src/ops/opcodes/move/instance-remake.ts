@@ -1,7 +1,7 @@
 /**
- * Makes an instance anew whose data is lost for good with its node: empty disks on another one, its OS definition installed there,
- * then one log entry gives it both (docs/reference/repair.md, "Reinstallation"). Until then nothing of the instance has changed. What the lost
- * node has of its disks nobody touches.
+ * Makes an instance anew whose data is lost for good with its node: empty disks on another one, its OS
+ * definition installed there, then one log entry gives it both (docs/reference/repair.md, "Reinstallation").
+ * Until then nothing of the instance has changed. What the lost node has of its disks nobody touches.
  */
 
 import type { Command } from '../../../config/commands.ts';
@@ -81,7 +81,9 @@ export const instanceRemake: Opcode<{ readonly instance: string }> = {
   },
 };
 
-/** Makes its disks, empty or with its OS, and then gives it all of it. Its former node has to be proven lost. */
+/**
+ * Makes its disks, empty or with its OS, and then gives it all of it. Its former node has to be proven lost.
+ */
 export async function makeThere(ctx: RunContext, plan: NewPlace, install: boolean): Promise<Owner> {
   const { facts, target, second, disks } = plan;
   ctx.foretell({ target: target.uuid });
@@ -122,7 +124,10 @@ async function makePlan(ctx: RunContext, ref: string): Promise<NewPlace> {
   return { ...(await planPlace(ctx, instance, [])), ...(image !== '' && { image }) };
 }
 
-/** For use inside `learn`. @param nodes names or uuids: where its disks are to be, the first ones first; none: they are chosen */
+/**
+ * For use inside `learn`.
+ * @param nodes names or uuids: where its disks are to be, the first ones first; none: they are chosen
+ */
 export async function planPlace(
   ctx: RunContext,
   instance: Instance,

@@ -1,6 +1,7 @@
 /**
- * Takes the snapshots of local disks along in a move or a migration. They are copied before the guest is touched. The
- * entry that changes the owner also gives up the old copies, so the owner has every snapshot at every moment.
+ * Takes the snapshots of local disks along in a move or a migration. They are copied before the guest is
+ * touched. The entry that changes the owner also gives up the old copies, so the owner has every snapshot at
+ * every moment.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -27,7 +28,10 @@ export function needMovableSnapshots(state: StateView, facts: InstanceFacts): vo
     refuseSnapshots(state, facts, 'move its local disks below feature level 4');
 }
 
-/** Gives the target a copy of each snapshot, which a rollback of the job discards. Without snapshots, it records no step. */
+/**
+ * Gives the target a copy of each snapshot, which a rollback of the job discards. Without snapshots, it
+ * records no step.
+ */
 export async function sendSnapshots(
   ctx: RunContext,
   facts: InstanceFacts,
@@ -50,12 +54,17 @@ export async function sendSnapshots(
   );
 }
 
-/** For the entry that changes the owner. The state refuses that entry if a snapshot would lose its last copy. */
+/**
+ * For the entry that changes the owner. The state refuses that entry if a snapshot would lose its last copy.
+ */
 export function dropOldCopies(ctx: RunContext, old: readonly OldCopy[]): readonly Command[] {
   return old.map(({ snapshot, node }) => setCopy(ctx, snapshot, node, 'stale'));
 }
 
-/** This comes before the removal of the old disks, with which LVM would remove the same snapshots at the same time. */
+/**
+ * This comes before the removal of the old disks, with which LVM would remove the same snapshots at the same
+ * time.
+ */
 export async function awaitOldCopies(ctx: RunContext, old: readonly OldCopy[]): Promise<void> {
   if (old.length === 0) return;
   for (const node of await awaitDeletion(

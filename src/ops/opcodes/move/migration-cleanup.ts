@@ -1,4 +1,7 @@
-/** `cleanup` of a migration or a failover. A failover is one entry of the log: only migrations leave something. */
+/**
+ * `cleanup` of a migration or a failover. A failover is one entry of the log: only migrations leave
+ * something.
+ */
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceFacts, needInstance } from '../common/lookup.ts';
 

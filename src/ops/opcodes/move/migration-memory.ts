@@ -1,4 +1,7 @@
-/** The memory that a live migration needs on its target. A guest whose balloon works is shrunk to what is free there. */
+/**
+ * The memory that a live migration needs on its target. A guest whose balloon works is shrunk to what is free
+ * there.
+ */
 import type { Instance } from '../../../config/model.ts';
 import { fillBeParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';

@@ -1,6 +1,6 @@
 /**
- * `modify --new-primary`. Ganeti only rewrites its configuration; here an owner changes on evidence alone, so this is the
- * failover of an instance that is down, and no `force` makes it less.
+ * `modify --new-primary`. Ganeti only rewrites its configuration; here an owner changes on evidence alone, so
+ * this is the failover of an instance that is down, and no `force` makes it less.
  */
 
 import { isLocal } from '../../../config/disk-templates.ts';

@@ -1,4 +1,7 @@
-/** A provider may lock a volume to one node, so it is told when two nodes need it for a migration, and when that ends. */
+/**
+ * A provider may lock a volume to one node, so it is told when two nodes need it for a migration, and when
+ * that ends.
+ */
 
 import { usesDrbd, usesProviders } from '../../../config/disk-templates.ts';
 import type { RunContext } from '../../engine/op-context.ts';

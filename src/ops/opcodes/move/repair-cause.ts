@@ -1,6 +1,6 @@
 /**
- * The checks of a repair that takes a guest from a node that is alive. The job may have waited, so it makes sure that the
- * cause still holds, and that the guest would be better off on its target.
+ * The checks of a repair that takes a guest from a node that is alive. The job may have waited, so it makes
+ * sure that the cause still holds, and that the guest would be better off on its target.
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { nullable, oneOf } from '../../params.ts';

@@ -1,6 +1,6 @@
 /**
- * Gives a forthcoming instance other nodes. No host has anything of it, so it is entered anew, in one entry and under epoch 1
- * again, which its making counts on.
+ * Gives a forthcoming instance other nodes. No host has anything of it, so it is entered anew, in one entry
+ * and under epoch 1 again, which its making counts on.
  */
 
 import type { Instance } from '../../../config/model.ts';

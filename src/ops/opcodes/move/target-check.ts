@@ -1,6 +1,6 @@
 /**
- * Asks a node whether it could start a guest, before that guest is stopped or given to it, and finds another node if it
- * could not. It uses only verbs that every agent has.
+ * Asks a node whether it could start a guest, before that guest is stopped or given to it, and finds another
+ * node if it could not. It uses only verbs that every agent has.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -27,17 +27,27 @@ export interface Needs {
   readonly disks: readonly string[];
   /** The guest has not written for a while, so a replica that is in sync may be on storage that hangs too. */
   readonly test_writes?: boolean;
-  /** The guest has failed to start, perhaps because of its own settings, so the node's hypervisor must try them. */
+  /**
+   * The guest has failed to start, perhaps because of its own settings, so the node's hypervisor must try
+   * them.
+   */
   readonly dry_start?: NodeVerbs['takeover.dry-start']['args'];
 }
 
-/** Nodes that are not to be chosen: pairs of a uuid and the reason, which follows the node's name in a message. */
+/**
+ * Nodes that are not to be chosen: pairs of a uuid and the reason, which follows the node's name in a
+ * message.
+ */
 export type PassedOver = readonly (readonly [string, string])[];
 
 /** One job asks no more nodes than this. */
 export const most_targets = 20;
 
-/** For use inside `learn`. @param held_mib memory that the node need not have free: the guest has it already, or placement answers for it */
+/**
+ * For use inside `learn`.
+ * @param held_mib memory that the node need not have free: the guest has it already, or placement answers for
+ * it
+ */
 export function needsOn(state: StateView, instance_uuid: string, node: string, held_mib = 0): Needs {
   const cluster = clusterOf(state);
   const instance = needInstance(state, instance_uuid);

@@ -1,4 +1,7 @@
-/** A private network always has a gateway, which also serves DHCP and DNS. Only the route through it can be removed. */
+/**
+ * A private network always has a gateway, which also serves DHCP and DNS. Only the route through it can be
+ * removed.
+ */
 import { levelHas } from '../../../config/levels.ts';
 import type { Network } from '../../../config/model.ts';
 import { type GatewayKey, gateway_keys } from '../../../config/networks/network-schemas.ts';

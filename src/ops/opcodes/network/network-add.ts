@@ -94,7 +94,9 @@ export const networkAdd: Opcode<AddNetwork> = {
   },
 };
 
-/** Hosts of the cluster whose addresses are in the network: an instance with one of them would reach nobody. */
+/**
+ * Hosts of the cluster whose addresses are in the network: an instance with one of them would reach nobody.
+ */
 function hostsIn(
   { state }: RunContext,
   network: Pick<NewNetwork, 'network' | 'network6'>,

@@ -1,4 +1,7 @@
-/** Connects a network to a node group, with the mode, link and VLAN that its NICs have there; and disconnects it. */
+/**
+ * Connects a network to a node group, with the mode, link and VLAN that its NICs have there; and disconnects
+ * it.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { networkOfNic } from '../../../config/firewall/policy.ts';
@@ -135,7 +138,10 @@ function overlap(one: Network, other: Network): boolean {
   return prefixesOf(one).some((a) => prefixesOf(other).some((b) => a.first <= b.last && b.first <= a.last));
 }
 
-/** Instances of the group that have an address of the network without being in it: the pool would give it to another. */
+/**
+ * Instances of the group that have an address of the network without being in it: the pool would give it to
+ * another.
+ */
 function refuseStrangers(state: StateView, network: Network, group: NodeGroup): void {
   // A NIC in a network has addresses of that one only.
   const overlapping = state

@@ -1,4 +1,7 @@
-/** Changes a network: gateways, its IPv6 prefix, its MAC prefix, reserved addresses, services. The IPv4 prefix stays. */
+/**
+ * Changes a network: gateways, its IPv6 prefix, its MAC prefix, reserved addresses, services. The IPv4 prefix
+ * stays.
+ */
 
 import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
@@ -25,7 +28,10 @@ import { none, readMacPrefix } from './network-spec.ts';
 import { checkServiceHosts, serviceQuestions } from './service-check.ts';
 import { readServices, service_params } from './service-params.ts';
 
-/** Like `none`, but a private network also stops giving a default route. Clients use `none` to reset its gateway's address. */
+/**
+ * Like `none`, but a private network also stops giving a default route. Clients use `none` to reset its
+ * gateway's address.
+ */
 const off = 'off';
 const ranges = nullable(listOf(text, limits.reserved_ranges));
 const parse = parser({

@@ -1,4 +1,6 @@
-/** Asks the nodes whether they can give a network's instances a filter or DHCP that they did not need before. */
+/**
+ * Asks the nodes whether they can give a network's instances a filter or DHCP that they did not need before.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { nicLink } from '../../../config/firewall/nic-link.ts';

@@ -1,4 +1,7 @@
-/** The parameters for a network's filters, DHCP and NAT. They affect the hosts and other guests, so they need `cluster:modify`. */
+/**
+ * The parameters for a network's filters, DHCP and NAT. They affect the hosts and other guests, so they need
+ * `cluster:modify`.
+ */
 
 import type { Network } from '../../../config/model.ts';
 import { checkHostName, checkIp, normalizeName } from '../../../config/validate.ts';

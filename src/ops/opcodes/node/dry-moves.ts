@@ -1,4 +1,6 @@
-/** A dry run submits no jobs, so it makes the checks that the jobs of its moves would make on their targets. */
+/**
+ * A dry run submits no jobs, so it makes the checks that the jobs of its moves would make on their targets.
+ */
 
 import { isLocal } from '../../../config/disk-templates.ts';
 import { isDryRun } from '../../engine/dry-run.ts';

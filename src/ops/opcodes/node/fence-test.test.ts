@@ -1,4 +1,7 @@
-/** OP_NODE_FENCE_TEST: whom it resets, and what is recorded. How it goes on after a leader's death: resume.test.ts. */
+/**
+ * OP_NODE_FENCE_TEST: whom it resets, and what is recorded. How it goes on after a leader's death:
+ * resume.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { timeOnlyReason } from '../../../config/ha/fencing.ts';

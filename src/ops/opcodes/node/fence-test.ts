@@ -1,6 +1,7 @@
 /**
- * Proves once that a node's watchdog resets it (docs/internals/fencing.md, "Watchdog"): it is petted no more, and the node's next boot
- * says how long the host has lived since. Never: a node that owns something, has a copy of somebody's disk, or leads.
+ * Proves once that a node's watchdog resets it (docs/internals/fencing.md, "Watchdog"): it is petted no more,
+ * and the node's next boot says how long the host has lived since. Never: a node that owns something, has a
+ * copy of somebody's disk, or leads.
  */
 
 import type { WatchdogTest } from '../../../config/model.ts';

@@ -1,4 +1,7 @@
-/** What a drain does with instances whose disks are on its node only, and how an undrain starts those that it stopped. */
+/**
+ * What a drain does with instances whose disks are on its node only, and how an undrain starts those that it
+ * stopped.
+ */
 import { isLocal } from '../../../config/disk-templates.ts';
 import type { OpInput } from '../../../config/model.ts';
 import type { Named } from '../../../placement/maintenance/maintenance-plan.ts';
@@ -14,7 +17,9 @@ import { OpError } from '../../types.ts';
 import { clusterOf, needGroup, needNode } from '../common/lookup.ts';
 import { chooseNodes } from '../move/instance-change-group.ts';
 
-/** A tag marks these instances, so that an administrator sees them and can keep one stopped by removing it. */
+/**
+ * A tag marks these instances, so that an administrator sees them and can keep one stopped by removing it.
+ */
 export const stopped_tag = 'skein:stopped-by-drain';
 
 const tagOp = (OP_ID: string, { name }: Named): OpInput => ({
@@ -58,7 +63,9 @@ async function opsFor(
   return [anyMoveOp(how, instance, target, drain.allow_restart)];
 }
 
-/** The node must be drained already, so that placement does not choose it. Resolves to the jobs of the moves. */
+/**
+ * The node must be drained already, so that placement does not choose it. Resolves to the jobs of the moves.
+ */
 export async function drainLocal(
   ctx: RunContext,
   drain: Drain,
@@ -99,7 +106,9 @@ export function stoppedByDrain({ state }: RunContext, node: string): readonly Na
     .flatMap(({ name, uuid, tags }) => (tags.includes(stopped_tag) ? [{ name, uuid }] : []));
 }
 
-/** Resolves to a line for each instance that did not start. It keeps its tag, so the next undrain tries again. */
+/**
+ * Resolves to a line for each instance that did not start. It keeps its tag, so the next undrain tries again.
+ */
 export async function startAgain(
   ctx: RunContext,
   node: Named,

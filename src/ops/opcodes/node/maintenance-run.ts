@@ -1,9 +1,10 @@
 /**
- * A rolling reboot of nodes, group after group, as one job that lasts for hours: it can be held and let go on, waits by
- * itself when anything is not well, and goes on under the next leader, which its own reboots may make.
+ * A rolling reboot of nodes, group after group, as one job that lasts for hours: it can be held and let go
+ * on, waits by itself when anything is not well, and goes on under the next leader, which its own reboots may
+ * make.
  *
- * It is never undone as a whole: nodes that were rebooted stay rebooted. Canceled, it puts back what it moved, stopped
- * and drained in the group at hand.
+ * It is never undone as a whole: nodes that were rebooted stay rebooted. Canceled, it puts back what it
+ * moved, stopped and drained in the group at hand.
  */
 
 import { isActive } from '../../../config/jobs/job-status.ts';
@@ -106,7 +107,10 @@ async function findGroups(ctx: RunContext, given: MaintenanceParams): Promise<re
   return plan.groups.map((group) => group.nodes);
 }
 
-/** As the cluster is when its turn comes; waits for a person where there is no plan. null: the job was canceled. */
+/**
+ * As the cluster is when its turn comes; waits for a person where there is no plan. null: the job was
+ * canceled.
+ */
 async function planGroup(
   ctx: RunContext,
   nth: number,

@@ -56,7 +56,10 @@ export const nodeModifyStorage: Opcode<ReturnType<typeof parseModify>> = {
   },
 };
 
-/** For use inside `learn`. Describes the volumes that a repair deletes. @throws OpError unless it may delete them */
+/**
+ * For use inside `learn`. Describes the volumes that a repair deletes.
+ * @throws OpError unless it may delete them
+ */
 function allowLoss(
   ctx: RunContext,
   { name: node, unit: group }: ReturnType<typeof targetOf>,

@@ -1,4 +1,7 @@
-/** The evacuation job: what it refuses, its plan, failing moves, cancellation. Leader deaths are in resume.test.ts. */
+/**
+ * The evacuation job: what it refuses, its plan, failing moves, cancellation. Leader deaths are in
+ * resume.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Job, OpInput } from '../../../config/model.ts';

@@ -1,9 +1,9 @@
 /**
- * Moves everything off a node, one instance after the other, each by a job of its own, after one plan for all of them
- * that is made before anything begins and kept by whoever leads next.
+ * Moves everything off a node, one instance after the other, each by a job of its own, after one plan for all
+ * of them that is made before anything begins and kept by whoever leads next.
  *
- * What was moved stays moved: it ends at the first job that fails, and when canceled between two moves. Nothing begins
- * unless everything can go. The node is not drained by it.
+ * What was moved stays moved: it ends at the first job that fails, and when canceled between two moves.
+ * Nothing begins unless everything can go. The node is not drained by it.
  */
 
 import type { CopyMove, EvacuationMove } from '../../../placement/allocate/evacuation-plan.ts';
@@ -218,8 +218,8 @@ function beginning(node: string, mode: EvacuationMode, moves: number, copies: nu
 }
 
 /**
- * One at a time, and the next only when this one is up to date: meanwhile its instance has one copy. To the job that did
- * it; null: there was nothing to do.
+ * One at a time, and the next only when this one is up to date: meanwhile its instance has one copy. To the
+ * job that did it; null: there was nothing to do.
  */
 async function replaceCopy(
   ctx: RunContext,

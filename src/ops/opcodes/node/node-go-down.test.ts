@@ -1,4 +1,7 @@
-/** A host that is shut down in order: who leaves by which policy, and who waits. Leader deaths are in resume.test.ts. */
+/**
+ * A host that is shut down in order: who leaves by which policy, and who waits. Leader deaths are in
+ * resume.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { HaParams } from '../../../config/model.ts';

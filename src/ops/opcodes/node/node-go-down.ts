@@ -1,10 +1,10 @@
 /**
- * A host is about to be shut down in order: its guests leave, or are shut down, as the cluster's parameter `host_shutdown`
- * says (docs/guide/maintenance.md). What leaves comes back, and what was shut down is started again, when the host is back
- * (node/ha/back-home.ts).
+ * A host is about to be shut down in order: its guests leave, or are shut down, as the cluster's parameter
+ * `host_shutdown` says (docs/guide/maintenance.md). What leaves comes back, and what was shut down is started
+ * again, when the host is back (node/ha/back-home.ts).
  *
- * It has a time limit, since the host goes down whatever becomes of this job: after that nothing more leaves, and what is
- * left is shut down. It never fails because of one instance.
+ * It has a time limit, since the host goes down whatever becomes of this job: after that nothing more leaves,
+ * and what is left is shut down. It never fails because of one instance.
  */
 
 import { levelHasCommand } from '../../../config/commands.ts';
@@ -31,7 +31,10 @@ const parse = parser({
   time_limit: nullable(integer(0, 86_400)),
   /** Seconds, given to a guest to shut down. */
   shutdown_timeout: optional(integer(0, 86_400), 120),
-  /** The boot that is shutting down. The job may begin only after the next one, if the quorum ends before it runs. */
+  /**
+   * The boot that is shutting down. The job may begin only after the next one, if the quorum ends before it
+   * runs.
+   */
   skein_boot: nullable(integer(0, Number.MAX_SAFE_INTEGER)),
 });
 
@@ -42,7 +45,10 @@ interface GoDownParams {
   readonly skein_boot: number | null;
 }
 
-/** So many may go down at once, and have their guests move: a whole room that is shut down shall not carry them around. */
+/**
+ * So many may go down at once, and have their guests move: a whole room that is shut down shall not carry
+ * them around.
+ */
 const most_leave = (nodes: number): number => Math.max(1, nodes / 10);
 
 /** So many guests leave at a time. */
@@ -135,7 +141,9 @@ function returningSecondaries({ state }: RunContext, { uuid }: Name): readonly s
     .flatMap(({ name, health }) => (health === 'returning' ? name : []));
 }
 
-/** Moves what can leave now, and then what had to wait for its secondary node. Resolves to how many have left. */
+/**
+ * Moves what can leave now, and then what had to wait for its secondary node. Resolves to how many have left.
+ */
 async function letLeave(
   ctx: RunContext,
   node: Name,
@@ -177,8 +185,8 @@ interface Leaving {
 }
 
 /**
- * Runs the moves until the time is up, and resolves to how many guests have left. It awaits them in the order in which
- * they began, because the next leader must ask for the same steps in the same order.
+ * Runs the moves until the time is up, and resolves to how many guests have left. It awaits them in the order
+ * in which they began, because the next leader must ask for the same steps in the same order.
  * @param first the number of the first move, which names its steps
  */
 async function moveAll(

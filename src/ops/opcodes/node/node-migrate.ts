@@ -1,7 +1,7 @@
 /**
- * Migrates whatever runs on a node, as Ganeti does it: one job for each instance, submitted together and not waited for.
- * Each finds its own node when its turn comes, so that one may find no room that another has taken; `node-evacuate.ts`
- * has one plan for all.
+ * Migrates whatever runs on a node, as Ganeti does it: one job for each instance, submitted together and not
+ * waited for. Each finds its own node when its turn comes, so that one may find no room that another has
+ * taken; `node-evacuate.ts` has one plan for all.
  */
 
 import type { OpInput } from '../../../config/model.ts';

@@ -1,9 +1,11 @@
 /**
- * Ganeti's OP_NODE_POWERCYCLE: a node reboots its own host at once, whatever runs there. It is for a host that answers
- * still and cannot be helped otherwise; one that does not is cycled by its out-of-band program (OP_OOB_COMMAND).
+ * Ganeti's OP_NODE_POWERCYCLE: a node reboots its own host at once, whatever runs there. It is for a host
+ * that answers still and cannot be helped otherwise; one that does not is cycled by its out-of-band program
+ * (OP_OOB_COMMAND).
  *
- * It takes no lock of the node, or it would wait for the very job that hangs there. Guests that run there end with the
- * host; who starts them again, and where, is decided as after any reboot (docs/internals/fencing.md).
+ * It takes no lock of the node, or it would wait for the very job that hangs there. Guests that run there end
+ * with the host; who starts them again, and where, is decided as after any reboot
+ * (docs/internals/fencing.md).
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, optional, parser, wrongInput } from '../../params.ts';

@@ -1,4 +1,7 @@
-/** Ganeti's OP_NODE_QUERY_STORAGE: the storage directories, volume groups or physical volumes of nodes, with their free space. */
+/**
+ * Ganeti's OP_NODE_QUERY_STORAGE: the storage directories, volume groups or physical volumes of nodes, with
+ * their free space.
+ */
 import { ganeti_storage_types, poolLocation, poolOf, storage_pools } from '../../../config/disk-templates.ts';
 import type { Cluster } from '../../../config/model.ts';
 import type { LvmReport } from '../../../drivers/storage/lvm/types.ts';

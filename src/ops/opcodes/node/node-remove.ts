@@ -1,6 +1,7 @@
 /**
- * Removes a node: first from the Raft group, so that it neither votes nor counts, then from the configuration, so
- * that the mesh lets it in no more. Never while it owns an instance, and never a silent node before it is proven lost.
+ * Removes a node: first from the Raft group, so that it neither votes nor counts, then from the
+ * configuration, so that the mesh lets it in no more. Never while it owns an instance, and never a silent
+ * node before it is proven lost.
  */
 
 import { detachedInTheWay } from '../../../config/disks/apply-detached.ts';

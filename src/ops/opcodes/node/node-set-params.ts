@@ -1,6 +1,6 @@
 /**
- * Changes a node's roles and parameters. `offline`, `drained` and `master_candidate` exclude each other; setting one
- * clears the others, as Ganeti does.
+ * Changes a node's roles and parameters. `offline`, `drained` and `master_candidate` exclude each other;
+ * setting one clears the others, as Ganeti does.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -215,7 +215,10 @@ function checkInstances(ctx: RunContext, node: Node, given: NodeParams): void {
   }
 }
 
-/** Ganeti's rules: there is a record of power only where it can be switched, and who is off is not brought back. */
+/**
+ * Ganeti's rules: there is a record of power only where it can be switched, and who is off is not brought
+ * back.
+ */
 function checkPower(ctx: RunContext, node: Node, given: NodeParams): void {
   const group = groupOfNode(ctx.state, node.uuid);
   const filled = group === null ? {} : fillNdParams(clusterOf(ctx.state), group, node);

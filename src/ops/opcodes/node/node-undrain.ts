@@ -1,6 +1,7 @@
 /**
- * Ends the draining of a node, and brings back what left it because of that, one instance after the other: what runs is
- * migrated. One that cannot come stays where it is, and is named; the next undraining tries it again.
+ * Ends the draining of a node, and brings back what left it because of that, one instance after the other:
+ * what runs is migrated. One that cannot come stays where it is, and is named; the next undraining tries it
+ * again.
  */
 
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
@@ -149,7 +150,9 @@ function isResyncing({ state }: RunContext, uuid: string): boolean {
 const most_named = 10;
 const byName = (a: Instance, b: Instance) => (a.name < b.name ? -1 : 1);
 
-/** `there`: nothing, it has come back or is gone. `copies`: its local disks are copied while it is stopped. */
+/**
+ * `there`: nothing, it has come back or is gone. `copies`: its local disks are copied while it is stopped.
+ */
 function whatIsToDo(
   ctx: RunContext,
   node: Named,

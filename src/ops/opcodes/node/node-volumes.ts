@@ -1,4 +1,7 @@
-/** Ganeti's OP_NODE_QUERYVOLS: the logical volumes of nodes, with one row for each device that holds a part of one. */
+/**
+ * Ganeti's OP_NODE_QUERYVOLS: the logical volumes of nodes, with one row for each device that holds a part of
+ * one.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { isPoolEnabled } from '../../../config/disk-templates.ts';
 import { volumeOwners } from '../../../config/disks/volume-owners.ts';

@@ -1,10 +1,10 @@
 /**
- * Ganeti's OP_OOB_COMMAND: runs the nodes' out-of-band program, one node after the other, on the host that leads when
- * its turn comes. What the last command to switch a node made of it is recorded with the step; no instance's owner
- * changes by it (docs/reference/repair.md, "Power control").
+ * Ganeti's OP_OOB_COMMAND: runs the nodes' out-of-band program, one node after the other, on the host that
+ * leads when its turn comes. What the last command to switch a node made of it is recorded with the step; no
+ * instance's owner changes by it (docs/reference/repair.md, "Power control").
  *
- * Never: the host that leads switched off or cycled by itself. A node that fails is a status in the result, no failure
- * of the job.
+ * Never: the host that leads switched off or cycled by itself. A node that fails is a status in the result,
+ * no failure of the job.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';

@@ -1,4 +1,6 @@
-/** Planned moves: another target when one refuses, several moves at a time, and instances with local disks. */
+/**
+ * Planned moves: another target when one refuses, several moves at a time, and instances with local disks.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, leftovers, node_uuid } from '../../testing/fake-world.ts';

@@ -1,4 +1,7 @@
-/** The steps of a job that changes which Open vSwitch bridge nodes are to have. Other jobs get no step from here. */
+/**
+ * The steps of a job that changes which Open vSwitch bridge nodes are to have. Other jobs get no step from
+ * here.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { StateView } from '../../../config/api.ts';

@@ -1,6 +1,7 @@
 /**
- * Keeps projects from filling the tables that the whole cluster shares. Jobs check this, and not the state machine, so that
- * a configuration with more objects can still be restored. Jobs that run at the same time can each add one more.
+ * Keeps projects from filling the tables that the whole cluster shares. Jobs check this, and not the state
+ * machine, so that a configuration with more objects can still be restored. Jobs that run at the same time
+ * can each add one more.
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -16,7 +16,10 @@ import { eachFamily, type NicRequest } from '../instance/instance-spec.ts';
 export const isInProject = ({ state }: RunContext, instance_uuid: string): boolean =>
   state.get('instances', instance_uuid)?.project !== undefined;
 
-/** For a job that works before it commits: reserves the quota for these commands now, so that no other job can take it. */
+/**
+ * For a job that works before it commits: reserves the quota for these commands now, so that no other job can
+ * take it.
+ */
 export async function holdQuotaFor(
   ctx: RunContext,
   instance_uuid: string,
@@ -30,7 +33,10 @@ export async function holdQuotaFor(
   ]);
 }
 
-/** Gives a NIC a source check and the addresses that this needs. One that names no connection gets the project's first network. */
+/**
+ * Gives a NIC a source check and the addresses that this needs. One that names no connection gets the
+ * project's first network.
+ */
 export function nicInProject(
   state: StateView,
   name: string | null | undefined,
@@ -67,7 +73,10 @@ export function nodesOutsideProject(
     .map(({ uuid }) => [uuid, `is outside the node groups of project ${project}`]);
 }
 
-/** An instance may always move within its present group, so that its node can be evacuated. @throws OpError */
+/**
+ * An instance may always move within its present group, so that its node can be evacuated.
+ * @throws OpError
+ */
 export function checkMoveInProject(state: StateView, instance: Instance, target: Node): void {
   if (target.group !== needNode(state, instance.owner.node).group)
     asOpError(() => needAllowedNode(state, instance.project, target));

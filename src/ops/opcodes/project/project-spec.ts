@@ -69,7 +69,9 @@ type Settings = Pick<
 
 const unique = (items: readonly string[]): readonly string[] => [...new Set(items)];
 
-/** The settings that the request names, as they are stored. The limits that it does not name stay as they are. */
+/**
+ * The settings that the request names, as they are stored. The limits that it does not name stay as they are.
+ */
 export function givenSettings(
   state: StateView,
   given: ProjectParams,

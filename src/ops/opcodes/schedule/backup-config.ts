@@ -1,4 +1,7 @@
-/** Saves the cluster's configuration to an encrypted target. The node reads its own replica, so no secret enters the job. */
+/**
+ * Saves the cluster's configuration to an encrypted target. The node reads its own replica, so no secret
+ * enters the job.
+ */
 
 import { configRetention } from '../../../config/backups/backup-coverage.ts';
 import { notEncrypted } from '../../../config/backups/config-backup.ts';
@@ -31,7 +34,10 @@ function plan(ctx: RunContext, { target, schedule_name }: Given) {
   }
 }
 
-/** No route may submit it, because whoever may add a target with a key of their own could otherwise read all secrets. */
+/**
+ * No route may submit it, because whoever may add a target with a key of their own could otherwise read all
+ * secrets.
+ */
 export const backupConfig: Opcode<Given> = {
   id: 'OP_BACKUP_CONFIG',
   version: 1,

@@ -1,4 +1,7 @@
-/** Translates the calendar events of systemd and Proxmox VE into cron fields, which earlier releases can run too. */
+/**
+ * Translates the calendar events of systemd and Proxmox VE into cron fields, which earlier releases can run
+ * too.
+ */
 
 const weekdays = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday', 'sunday'];
 const event =
@@ -39,7 +42,8 @@ export function cronOfEvent(text: string, invalid: (why: string) => Error): stri
       'only the last day of a month (~01) and a last weekday (fri *-*~07/1) can be counted from its end',
     );
   const date = day.startsWith('~') ? 'L' : field(day.slice(1), 31);
-  // Cron runs when either the date or the weekday matches. With a plus sign, croner requires both, as systemd does.
+  // Cron runs when either the date or the weekday matches. With a plus sign, croner requires both, as systemd
+  // does.
   const both = date !== '*' && weekday !== '*' ? '+' : '';
   return `${clock} ${date} ${field(month, 12)} ${both}${weekday}`;
 }

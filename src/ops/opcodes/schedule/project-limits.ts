@@ -1,4 +1,7 @@
-/** Holds the schedules and the pruning of a project to the limits that the cluster's administrator has set. Pure. */
+/**
+ * Holds the schedules and the pruning of a project to the limits that the cluster's administrator has set.
+ * Pure.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { StateView } from '../../../config/api.ts';

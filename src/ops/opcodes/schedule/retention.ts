@@ -16,7 +16,9 @@ export interface DatedBackup {
 const day_ms = 86_400_000;
 /** A shorter pause between two backups is not taken for a jump of the clock. */
 const jump_s = 45 * 86_400;
-/** A jump splits one period in two, and the wrong calendar may begin a new period before the right one does. */
+/**
+ * A jump splits one period in two, and the wrong calendar may begin a new period before the right one does.
+ */
 const periods_per_jump = 2;
 
 /** The periods that a time falls into, by the calendar of a time zone. Weeks begin on Monday. */
@@ -33,7 +35,10 @@ function periodsOf({ id, time }: DatedBackup, format: Intl.DateTimeFormat): Reco
   };
 }
 
-/** Whether the clock may have jumped just before the backup at this index. Long pauses that are regular are no jumps. */
+/**
+ * Whether the clock may have jumped just before the backup at this index. Long pauses that are regular are no
+ * jumps.
+ */
 function followsJump(backups: readonly DatedBackup[], at: number): boolean {
   if (at === 0) return false;
   const [time, previous] = [backups[at]!.time, backups[at - 1]!.time];
@@ -42,8 +47,9 @@ function followsJump(backups: readonly DatedBackup[], at: number): boolean {
 }
 
 /**
- * Each rule keeps the newest backup of each of the last days, weeks or months that have one. A rule that reaches back
- * across a jump of the clock keeps more, so that the periods which the jump has added push out no real ones.
+ * Each rule keeps the newest backup of each of the last days, weeks or months that have one. A rule that
+ * reaches back across a jump of the clock keeps more, so that the periods which the jump has added push out
+ * no real ones.
  */
 function keptAmong(backups: readonly DatedBackup[], keep: Retention, timezone: string): readonly string[] {
   const format = new Intl.DateTimeFormat('en-US', { timeZone: timezone });
@@ -61,7 +67,9 @@ function keptAmong(backups: readonly DatedBackup[], keep: Retention, timezone: s
   });
 }
 
-/** The backups that may only seem to be newer than others, because they were dated by a clock that was ahead. */
+/**
+ * The backups that may only seem to be newer than others, because they were dated by a clock that was ahead.
+ */
 function doubtfulAmong(backups: readonly DatedBackup[], now_s: number): ReadonlySet<DatedBackup> {
   const limit_s = backups.reduce(
     (earliest, { time, inferred_time }) =>
@@ -72,8 +80,9 @@ function doubtfulAmong(backups: readonly DatedBackup[], now_s: number): Readonly
 }
 
 /**
- * A damaged backup displaces no good one. It stays as long as it would if it were good, because the damage may only have
- * been a target that did not answer. The same goes for a backup whose place in the order is doubtful.
+ * A damaged backup displaces no good one. It stays as long as it would if it were good, because the damage
+ * may only have been a target that did not answer. The same goes for a backup whose place in the order is
+ * doubtful.
  * @param backups oldest first, whatever their dates say
  * @param now_s the present, which can only add to what is kept
  */

@@ -1,4 +1,7 @@
-/** One run of a schedule. Each instance gets a job of its own, which backs it up and then applies the retention. */
+/**
+ * One run of a schedule. Each instance gets a job of its own, which backs it up and then applies the
+ * retention.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { covers, retentionOf } from '../../../config/backups/backup-coverage.ts';

@@ -171,7 +171,9 @@ async function write(ctx: RunContext, id: string, update: Update, created: boole
   ]);
 }
 
-/** A name or an address may have become free since the point was written. A promotion does not depend on this. */
+/**
+ * A name or an address may have become free since the point was written. A promotion does not depend on this.
+ */
 export async function claimAgain(ctx: RunContext, uuid: string, id: string): Promise<void> {
   const { state } = ctx;
   if (!mayTakeStep(ctx, 'claim-node')) return;
@@ -196,7 +198,10 @@ export async function claimAgain(ctx: RunContext, uuid: string, id: string): Pro
   }
 }
 
-/** The job must hold `standbyLocks`. If the standby had to be created, the job is past its point of no return afterwards. */
+/**
+ * The job must hold `standbyLocks`. If the standby had to be created, the job is past its point of no return
+ * afterwards.
+ */
 export async function bringToPoint(
   ctx: RunContext,
   uuid: string,

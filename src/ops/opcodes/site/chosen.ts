@@ -82,7 +82,10 @@ export function transferSlots(state: StateView): number {
   return Math.max(1, Math.floor(job_slots / 5));
 }
 
-/** The instances whose records do not follow the rules. A locked instance waits, since it may be unfinished or a temporary copy. */
+/**
+ * The instances whose records do not follow the rules. A locked instance waits, since it may be unfinished or
+ * a temporary copy.
+ */
 export function toEnroll(state: StateView): readonly string[] {
   const rules = state.list('replication_rules');
   const locked = new Set(state.find('jobs', 'open').flatMap(lockedInstances));

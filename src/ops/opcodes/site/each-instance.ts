@@ -1,4 +1,6 @@
-/** Runs one job for each of several instances. The op must wait for jobs, and be past its point of no return. */
+/**
+ * Runs one job for each of several instances. The op must wait for jobs, and be past its point of no return.
+ */
 
 import type { OpInput } from '../../../config/model.ts';
 import { counted } from '../../../text/quantities.ts';

@@ -20,7 +20,10 @@ function holdersOf(state: StateView, site: string, ids: readonly string[]): read
   });
 }
 
-/** Call it before the files are deleted, so that no promotion chooses them meanwhile. It may pass the point of no return. */
+/**
+ * Call it before the files are deleted, so that no promotion chooses them meanwhile. It may pass the point of
+ * no return.
+ */
 export async function forgetPoints(
   ctx: RunContext,
   series: SeriesRef,

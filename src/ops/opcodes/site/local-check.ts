@@ -11,7 +11,10 @@ export interface Candidate extends Chosen {
   readonly start: boolean;
 }
 
-/** Warns of each difference, and resolves with why guests would not start, by UUID. A check that fails is only a warning. */
+/**
+ * Warns of each difference, and resolves with why guests would not start, by UUID. A check that fails is only
+ * a warning.
+ */
 export async function checkHere(
   ctx: RunContext,
   candidates: readonly Candidate[],

@@ -1,6 +1,6 @@
 /**
- * Stops a guest, sends its last changes and demotes it, all under the instance's lock. The instance stays marked as up
- * until the demotion, so that repair interrupts this job and starts the guest if its host fails.
+ * Stops a guest, sends its last changes and demotes it, all under the instance's lock. The instance stays
+ * marked as up until the demotion, so that repair interrupts this job and starts the guest if its host fails.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';
@@ -26,7 +26,9 @@ const parse = parser({
 /** For the other site to become ready, while the guest is down. */
 const wait_s = 60;
 
-/** Exchanges the roles now. It resolves with null if the site has answered, and otherwise with the problem. */
+/**
+ * Exchanges the roles now. It resolves with null if the site has answered, and otherwise with the problem.
+ */
 export const contactSite = (ctx: RunContext, site: string): Promise<string | null> =>
   ctx.ports.sites?.contact(site) ?? Promise.resolve('there is no link');
 

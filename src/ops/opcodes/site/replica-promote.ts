@@ -1,4 +1,7 @@
-/** Makes this site the primary of one instance, without the other site. The instance's lock keeps transfers off its disks. */
+/**
+ * Makes this site the primary of one instance, without the other site. The instance's lock keeps transfers
+ * off its disks.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { RecoveryPoint, SiteReplica } from '../../../config/sites/replica.ts';

@@ -1,4 +1,7 @@
-/** Takes a recovery point that has arrived, and writes it to the standby. Without one, it finishes what an earlier job has left. */
+/**
+ * Takes a recovery point that has arrived, and writes it to the standby. Without one, it finishes what an
+ * earlier job has left.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { LockRequest } from '../../../config/model.ts';
@@ -37,7 +40,10 @@ interface Work {
   readonly may_rebuild: boolean;
   /** The instance was removed, and all that is left to do is to delete these points. */
   readonly expired?: readonly string[];
-  /** The disks are compared if the sender waits for the point with its guest in this state. It is absent below feature level 5. */
+  /**
+   * The disks are compared if the sender waits for the point with its guest in this state. It is absent below
+   * feature level 5.
+   */
   readonly compare_if?: AcceptedPoint['awaited'] | null;
 }
 

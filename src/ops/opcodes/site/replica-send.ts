@@ -96,7 +96,10 @@ export function sendPoint(
   return recordingFailure(ctx, instance, prefix, deliverAndConfirm(ctx, prefix, args));
 }
 
-/** Its result is the point's id, or null if the other site was not ready. Without `wait`, it ends once that site has the files. */
+/**
+ * Its result is the point's id, or null if the other site was not ready. Without `wait`, it ends once that
+ * site has the files.
+ */
 export const replicaSend: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_REPLICA_SEND',
   version: 1,

@@ -1,4 +1,7 @@
-/** Starts the guests of instances that have become primary here. Their records say so, and therefore any leader does it. */
+/**
+ * Starts the guests of instances that have become primary here. Their records say so, and therefore any
+ * leader does it.
+ */
 
 import { waitForSite } from '../../../config/ha/cold-start.ts';
 import { counted } from '../../../text/quantities.ts';
@@ -14,7 +17,10 @@ import { type Chosen, replicaName } from './chosen.ts';
 import { type Failure, throwFailures } from './each-instance.ts';
 import { endRehearsals } from './rehearsal/clean-up.ts';
 
-/** Repair trusts that an instance which is marked as up has its memory, unless it must find another node anyway. */
+/**
+ * Repair trusts that an instance which is marked as up has its memory, unless it must find another node
+ * anyway.
+ */
 async function suitsRepair(ctx: RunContext, uuid: string): Promise<boolean> {
   const instance = ctx.state.get('instances', uuid);
   if (instance?.admin_state !== 'down') return false;

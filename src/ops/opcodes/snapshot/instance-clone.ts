@@ -1,6 +1,7 @@
 /**
- * Creates an instance with the settings and the data of another one, or of one of its snapshots. The clone has its own
- * UUID, which is its cloud-init identity, and new MAC and pool addresses. It shares no storage with its source.
+ * Creates an instance with the settings and the data of another one, or of one of its snapshots. The clone
+ * has its own UUID, which is its cloud-init identity, and new MAC and pool addresses. It shares no storage
+ * with its source.
  */
 
 import { isIPv6 } from 'node:net';
@@ -115,7 +116,10 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
   return { facts, snapshot: snapshot?.uuid ?? null, create: memberCopy(ctx, create), dropped, tags };
 }
 
-/** The clone's disk for each one that is copied. It may have a further state disk, which the source got after the snapshot. */
+/**
+ * The clone's disk for each one that is copied. It may have a further state disk, which the source got after
+ * the snapshot.
+ */
 function targetDisks({ create }: Source, { disks }: FillTarget): readonly string[] {
   const data_disks = disks.filter(({ role }) => role === undefined);
   return create.disks.map(

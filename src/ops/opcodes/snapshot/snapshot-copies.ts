@@ -1,4 +1,7 @@
-/** Copies snapshots between nodes, keeps those of replicated disks on both of their nodes, and waits for nodes to delete theirs. */
+/**
+ * Copies snapshots between nodes, keeps those of replicated disks on both of their nodes, and waits for nodes
+ * to delete theirs.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -67,7 +70,10 @@ export async function copySnapshot(
   }
 }
 
-/** Waits until the reachable nodes have deleted their stale copies. Returns the names of the nodes that still have one. */
+/**
+ * Waits until the reachable nodes have deleted their stale copies. Returns the names of the nodes that still
+ * have one.
+ */
 export function awaitDeletion(ctx: RunContext, snapshots: readonly string[]): Promise<readonly string[]> {
   const left = (): readonly string[] =>
     snapshots.flatMap((uuid) => nodesWith(ctx.state.get('snapshots', uuid) ?? { copies: {} }, 'stale'));
@@ -107,8 +113,8 @@ function dropOthers(ctx: RunContext, uuid: string, kept: readonly string[]): rea
 }
 
 /**
- * Brings all snapshots to both nodes of an instance whose secondary node is new. A failure is only a warning, because
- * the disks need their replica in any case, and the old copy then stays.
+ * Brings all snapshots to both nodes of an instance whose secondary node is new. A failure is only a warning,
+ * because the disks need their replica in any case, and the old copy then stays.
  */
 export async function carrySnapshots(ctx: RunContext, facts: InstanceFacts, second: string): Promise<void> {
   if (facts.snapshots === undefined) return;
@@ -128,7 +134,10 @@ export async function carrySnapshots(ctx: RunContext, facts: InstanceFacts, seco
   }
 }
 
-/** The arguments for {@link carrySnapshots} if the instance has a secondary node and snapshots; otherwise null. */
+/**
+ * The arguments for {@link carrySnapshots} if the instance has a secondary node and snapshots; otherwise
+ * null.
+ */
 export function snapshotsToCarry(
   state: StateView,
   { uuid, owner, disks }: Instance,

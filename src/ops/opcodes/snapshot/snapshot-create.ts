@@ -1,4 +1,6 @@
-/** Takes a snapshot of all disks of an instance at one instant. A node that fails deletes what it has written. */
+/**
+ * Takes a snapshot of all disks of an instance at one instant. A node that fails deletes what it has written.
+ */
 
 import { templateOf } from '../../../config/disk-templates.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';

@@ -59,7 +59,8 @@ export function refuseSnapshots(
 }
 
 /**
- * Asks the nodes that have a complete copy, `preferred` first, and returns the first one whose volumes are all there.
+ * Asks the nodes that have a complete copy, `preferred` first, and returns the first one whose volumes are
+ * all there.
  * @throws OpError if there is none
  */
 export async function findSource(ctx: RunContext, uuid: string, preferred: string): Promise<string> {

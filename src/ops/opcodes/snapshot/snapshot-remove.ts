@@ -1,4 +1,7 @@
-/** Removes snapshots. The Raft log marks their copies as stale, and each node then deletes its own, also after it was down. */
+/**
+ * Removes snapshots. The Raft log marks their copies as stale, and each node then deletes its own, also after
+ * it was down.
+ */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';

@@ -1,10 +1,11 @@
 /**
- * Looks at everything and changes nothing: configuration, nodes, guests, disks, spare memory, clocks. Findings are in
- * the job's log as they are made, and in its result: `[success, findings]`, each finding Ganeti's
- * `[type, error code, object type, object name, text]`, followed by the index of its cause if it has one. Only findings of type ERROR make it fail.
+ * Looks at everything and changes nothing: configuration, nodes, guests, disks, spare memory, clocks.
+ * Findings are in the job's log as they are made, and in its result: `[success, findings]`, each finding
+ * Ganeti's `[type, error code, object type, object name, text]`, followed by the index of its cause if it has
+ * one. Only findings of type ERROR make it fail.
  *
- * One job does it all. Ganeti's has others do the parts, which are here for whoever submits them: the configuration, and
- * the nodes of a group. Their result is whether all is well.
+ * One job does it all. Ganeti's has others do the parts, which are here for whoever submits them: the
+ * configuration, and the nodes of a group. Their result is whether all is well.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';

@@ -9,7 +9,10 @@ export type Finding = readonly [
   cause?: number,
 ];
 
-/** As in Ganeti, a notice is in the job's log but not in its result: it states a choice of the administrator, not a fault. */
+/**
+ * As in Ganeti, a notice is in the job's log but not in its result: it states a choice of the administrator,
+ * not a fault.
+ */
 export type Notice = readonly [
   type: 'NOTICE',
   code: string,

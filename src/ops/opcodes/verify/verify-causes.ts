@@ -22,7 +22,10 @@ export function withCauses(
   const absence = (name: string | undefined) => firstOn(name, ([, code]) => code === 'ENODERPC');
   const nameOf = (uuid: string): string | undefined => state.get('nodes', uuid)?.name;
 
-  /** What the guest's own node lacks. Links and storage have checks of their own, with other codes than the probes. */
+  /**
+   * What the guest's own node lacks. Links and storage have checks of their own, with other codes than the
+   * probes.
+   */
   function obstacle(instance: Instance): number | undefined {
     const { node } = instance.owner;
     const problem = live(node)?.probes?.problems.find((one) => blocksGuest(state, one, instance));

@@ -1,6 +1,6 @@
 /**
- * What `cluster verify` calls wrong. Pure: a state and the nodes' reports in, findings out. Codes are Ganeti's where
- * it has one.
+ * What `cluster verify` calls wrong. Pure: a state and the nodes' reports in, findings out. Codes are
+ * Ganeti's where it has one.
  */
 
 import type { StateView } from '../../../config/api.ts';

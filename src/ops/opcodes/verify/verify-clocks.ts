@@ -1,4 +1,7 @@
-/** Which hosts have a wall clock that differs from the others'. `cluster verify` and the health check share it. Pure. */
+/**
+ * Which hosts have a wall clock that differs from the others'. `cluster verify` and the health check share
+ * it. Pure.
+ */
 import type { Finding } from './finding.ts';
 
 /** Ganeti's limit for the difference of wall clocks. */
@@ -7,8 +10,8 @@ export const clock_skew_s = 150;
 export const clock_remedy = 'timedatectl set-ntp true';
 
 /**
- * The hosts that disagree with more than half of the others, so that a leader with a wrong clock is named itself. Of two
- * hosts that disagree, both are named.
+ * The hosts that disagree with more than half of the others, so that a leader with a wrong clock is named
+ * itself. Of two hosts that disagree, both are named.
  * @param times what each clock showed at the same moment
  * @returns by how many seconds each is ahead of the others' median; less than 0 if it is behind
  */
@@ -24,7 +27,10 @@ export function clocksApart(times: ReadonlyMap<string, number>): ReadonlyMap<str
   return apart;
 }
 
-/** The time that reports are compared with. It is the leader's, unless most of three or more reports disagree with that. */
+/**
+ * The time that reports are compared with. It is the leader's, unless most of three or more reports disagree
+ * with that.
+ */
 export function referenceTime(times: readonly number[], leader_s: number): number {
   const differing = times.filter((time) => Math.abs(time - leader_s) > clock_skew_s);
   if (times.length < 3 || differing.length <= times.length / 2) return leader_s;

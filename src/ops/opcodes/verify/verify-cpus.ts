@@ -1,4 +1,7 @@
-/** The part of `cluster verify` that reports CPUs which keep guests from migrating. Pure, like verify-checks.ts. */
+/**
+ * The part of `cluster verify` that reports CPUs which keep guests from migrating. Pure, like
+ * verify-checks.ts.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { cpuPools, wantsCommonCpu } from '../../../config/hypervisors/common-cpu.ts';
 import type { Node } from '../../../config/model.ts';

@@ -1,7 +1,7 @@
 /**
- * Which disks are not where they should be, in Ganeti's form: nodes that could not be asked with the reason, instances
- * whose disks are to be activated, and missing disks by instance as `[node, disk]`. The second is always empty: disks
- * are files, and copies that are behind are brought up to date by themselves.
+ * Which disks are not where they should be, in Ganeti's form: nodes that could not be asked with the reason,
+ * instances whose disks are to be activated, and missing disks by instance as `[node, disk]`. The second is
+ * always empty: disks are files, and copies that are behind are brought up to date by themselves.
  */
 import { submitChildren } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';

@@ -1,4 +1,7 @@
-/** The part of `cluster verify` that reports a speed limit with which a host's shutdown would stop guests. Pure. */
+/**
+ * The part of `cluster verify` that reports a speed limit with which a host's shutdown would stop guests.
+ * Pure.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { isLocal } from '../../../config/disk-templates.ts';
@@ -9,7 +12,9 @@ import { clusterOf } from '../common/lookup.ts';
 import { movesAtATime } from '../node/node-go-down.ts';
 import type { Finding } from './finding.ts';
 
-/** The time to send all memory once. It is 0 without a limit, or if a shutdown does not migrate the instance. */
+/**
+ * The time to send all memory once. It is 0 without a limit, or if a shutdown does not migrate the instance.
+ */
 function secondsFor(cluster: Cluster, instance: Instance): number {
   const mib_s = Number(fillHvParam(cluster, instance, 'migration_bandwidth') ?? 0);
   if (mib_s === 0 || instance.admin_state !== 'up' || isLocal(instance.disk_template)) return 0;

@@ -13,7 +13,10 @@ const codes: Readonly<Record<HostProblemKind, string>> = {
   'service-failing': 'ENODEHEALTH',
 };
 
-/** @param silent the UUIDs of the nodes that have not answered, which is reported once and not for each path to them */
+/**
+ * @param silent the UUIDs of the nodes that have not answered, which is reported once and not for each path
+ * to them
+ */
 export function verifyProbes(
   name: string,
   report: ProbeReport | undefined,

@@ -26,12 +26,16 @@ export const node_check_params = {
 
 /** From this level on, every agent gives its whole report without a step. */
 const stepless_level = 3;
-/** Hundreds of checks at once would compete with lease renewals on the leader, and with guests on shared storage. */
+/**
+ * Hundreds of checks at once would compete with lease renewals on the leader, and with guests on shared
+ * storage.
+ */
 const nodes_at_once = 16;
 
 /**
- * Prepares to ask every node about itself, or those of a group. Call the returned function inside `learn`, or after the
- * last step: the reports are not recorded, since every replica would store all of them. Only older agents need a step each.
+ * Prepares to ask every node about itself, or those of a group. Call the returned function inside `learn`, or
+ * after the last step: the reports are not recorded, since every replica would store all of them. Only older
+ * agents need a step each.
  */
 export async function askNodes(
   ctx: RunContext,

@@ -55,7 +55,10 @@ export function verifyStorage(
   return found;
 }
 
-/** A copy that is catching up is a warning; one that is not is an error. @param live the last report of the owner's node */
+/**
+ * A copy that is catching up is a warning; one that is not is an error.
+ * @param live the last report of the owner's node
+ */
 export function verifyMirrors(
   state: StateView,
   instance: Instance,

@@ -1,4 +1,7 @@
-/** What a fake node answers to the verbs on replicated instances, unless the world's `backup_answers` say otherwise. */
+/**
+ * What a fake node answers to the verbs on replicated instances, unless the world's `backup_answers` say
+ * otherwise.
+ */
 
 import type { StoredBackup } from '../../verbs/backup-verbs.ts';
 import type { VerbName } from '../../verbs/node-verbs.ts';

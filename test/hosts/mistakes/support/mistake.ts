@@ -14,7 +14,10 @@ export interface Mistake {
   readonly prepare?: Step;
   /** Further options of `skein instance add`. `$GUEST` stands for the number of the guest. */
   readonly guest?: string;
-  /** The guest `bound` has its secondary replica on the faulty host. Otherwise a placement rule excludes the healthy host. */
+  /**
+   * The guest `bound` has its secondary replica on the faulty host. Otherwise a placement rule excludes the
+   * healthy host.
+   */
   readonly mirrored?: true;
   readonly make: Step;
   readonly repair: Step;

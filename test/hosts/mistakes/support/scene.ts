@@ -11,7 +11,10 @@ export interface Scene {
   readonly lab: Lab;
   /** Runs a command whose arguments are separated by spaces. `$LAB` stands for the lab's directory. */
   skein(line: string): Promise<string>;
-  /** Runs a script with the mounts and the network of a host, by default the faulty one. It has `$LAB`, and the host's number as `$N`. */
+  /**
+   * Runs a script with the mounts and the network of a host, by default the faulty one. It has `$LAB`, and
+   * the host's number as `$N`.
+   */
   sh(script: string, node?: string): Promise<string>;
   onEachHost(script: string): Promise<void>;
   /** The arguments that run a program on a host. */
@@ -30,7 +33,8 @@ export async function createScene(t: TestContext): Promise<Scene> {
   });
   const daemon = ['sh', '-c', with_own_data, 'sh', installed('skeind')];
   const lab = await withLab(t, { hypervisor: 'kvm', namespaces: true, daemon });
-  // On a busy machine an agent may stall for seconds, and its guests must not fail over before the test wants that.
+  // On a busy machine an agent may stall for seconds, and its guests must not fail over before the test wants
+  // that.
   await cliOk(lab, healthy, ['cluster', 'modify', '--ha', 'margin_ms=6000']);
   await allMembers(lab, healthy);
   const enter: Scene['enter'] = (node) => [

@@ -63,7 +63,10 @@ const moments = {
 export type Moment = keyof typeof moments;
 export const all_moments = Object.keys(moments) as readonly Moment[];
 
-/** Submits a job, and strikes at one of the moments, or else when the job has ended. The fault lasts until it is healed. */
+/**
+ * Submits a job, and strikes at one of the moments, or else when the job has ended. The fault lasts until it
+ * is healed.
+ */
 export async function strikeDuring(
   world: World,
   dice: Dice,

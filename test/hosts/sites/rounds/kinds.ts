@@ -1,4 +1,6 @@
-/** The kinds of rounds. Each begins and ends with running guests at one site, and their standbys at the other. */
+/**
+ * The kinds of rounds. Each begins and ends with running guests at one site, and their standbys at the other.
+ */
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

@@ -1,6 +1,7 @@
 /**
- * A record guest (test/long/record-guest.ts) that repeats each write on a second disk. It also writes its cycle counter
- * into random data at that disk's end, so that transfers take time and two runs of it never have the same data.
+ * A record guest (test/long/record-guest.ts) that repeats each write on a second disk. It also writes its
+ * cycle counter into random data at that disk's end, so that transfers take time and two runs of it never
+ * have the same data.
  */
 
 import assert from 'node:assert/strict';
@@ -70,7 +71,9 @@ function lastRecord(disk: Buffer): number {
   return last;
 }
 
-/** Both disks have an unbroken sequence, and are from one instant. Returns the last record that is complete. */
+/**
+ * Both disks have an unbroken sequence, and are from one instant. Returns the last record that is complete.
+ */
 export function assertOneInstant(disks: readonly Buffer[]): number {
   assert.equal(disks.length, 2);
   // In the order in which the guest writes them.

@@ -38,7 +38,9 @@ export async function addExport(
 const changesOf = ({ guest, index, is_tracked }: CapturedVolume): readonly object[] =>
   is_tracked ? [{ node: nodeNames(guest, index).volume, name: changes_bitmap }] : [];
 
-/** Creates the view of a writable disk. Its bitmap records what is dropped until {@link exportDisk} is called. */
+/**
+ * Creates the view of a writable disk. Its bitmap records what is dropped until {@link exportDisk} is called.
+ */
 export async function exportView(
   client: QmpClient,
   files: GuestFiles,

@@ -1,7 +1,8 @@
 /**
- * The block graph of a capture (docs/internals/capture.md). A copy-before-write filter goes between each disk's node and
- * its volume, and saves the old content of a block to a scratch file before the guest overwrites it. If that fails or
- * takes too long, QEMU lets the guest's write through and fails all further reads of the capture.
+ * The block graph of a capture (docs/internals/capture.md). A copy-before-write filter goes between each
+ * disk's node and its volume, and saves the old content of a block to a scratch file before the guest
+ * overwrites it. If that fails or takes too long, QEMU lets the guest's write through and fails all further
+ * reads of the capture.
  */
 
 import { steadyMs } from '../../../process/steady-clock.ts';
@@ -75,8 +76,8 @@ export async function insertFilters(
 }
 
 /**
- * A filter that has a reader tolerates no other writer on its volume, so this comes after {@link insertFilters}. The view
- * refuses writes, but must not be read-only, because it takes discards.
+ * A filter that has a reader tolerates no other writer on its volume, so this comes after
+ * {@link insertFilters}. The view refuses writes, but must not be read-only, because it takes discards.
  */
 export async function addView(client: QmpClient, guest: GuestSpec, index: number): Promise<void> {
   const { filter, view } = nodeNames(guest, index);

@@ -1,6 +1,7 @@
 /**
- * Joins the bitmaps of one QEMU process to those of the next (docs/internals/capture.md). The next process starts a
- * bitmap that is named after a token before it can write. Carried changes count only together with that bitmap.
+ * Joins the bitmaps of one QEMU process to those of the next (docs/internals/capture.md). The next process
+ * starts a bitmap that is named after a token before it can write. Carried changes count only together with
+ * that bitmap.
  */
 
 import { io_timeout_ms } from '../disks/moving-disk.ts';

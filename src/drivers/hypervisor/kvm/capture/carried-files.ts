@@ -1,4 +1,7 @@
-/** The file in which a host keeps the bitmaps of a guest's earlier process. Losing it only makes one backup slower. */
+/**
+ * The file in which a host keeps the bitmaps of a guest's earlier process. Losing it only makes one backup
+ * slower.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';

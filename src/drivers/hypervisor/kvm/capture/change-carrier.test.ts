@@ -24,7 +24,10 @@ function write({ dir }: Side, { name }: GuestSpec, cluster: number): Promise<voi
   });
 }
 
-/** Takes capture `id`. Returns the clusters that have changed since the one before, or null if that is unknown. */
+/**
+ * Takes capture `id`. Returns the clusters that have changed since the one before, or null if that is
+ * unknown.
+ */
 async function changes(
   { driver: { capture } }: Side,
   { name, disks }: GuestSpec,

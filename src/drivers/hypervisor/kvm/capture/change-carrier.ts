@@ -1,6 +1,6 @@
 /**
- * Decides when bitmaps may outlive their QEMU process. A failure here is only a warning, because the next backup then
- * compares checksums.
+ * Decides when bitmaps may outlive their QEMU process. A failure here is only a warning, because the next
+ * backup then compares checksums.
  */
 
 import { hash, randomUUID } from 'node:crypto';
@@ -47,7 +47,10 @@ async function readUntouched(files: GuestFiles, disks: readonly DiskPath[]): Pro
 export class ChangeCarrier implements CarriedChanges {
   readonly #guests: GuestProcesses;
   readonly #warn: (text: string) => void;
-  /** By guest. It is only in memory, because after a crash of the agent nobody knows whether the guest ran again. */
+  /**
+   * By guest. It is only in memory, because after a crash of the agent nobody knows whether the guest ran
+   * again.
+   */
   readonly #held = new Map<string, Carried>();
 
   constructor(guests: GuestProcesses, warn: (text: string) => void) {

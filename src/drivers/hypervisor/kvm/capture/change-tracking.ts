@@ -1,10 +1,10 @@
 /**
  * Plans the dirty bitmaps of a capture. Pure.
  *
- * Each capture of a series starts a bitmap just before its instant, and its successor copies that bitmap just after its
- * own instant. The copy therefore covers at least every write between the two, without a pause of the guest. Bitmaps
- * reach another process only through carried-bitmaps.ts, and their names include the disk and its size, so one that is
- * found has seen every write.
+ * Each capture of a series starts a bitmap just before its instant, and its successor copies that bitmap just
+ * after its own instant. The copy therefore covers at least every write between the two, without a pause of
+ * the guest. Bitmaps reach another process only through carried-bitmaps.ts, and their names include the disk
+ * and its size, so one that is found has seen every write.
  */
 
 import type { Tracking } from '../../capture-types.ts';
@@ -56,7 +56,8 @@ export function planTracking(tracking: Tracking | null, volumes: readonly Tracke
     const own = bitmapName(series, id, volume);
     const earlier = since === null ? null : bitmapName(series, since, volume);
     const existing = recordingBitmaps(volume);
-    // The earlier one stays, because this capture may fail. A repeated capture keeps its own, which covers more than enough.
+    // The earlier one stays, because this capture may fail. A repeated capture keeps its own, which covers
+    // more than enough.
     for (const name of existing)
       if (name.startsWith(`${series}/`) && name !== earlier && name !== own)
         before.push(action('remove', { node, name }));

@@ -29,7 +29,10 @@ const uriOf = ({ name, socket }: CaptureExport) => `nbd+unix:///${name}?socket=$
 const accessOf = (capture: CaptureExport) => ({ kind: 'uri', uri: uriOf(capture), capture }) as const;
 const run = (...argv: string[]) => runCommand(argv, { timeout_ms: 30_000 });
 
-/** A guest without a system, whose first disk is mirrored and whose third is read-only. The test writes through its devices. */
+/**
+ * A guest without a system, whose first disk is mirrored and whose third is read-only. The test writes
+ * through its devices.
+ */
 async function rig(t: TestContext, { hvparams = {}, tmpfs = '', roles = [] as DiskRole[] } = {}) {
   const size = 4 * mib;
   const dir = await mkdtemp(join(tmpdir(), 'capture-'));

@@ -1,6 +1,6 @@
 /**
- * The driver's feature `capture`. A guest's record says that it may have one before QEMU gets any part of it, so an agent
- * that finds a capture which it did not begin removes it.
+ * The driver's feature `capture`. A guest's record says that it may have one before QEMU gets any part of it,
+ * so an agent that finds a capture which it did not begin removes it.
  */
 
 import { mkdir, readdir, rm, statfs, truncate, writeFile } from 'node:fs/promises';
@@ -53,7 +53,10 @@ function problemOf({ guest, moves }: GuestRecord, disks: readonly string[]): str
   return has_all ? null : 'a change of its disks is waiting for the next start';
 }
 
-/** Before version 9, QEMU aborts if the disk of an I/O thread gets a filter, or if a client of its export disconnects. */
+/**
+ * Before version 9, QEMU aborts if the disk of an I/O thread gets a filter, or if a client of its export
+ * disconnects.
+ */
 async function threadProblem(client: QmpClient): Promise<string | null> {
   const threads = (await client.execute('query-iothreads', undefined, io_timeout_ms)) as readonly unknown[];
   return threads.length === 0 || (await majorVersion(client)) >= 9
@@ -77,7 +80,9 @@ async function volumeNodes(client: QmpClient, guest: GuestSpec): Promise<(index:
   };
 }
 
-/** QEMU flushes each disk at the instant, and the guest waits for that. Most of the work can be done earlier. */
+/**
+ * QEMU flushes each disk at the instant, and the guest waits for that. Most of the work can be done earlier.
+ */
 async function flushAhead({ disks }: GuestSpec): Promise<void> {
   const paths = disks.flatMap(({ path, shared }) => (path.startsWith('/') && !shared ? [path] : []));
   if (paths.length > 0)
@@ -142,7 +147,10 @@ export class KvmCapture implements DiskCapture {
     this.#scratch_dir = scratch_dir;
   }
 
-  /** Removes, once, the scratch files that an earlier agent had no time to unlink. A failure only leaves them there. */
+  /**
+   * Removes, once, the scratch files that an earlier agent had no time to unlink. A failure only leaves them
+   * there.
+   */
   removeLeftovers(): Promise<void> {
     this.#tidied ??= removeScratchFiles(this.#scratch_dir).catch(() => undefined);
     return this.#tidied;

@@ -1,7 +1,7 @@
 /**
- * Drops the clusters of a view that its reader will not need, so that QEMU does not save them when the guest overwrites
- * them. This runs after the instant. The filter's own option `bitmap` would be fixed when the filter is created, and
- * would therefore miss the writes between then and the instant.
+ * Drops the clusters of a view that its reader will not need, so that QEMU does not save them when the guest
+ * overwrites them. This runs after the instant. The filter's own option `bitmap` would be fixed when the
+ * filter is created, and would therefore miss the writes between then and the instant.
  */
 
 import { DiskReader, dropClusters } from '../../../nbd/disk-reader.ts';
@@ -36,8 +36,8 @@ export async function dropUnneeded(
   const options = { ...limits, signal };
   try {
     const trims = await NbdConnection.open(view, options);
-    // Before version 8.0, QEMU may report a hole that the guest has made after the instant. The data of that cluster
-    // was saved before the hole appeared, so the scratch file shows it as long as it is asked second.
+    // Before version 8.0, QEMU may report a hole that the guest has made after the instant. The data of that
+    // cluster was saved before the hole appeared, so the scratch file shows it as long as it is asked second.
     const readers = [await DiskReader.open(view, { ...options, changes })];
     if (changes === undefined) readers.push(await DiskReader.open(scratch, options));
     for (let offset = 0; offset < trims.size_bytes; offset += window_bytes) {

@@ -1,6 +1,7 @@
 /**
- * Proves that nothing has written to a disk, whichever program or release might have. The kernel advances a file's
- * ctime at every write, and no call sets it back. Block devices and network file systems give no such proof.
+ * Proves that nothing has written to a disk, whichever program or release might have. The kernel advances a
+ * file's ctime at every write, and no call sets it back. Block devices and network file systems give no such
+ * proof.
  */
 
 import { readFile } from 'node:fs/promises';

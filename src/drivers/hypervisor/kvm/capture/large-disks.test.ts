@@ -1,4 +1,7 @@
-/** Captures of disks of several TiB, with a real QEMU. The disks are sparse files on tmpfs, which allows any size. */
+/**
+ * Captures of disks of several TiB, with a real QEMU. The disks are sparse files on tmpfs, which allows any
+ * size.
+ */
 import assert from 'node:assert/strict';
 import { statfsSync } from 'node:fs';
 import { mkdtemp, open, readdir, rm } from 'node:fs/promises';

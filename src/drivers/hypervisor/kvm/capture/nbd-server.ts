@@ -27,7 +27,8 @@ export async function startServer(client: QmpClient, files: GuestFiles, guest: G
   await client.execute('nbd-server-start', { addr }, command_timeout_ms).catch((error: Error) => {
     if (!hasTpm(files) || !/already running/.test(error.message)) throw error;
   });
-  // QEMU could replace its socket with a symbolic link to another guest's, so readers get a name that it cannot change.
+  // QEMU could replace its socket with a symbolic link to another guest's, so readers get a name that it
+  // cannot change.
   await link(path, captureSocket(files));
   if (!(await lstat(captureSocket(files))).isSocket())
     throw new DriverError('failed', `QEMU did not create a socket at ${path}`);

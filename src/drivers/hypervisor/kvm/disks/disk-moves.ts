@@ -1,4 +1,7 @@
-/** The driver's feature `diskMoves`. A guest's record names each new volume for as long as QEMU may have it open beside the old one. */
+/**
+ * The driver's feature `diskMoves`. A guest's record names each new volume for as long as QEMU may have it
+ * open beside the old one.
+ */
 
 import { isConfined } from '../../../../config/hypervisors/kvm-values.ts';
 import { DriverError } from '../../../types.ts';
@@ -38,7 +41,9 @@ function problemOf({ guest, moves, capture }: GuestRecord, disks: readonly strin
   return same ? null : 'a change of its disks is waiting for the next start';
 }
 
-/** The guest must not notice the move, so the new disk keeps the slot, mode and serial number of the old one. */
+/**
+ * The guest must not notice the move, so the new disk keeps the slot, mode and serial number of the old one.
+ */
 function targetFor(old: GuestDisk, volume: GuestDisk): GuestDisk {
   const { times = 0, first_uuid = old.uuid } = old.moved ?? {};
   const slot = old.slot === undefined ? {} : { slot: old.slot };

@@ -1,6 +1,6 @@
 /**
- * Starts mirror jobs that skip the existing data, for a guest that is already running. The guest's record never says
- * `even` for them, so whoever finds the work half done starts a job that compares the whole disk.
+ * Starts mirror jobs that skip the existing data, for a guest that is already running. The guest's record
+ * never says `even` for them, so whoever finds the work half done starts a job that compares the whole disk.
  */
 import type { GuestDisk } from '../../types.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
@@ -35,8 +35,9 @@ function beginEven(
 }
 
 /**
- * QEMU resizes no disk under a mirror job, so the job is replaced. The caller keeps the guest paused, because neither
- * job would see a write between the two. The new job keeps the epoch of the old one, whose work it relies on.
+ * QEMU resizes no disk under a mirror job, so the job is replaced. The caller keeps the guest paused, because
+ * neither job would see a write between the two. The new job keeps the epoch of the old one, whose work it
+ * relies on.
  */
 export async function growEven(
   client: QmpClient,
@@ -58,8 +59,9 @@ export async function growEven(
 }
 
 /**
- * Mirrors a disk that was just plugged in with identical replicas. The guest has the disk a moment before the job
- * exists, so the job is recorded with epoch 0, which voids it, until QEMU confirms that nothing was written.
+ * Mirrors a disk that was just plugged in with identical replicas. The guest has the disk a moment before the
+ * job exists, so the job is recorded with epoch 0, which voids it, until QEMU confirms that nothing was
+ * written.
  * @param record the guest's record with the disk's mirror, which is not stored yet
  */
 export async function mirrorPlugged(

@@ -33,7 +33,10 @@ async function start(t, hvparams) {
   await inSync();
   assert.equal((await mirror.jobs(guest.name))[0].forwards_flushes, true);
 
-  /** Sends a request through the guest's device. Returns the secondary's first byte at each flush that it waited for. */
+  /**
+   * Sends a request through the guest's device. Returns the secondary's first byte at each flush that it
+   * waited for.
+   */
   async function request(line) {
     const client = await connectQmp(join(source.dir, guest.name, 'qmp.sock'), { timeout_ms });
     const { qdev } = (await client.execute('query-block', undefined, timeout_ms)).find((one) => one.inserted);
@@ -71,7 +74,8 @@ for (const disk_type of ['paravirtual', 'scsi-hd', 'ide'])
     const { request, renew } = await start(t, { disk_type });
     assert.deepEqual(await request('write -P 1 0 4k'), []);
     assert.deepEqual(await request('flush'), [1, 1]);
-    // QEMU thinks that its own replica is clean. That can also happen while a write is on its way to the secondary.
+    // QEMU thinks that its own replica is clean. That can also happen while a write is on its way to the
+    // secondary.
     assert.deepEqual(await request('flush'), [1]);
     assert.deepEqual(await request('write -z 0 4k'), []);
     await renew();

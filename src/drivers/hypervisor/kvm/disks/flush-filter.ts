@@ -1,7 +1,8 @@
 /**
- * Sends a guest's flushes to the disk gate, which QEMU's mirror job does not do (docs/internals/mirror.md, "The fast
- * path"). The filter `blklogwrites` passes every request on to the disk, and also flushes a second node, its log. That
- * node is a connection to the gate. The gate needs no log entries, so a `blkdebug` node drops them on the way.
+ * Sends a guest's flushes to the disk gate, which QEMU's mirror job does not do (docs/internals/mirror.md,
+ * "The fast path"). The filter `blklogwrites` passes every request on to the disk, and also flushes a second
+ * node, its log. That node is a connection to the gate. The gate needs no log entries, so a `blkdebug` node
+ * drops them on the way.
  *
  *     device ── mirror job ── blklogwrites ── disk
  *                                  └── blkdebug ── gate
@@ -17,9 +18,9 @@ interface BlockDevice {
 }
 
 /**
- * `blkdebug` ends a request with the negated `errno` of its rule, and QEMU takes a positive result for success. That is
- * not documented, so the filter is used only with a QEMU that has passed mirror-probe.ts. The rule for
- * flushes only saves a duplicate, because QEMU then flushes the node's child in any case.
+ * `blkdebug` ends a request with the negated `errno` of its rule, and QEMU takes a positive result for
+ * success. That is not documented, so the filter is used only with a QEMU that has passed mirror-probe.ts.
+ * The rule for flushes only saves a duplicate, because QEMU then flushes the node's child in any case.
  */
 const drop_writes = ['write', 'write-zeroes', 'flush'].map((iotype) => ({
   event: 'none',
@@ -33,7 +34,8 @@ export const flushFilterName = (disk_node: string): string => `flush-${disk_node
 /**
  * The options of the filter.
  * @param gate the options of the NBD node that receives the flushes
- * @param discards whether the job may pass discards. It drops them for both replicas unless its source takes them.
+ * @param discards whether the job may pass discards. It drops them for both replicas unless its source takes
+ * them.
  */
 export const flushFilter = (disk_node: string, gate: BlockOptions, discards: boolean): BlockOptions => ({
   driver: 'blklogwrites',
@@ -45,7 +47,10 @@ export const flushFilter = (disk_node: string, gate: BlockOptions, discards: boo
   log: { driver: 'blkdebug', 'inject-error': drop_writes, image: gate },
 });
 
-/** A node that takes the filter's place and name if flushes are not forwarded, only to make the job drop discards. */
+/**
+ * A node that takes the filter's place and name if flushes are not forwarded, only to make the job drop
+ * discards.
+ */
 export const discardBarrier = (disk_node: string): BlockOptions => ({
   driver: 'raw',
   'node-name': flushFilterName(disk_node),
@@ -54,8 +59,9 @@ export const discardBarrier = (disk_node: string): BlockOptions => ({
 });
 
 /**
- * Attaches a disk's device to the node `to`, unless the guest has released it. No mirror job may be running. The device
- * is recognized both by its ID and by its node, because one that was missed would write past the next job.
+ * Attaches a disk's device to the node `to`, unless the guest has released it. No mirror job may be running.
+ * The device is recognized both by its ID and by its node, because one that was missed would write past the
+ * next job.
  */
 export async function moveDevice(client: QmpClient, disk_node: string, to: string): Promise<void> {
   const devices = (await client.execute('query-block', undefined, command_timeout_ms)) as BlockDevice[];

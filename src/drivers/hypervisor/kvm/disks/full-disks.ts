@@ -1,6 +1,6 @@
 /**
- * Guests whose disks are full. QEMU answers a guest with no error then: it has it stand still, keeps the write, and carries it
- * out when it is told to go on. For other errors, see error-pause.ts.
+ * Guests whose disks are full. QEMU answers a guest with no error then: it has it stand still, keeps the
+ * write, and carries it out when it is told to go on. For other errors, see error-pause.ts.
  */
 
 import type { GuestSpec } from '../../types.ts';

@@ -1,6 +1,6 @@
 /**
- * The block nodes of one mirrored disk: what QEMU has of them, and how they and the job are created. A discard reaches
- * both replicas or neither (docs/internals/mirror.md, "Space").
+ * The block nodes of one mirrored disk: what QEMU has of them, and how they and the job are created. A
+ * discard reaches both replicas or neither (docs/internals/mirror.md, "Space").
  */
 import { flushes_suffix } from '../../../mirror/gate/nbd-wire.ts';
 import type { MirrorJob } from '../../../mirror/types.ts';
@@ -100,7 +100,10 @@ export class MirrorGraph {
     });
   }
 
-  /** An agent may have died after it had started a job that passes discards, but before the target allowed them. */
+  /**
+   * An agent may have died after it had started a job that passes discards, but before the target allowed
+   * them.
+   */
   async finishStart(client: QmpClient): Promise<void> {
     if (this.#target?.drv !== 'blkdebug' || this.frees !== undefined) return;
     await allowHoles(client, this.#targetOptions(this.#filter?.drv === 'blklogwrites', true), true);

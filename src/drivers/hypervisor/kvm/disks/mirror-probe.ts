@@ -1,6 +1,7 @@
 /**
- * Finds out what a QEMU's mirror job passes to the disk gate, by mirroring a disk without content to a stand-in for the
- * gate. The version does not tell: the flush filter relies on undocumented behaviour, and distributions backport fixes.
+ * Finds out what a QEMU's mirror job passes to the disk gate, by mirroring a disk without content to a
+ * stand-in for the gate. The version does not tell: the flush filter relies on undocumented behaviour, and
+ * distributions backport fixes.
  */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -120,7 +121,8 @@ export async function probeMirror(client: QmpClient, run_dir: string): Promise<M
 
     const [write, flush] = [`data ${command.write}`, `log ${command.flush}`];
     const durable = await request('write -f 0 4k');
-    // QEMU takes its own replica for clean now, which it may also do while a write is on its way to the secondary.
+    // QEMU takes its own replica for clean now, which it may also do while a write is on its way to the
+    // secondary.
     const repeated = await request('flush');
     const zeros = await request('write -z 0 4k');
     const discarded = await request('discard 0 64k');

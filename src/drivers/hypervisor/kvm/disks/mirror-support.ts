@@ -1,4 +1,7 @@
-/** What the mirror job of a guest's QEMU supports. Each binary is probed once (mirror-probe.ts), until it is replaced. */
+/**
+ * What the mirror job of a guest's QEMU supports. Each binary is probed once (mirror-probe.ts), until it is
+ * replaced.
+ */
 import { dirname } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { GuestSpec } from '../../types.ts';
@@ -20,7 +23,10 @@ const trials = new Map<string, ReturnType<typeof createTrials<Probed>>>();
 const versionOf = async (client: QmpClient): Promise<string> =>
   JSON.stringify(await client.execute('query-version', undefined, command_timeout_ms));
 
-/** Probes the QEMU that these parameters select, unless its answer is known. @throws if the probe cannot be completed */
+/**
+ * Probes the QEMU that these parameters select, unless its answer is known.
+ * @throws if the probe cannot be completed
+ */
 export async function probeQemu(run_dir: string, hvparams: GuestSpec['hvparams']): Promise<Probed> {
   const ask = async (client: QmpClient): Promise<Probed> => ({
     version: await versionOf(client),
@@ -47,6 +53,7 @@ export async function mirrorSupport(client: QmpClient, files: GuestFiles): Promi
     setTimeout(patience_ms, null, { ref: false }),
   ]);
   if (probed?.version === (await versionOf(client))) return probed;
-  // QEMU may have been upgraded since this process started. If it has a flush filter, it was found fit for one.
+  // QEMU may have been upgraded since this process started. If it has a flush filter, it was found fit for
+  // one.
   return { flushes: (await nodesOf(client)).some(({ drv }) => drv === 'blklogwrites'), discards: null };
 }

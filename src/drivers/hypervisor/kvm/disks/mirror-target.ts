@@ -1,9 +1,9 @@
 /**
  * The block node to which a mirror job writes (docs/internals/mirror.md, "Space").
  *
- * It is always created without `discard=unmap`, because a job that starts with it zeroes the whole secondary first. It
- * gets that option once the job runs. QEMU then no longer counts holes against the job's speed limit, and may pass on
- * zeros as holes, and discards.
+ * It is always created without `discard=unmap`, because a job that starts with it zeroes the whole secondary
+ * first. It gets that option once the job runs. QEMU then no longer counts holes against the job's speed
+ * limit, and may pass on zeros as holes, and discards.
  */
 import { max_payload_bytes } from '../../../mirror/gate/nbd-wire.ts';
 import { steadyMs } from '../../../process/steady-clock.ts';
@@ -23,7 +23,10 @@ export const gateNode = (path: string, name: string): BlockOptions => ({
   'reconnect-delay': reconnect_delay_s,
 });
 
-/** Divides discards, because the fast path takes no larger ones, and a long one would look like a stalled secondary. */
+/**
+ * Divides discards, because the fast path takes no larger ones, and a long one would look like a stalled
+ * secondary.
+ */
 export const withBoundedDiscards = (gate: BlockOptions): BlockOptions => ({
   driver: 'blkdebug',
   'max-discard': max_payload_bytes,

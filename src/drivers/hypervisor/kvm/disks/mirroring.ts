@@ -1,4 +1,6 @@
-/** The driver's feature `mirror`. It keeps a guest's record in step with the block jobs of replica-disks.ts. */
+/**
+ * The driver's feature `mirror`. It keeps a guest's record in step with the block jobs of replica-disks.ts.
+ */
 
 import type { GuestMirror, GuestMirroring } from '../../types.ts';
 import { type GuestFiles, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
@@ -79,7 +81,8 @@ export function createMirroring(
         // QEMU resizes no disk under a mirror job.
         await dropReplica(client, guest.disks, disk);
         await growDisk(client, guest.disks, disk, size_bytes);
-        // The record comes first: without it the new job would be taken for the old one, and copy only a part.
+        // The record comes first: without it the new job would be taken for the old one, and copy only a
+        // part.
         const disks = withRenewed(guest.disks, disk, epoch);
         await writeGuestRecord(files, { ...record, guest: { ...guest, disks } });
         await beginReplicas(client, disks, support);

@@ -1,10 +1,11 @@
 /**
- * The block graph of one disk that moves to a new volume (docs/internals/live-conversion.md). The node that the guest's
- * device uses stays, and only its child changes: from the old volume to a quorum of both, and then to one of them.
- * Every function reads its starting point from QEMU, so that another agent can repeat it.
+ * The block graph of one disk that moves to a new volume (docs/internals/live-conversion.md). The node that
+ * the guest's device uses stays, and only its child changes: from the old volume to a quorum of both, and
+ * then to one of them. Every function reads its starting point from QEMU, so that another agent can repeat
+ * it.
  *
- * A quorum allows no other writer on its children, even while nothing uses it. It therefore reaches each volume through
- * a link node, which points to an empty node whenever the guest uses that volume directly.
+ * A quorum allows no other writer on its children, even while nothing uses it. It therefore reaches each
+ * volume through a link node, which points to an empty node whenever the guest uses that volume directly.
  */
 
 import { steadyMs } from '../../../process/steady-clock.ts';
@@ -109,7 +110,9 @@ async function reopen(client: QmpClient, ...options: readonly Options[]): Promis
   await client.execute('blockdev-reopen', { options }, io_timeout_ms);
 }
 
-/** Without `unmap` the copy would not be sparse. The node above still decides whether the guest can discard. */
+/**
+ * Without `unmap` the copy would not be sparse. The node above still decides whether the guest can discard.
+ */
 const newFile = (moving: MovingDisk): Options => ({
   ...diskParts(withTarget(moving), moving.index).file,
   'read-only': false,
@@ -128,7 +131,10 @@ async function deleteQuorum(client: QmpClient, moving: MovingDisk): Promise<void
   await deleteNodes(client, both, links.old, links.new, empty);
 }
 
-/** If an earlier copy has ended without the quorum in place, the guest may have written since, so it starts again. */
+/**
+ * If an earlier copy has ended without the quorum in place, the guest may have written since, so it starts
+ * again.
+ */
 export async function startCopy(client: QmpClient, moving: MovingDisk): Promise<void> {
   const { disk, files, job } = namesOf(moving);
   const earlier = await jobOf(client, moving);

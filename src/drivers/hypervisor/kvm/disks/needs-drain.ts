@@ -6,8 +6,8 @@ export function hasFencedIo({ disks }: Pick<GuestSpec, 'disks'>): boolean {
 }
 
 /**
- * Whether a frozen QEMU may still have writes in flight that could reach the disks of its successor. With `disk_aio=threads`
- * it cannot, because a thread freezes only after its write has ended.
+ * Whether a frozen QEMU may still have writes in flight that could reach the disks of its successor. With
+ * `disk_aio=threads` it cannot, because a thread freezes only after its write has ended.
  */
 export function needsDrain({ hvparams, disks }: Pick<GuestSpec, 'hvparams' | 'disks'>): boolean {
   const is_asynchronous = (hvparams['disk_aio'] || 'threads') !== 'threads';

@@ -1,6 +1,6 @@
 /**
- * A real guest with a mirrored disk whose own copy answers errors: both copies have what was acknowledged, and are not
- * taken for the same when it is stopped.
+ * A real guest with a mirrored disk whose own copy answers errors: both copies have what was acknowledged,
+ * and are not taken for the same when it is stopped.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';

@@ -1,8 +1,8 @@
 /**
- * Mirrored disks of a guest: beside its own copy, every write goes to an NBD export on a unix socket and is acknowledged
- * when both have it (docs/internals/mirror.md). Between QEMU and the network stands the gate, which decides what becomes of a
- * replica that does not answer; QEMU itself waits for ever, and where it is answered an error stops the mirror job and
- * remembers what differs.
+ * Mirrored disks of a guest: beside its own copy, every write goes to an NBD export on a unix socket and is
+ * acknowledged when both have it (docs/internals/mirror.md). Between QEMU and the network stands the gate,
+ * which decides what becomes of a replica that does not answer; QEMU itself waits for ever, and where it is
+ * answered an error stops the mirror job and remembers what differs.
  *
  * Must never: say `in-sync` of a job that was answered an error, is behind, or has requests in flight.
  */
@@ -57,7 +57,9 @@ export async function nodesOf(client: QmpClient): Promise<readonly BlockNode[]> 
   return all as BlockNode[];
 }
 
-/** uuids of the mirrored disks that have answered the guest with an error: no replica's ever gets that far. */
+/**
+ * uuids of the mirrored disks that have answered the guest with an error: no replica's ever gets that far.
+ */
 export async function failedDisks(
   client: QmpClient,
   disks: readonly GuestDisk[],
@@ -104,8 +106,8 @@ export async function beginReplicas(
 }
 
 /**
- * The disks of a guest that may have run, as its record has them: no mirror that begins from here on takes both copies for
- * the same, whichever of them it is.
+ * The disks of a guest that may have run, as its record has them: no mirror that begins from here on takes
+ * both copies for the same, whichever of them it is.
  * @param uuid of the one that begins anew, under `epoch`
  */
 export function withRenewed(disks: readonly GuestDisk[], uuid = '', epoch = 0): readonly GuestDisk[] {
@@ -117,8 +119,8 @@ export function withRenewed(disks: readonly GuestDisk[], uuid = '', epoch = 0): 
 }
 
 /**
- * QEMU completes all disk requests before a transaction. The query is sent without waiting, so it usually runs before the
- * guest's next write reaches the mirror. If it does not, the job is merely reported as busy.
+ * QEMU completes all disk requests before a transaction. The query is sent without waiting, so it usually
+ * runs before the guest's next write reaches the mirror. If it does not, the job is merely reported as busy.
  */
 async function drainedJobsOf(client: QmpClient): Promise<readonly BlockJob[]> {
   const drained = client.execute('transaction', { actions: [] }, command_timeout_ms);
@@ -178,8 +180,9 @@ const isCopying = ({ status }: BlockJob): boolean =>
   !['waiting', 'pending', 'aborting', 'concluded', 'null'].includes(status);
 
 /**
- * How much of a disk its mirror has yet to copy; undefined if QEMU does not say. The mirror's bitmap has no name. Before
- * QEMU 8.2 it is on the job's source node, since then on the job's filter node, which reports the file of the node below it.
+ * How much of a disk its mirror has yet to copy; undefined if QEMU does not say. The mirror's bitmap has no
+ * name. Before QEMU 8.2 it is on the job's source node, since then on the job's filter node, which reports
+ * the file of the node below it.
  */
 function dirtyBytes(nodes: readonly BlockNode[], disk_node: string): number | undefined {
   const named = (name: string): BlockNode | undefined => nodes.find((node) => node['node-name'] === name);
@@ -199,7 +202,10 @@ function stateOf(job: BlockJob, left_bytes: number): MirrorJob['state'] {
   return even && left_bytes === 0 ? 'in-sync' : 'copying';
 }
 
-/** Whether every replica is idle or completes a write soon. A busy guest has writes in flight at almost any moment. */
+/**
+ * Whether every replica is idle or completes a write soon. A busy guest has writes in flight at almost any
+ * moment.
+ */
 async function replicasAnswer(client: QmpClient): Promise<boolean> {
   const deadline_ms = steadyMs() + progress_timeout_ms;
   let waiting = (await jobsOf(client)).filter(({ offset, len }) => offset !== len);
@@ -214,8 +220,9 @@ async function replicasAnswer(client: QmpClient): Promise<boolean> {
 }
 
 /**
- * Pauses a guest, flushes its disks and reports on its replicas. Unless all are in sync, it reports only the disks whose
- * own copies have failed. A guest with a stalled write is not paused, because all of QEMU would wait with it.
+ * Pauses a guest, flushes its disks and reports on its replicas. Unless all are in sync, it reports only the
+ * disks whose own copies have failed. A guest with a stalled write is not paused, because all of QEMU would
+ * wait with it.
  */
 export async function pauseAndReport(
   client: QmpClient,
@@ -247,9 +254,10 @@ export async function pauseAndReport(
 }
 
 /**
- * Whether the own copies of a guest that stands still are on stable storage. `stop` flushes them and does not say how that
- * went; a node that is opened anew, as it is, is flushed before, and does. (`qemu-io` with `flush` tells only QEMU's log.)
- * Replicas need no such question: `stop` waits until they are synced, unless they are marked as out of sync first.
+ * Whether the own copies of a guest that stands still are on stable storage. `stop` flushes them and does not
+ * say how that went; a node that is opened anew, as it is, is flushed before, and does. (`qemu-io` with
+ * `flush` tells only QEMU's log.) Replicas need no such question: `stop` waits until they are synced, unless
+ * they are marked as out of sync first.
  */
 async function flush(
   client: QmpClient,
@@ -286,8 +294,8 @@ export async function resumeReplica(
 }
 
 /**
- * Ends a job whose replica is another one by now, so that {@link beginReplicas} begins anew. The gate answers errors: what
- * is ended would wait for an answer otherwise, and all of QEMU with it.
+ * Ends a job whose replica is another one by now, so that {@link beginReplicas} begins anew. The gate answers
+ * errors: what is ended would wait for an answer otherwise, and all of QEMU with it.
  */
 export async function dropReplica(
   client: QmpClient,

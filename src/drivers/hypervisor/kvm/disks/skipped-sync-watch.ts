@@ -1,4 +1,7 @@
-/** Finds the guests that were started without emulated-fua.ts, and that send FUA writes which their QEMU may not sync. */
+/**
+ * Finds the guests that were started without emulated-fua.ts, and that send FUA writes which their QEMU may
+ * not sync.
+ */
 import type { KeptProcess } from '../../../process/types.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';

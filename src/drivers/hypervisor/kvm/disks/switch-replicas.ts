@@ -1,6 +1,6 @@
 /**
- * Moves a paused guest from its failed disks to their secondary replicas (docs/internals/failed-primary.md). Each step
- * goes by what QEMU has, so the next agent can finish what this one has begun.
+ * Moves a paused guest from its failed disks to their secondary replicas (docs/internals/failed-primary.md).
+ * Each step goes by what QEMU has, so the next agent can finish what this one has begun.
  */
 
 import { steadyMs } from '../../../process/steady-clock.ts';

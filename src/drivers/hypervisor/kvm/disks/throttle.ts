@@ -1,6 +1,6 @@
 /**
- * Limits the I/O of a guest's disks. The limits are set on the devices and not as filter nodes: they then do not slow
- * down block jobs, and QEMU ignores them while it drains a disk, so they never delay `stop`.
+ * Limits the I/O of a guest's disks. The limits are set on the devices and not as filter nodes: they then do
+ * not slow down block jobs, and QEMU ignores them while it drains a disk, so they never delay `stop`.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -19,12 +19,14 @@ interface BlockDevice {
 }
 
 /**
- * The largest limit that QEMU takes. It replaces limits that are removed, because turning them off drains the disk, and
- * all of QEMU would then wait for storage that has stalled.
+ * The largest limit that QEMU takes. It replaces limits that are removed, because turning them off drains the
+ * disk, and all of QEMU would then wait for storage that has stalled.
  */
 export const unreachable_bps = 10 ** 15;
 
-/** QEMU refuses a total together with a limit for one direction, so the total then applies to each direction. */
+/**
+ * QEMU refuses a total together with a limit for one direction, so the total then applies to each direction.
+ */
 function threeLimits(prefix: string, unit: number, total = 0, read = 0, write = 0): Throttle {
   const split = read > 0 || write > 0;
   const lower = (own: number): number => (own > 0 && total > 0 ? Math.min(own, total) : own || total);

@@ -2,7 +2,9 @@
 import { join } from 'node:path';
 
 export interface TpmFiles {
-  /** It exists only for a guest with a TPM. The guest's user can write it, so the agent reads nothing from it. */
+  /**
+   * It exists only for a guest with a TPM. The guest's user can write it, so the agent reads nothing from it.
+   */
   readonly directory: string;
   /** QEMU's socket for swtpm's control protocol. */
   readonly control: string;

@@ -1,9 +1,10 @@
 /**
- * The program between QEMU and swtpm. If a TPM command has changed the permanent state, the relay writes that state to
- * the state disk through QEMU before the guest gets the response. The write is thus replicated and fenced like any other.
+ * The program between QEMU and swtpm. If a TPM command has changed the permanent state, the relay writes that
+ * state to the state disk through QEMU before the guest gets the response. The write is thus replicated and
+ * fenced like any other.
  *
- * swtpm cannot be given the disk itself: it maps the file into memory, overwrites its only copy in place, and truncates
- * the file. Its writes would also bypass QEMU's mirror and stay in the host's page cache.
+ * swtpm cannot be given the disk itself: it maps the file into memory, overwrites its only copy in place, and
+ * truncates the file. Its writes would also bypass QEMU's mirror and stay in the host's page cache.
  *
  * Arguments: the guest's directory and the path of swtpm.
  */
@@ -36,7 +37,9 @@ interface PipeHandle {
 
 const handleOf = (socket: Socket): PipeHandle => (socket as unknown as { _handle: PipeHandle })._handle;
 const socketOf = (handle: PipeHandle): Socket => new Socket({ handle, manualStart: true } as object);
-/** The type of a pipe handle that accepts file descriptors. Node has no public interface for receiving them. */
+/**
+ * The type of a pipe handle that accepts file descriptors. Node has no public interface for receiving them.
+ */
 const ipc_pipe = 2;
 
 async function whenReady<T>(timeout_ms: number, connect: () => Promise<T>): Promise<T> {

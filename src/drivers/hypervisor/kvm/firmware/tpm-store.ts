@@ -1,6 +1,7 @@
 /**
- * The format of a TPM's state disk. It has two slots, which are written in turn, so a write that is interrupted leaves
- * the previous state. A slot holds a magic number, a SHA-256 of the rest, a sequence number, a length and the state.
+ * The format of a TPM's state disk. It has two slots, which are written in turn, so a write that is
+ * interrupted leaves the previous state. A slot holds a magic number, a SHA-256 of the rest, a sequence
+ * number, a length and the state.
  */
 import { createHash } from 'node:crypto';
 

@@ -1,4 +1,6 @@
-/** Starts a guest's TPM from its state disk, and lets the relay (tpm-relay.ts) write that disk through QEMU. */
+/**
+ * Starts a guest's TPM from its state disk, and lets the relay (tpm-relay.ts) write that disk through QEMU.
+ */
 
 import { existsSync } from 'node:fs';
 import { chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -36,8 +38,8 @@ export function tpmGrants({ hvparams }: GuestSpec): readonly Grant[] {
 }
 
 /**
- * The shell becomes QEMU, so the relay is QEMU's child, is in its cgroup, and dies with it. The first line makes the
- * keeper wait for that exec.
+ * The shell becomes QEMU, so the relay is QEMU's child, is in its cgroup, and dies with it. The first line
+ * makes the keeper wait for that exec.
  */
 const launch_script = `${launch_marker}setpriv --pdeathsig KILL -- /bin/sh -c '[ "$PPID" = "$0" ] && exec "$@"' $$ "$1" "$2" "$3" "$4" &
 shift 4
@@ -101,8 +103,8 @@ export async function exportTpmDisk(client: QmpClient, files: GuestFiles): Promi
   const nodes = (await client.execute('query-named-block-nodes', { flat: true }, command_timeout_ms)) as {
     'node-name': string;
   }[];
-  // A write below the mirror's filter would not be replicated. A later mirror moves the export onto its filter.
-  // After a switch to the secondary replica, only that is left.
+  // A write below the mirror's filter would not be replicated. A later mirror moves the export onto its
+  // filter. After a switch to the secondary replica, only that is left.
   const node = ['filter-tpm', 'disk-tpm', 'replica-tpm'].find((name) =>
     nodes.some((each) => each['node-name'] === name),
   );

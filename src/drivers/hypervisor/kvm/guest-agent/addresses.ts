@@ -1,4 +1,6 @@
-/** Turns the guest agent's list of interfaces, which is not trusted, into a short list of IP addresses. Pure. */
+/**
+ * Turns the guest agent's list of interfaces, which is not trusted, into a short list of IP addresses. Pure.
+ */
 import { isIP } from 'node:net';
 
 export const max_addresses = 32;
@@ -25,7 +27,8 @@ function addressesOfInterface(entry: unknown): readonly string[] {
 
 /**
  * @param reply of `guest-network-get-interfaces`
- * @param macs of the instance's NICs. Their addresses come first, before those of bridges and tunnels in the guest
+ * @param macs of the instance's NICs. Their addresses come first, before those of bridges and tunnels in the
+ * guest
  */
 export function guestAddresses(reply: unknown, macs: readonly string[]): readonly string[] {
   const all = itemsOf(reply);

@@ -1,17 +1,20 @@
 /**
- * One short connection to the QEMU guest agent. The other end is the guest, which is not trusted: every wait has a
- * timeout, and a connection reads a limited number of bytes.
+ * One short connection to the QEMU guest agent. The other end is the guest, which is not trusted: every wait
+ * has a timeout, and a connection reads a limited number of bytes.
  *
- * The guest does not notice connections, so either direction may still hold a part of an earlier exchange. Each
- * connection therefore begins with `guest-sync-delimited`. No command is sent before the agent has answered that, so
- * an agent that starts later never finds an old command waiting.
+ * The guest does not notice connections, so either direction may still hold a part of an earlier exchange.
+ * Each connection therefore begins with `guest-sync-delimited`. No command is sent before the agent has
+ * answered that, so an agent that starts later never finds an old command waiting.
  */
 import { randomInt } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 import { oneLine } from '../../../../text/escape.ts';
 import { DriverError } from '../../../types.ts';
 
-/** This byte is never valid in JSON. It resets the agent's parser, and the agent puts it before its sync reply. */
+/**
+ * This byte is never valid in JSON. It resets the agent's parser, and the agent puts it before its sync
+ * reply.
+ */
 const delimiter = '\xff';
 /** Enough for the interfaces of a guest with a thousand containers. */
 export const max_received_bytes = 512 << 10;
@@ -84,7 +87,10 @@ export class AgentConnection {
     this.#onChange?.('');
   }
 
-  /** Sends a command and passes what arrives to `isComplete`. A timeout ends the connection, which is then out of step. */
+  /**
+   * Sends a command and passes what arrives to `isComplete`. A timeout ends the connection, which is then out
+   * of step.
+   */
   #exchange(
     prefix: string,
     command: string,

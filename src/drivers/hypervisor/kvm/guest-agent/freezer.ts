@@ -1,7 +1,8 @@
 /**
- * Freezes and thaws the file systems of one guest. A marker file is synced before the guest is asked to freeze, and is
- * removed only when the guest has confirmed the thaw. Whoever finds the marker, also after a restart, owes the thaw.
- * The guest agent handles commands in order, so a thaw also undoes a freeze that had timed out and was finished late.
+ * Freezes and thaws the file systems of one guest. A marker file is synced before the guest is asked to
+ * freeze, and is removed only when the guest has confirmed the thaw. Whoever finds the marker, also after a
+ * restart, owes the thaw. The guest agent handles commands in order, so a thaw also undoes a freeze that had
+ * timed out and was finished late.
  */
 
 import { readJson, removeDurable, writeDurableJson } from '../../../process/durable-file.ts';
@@ -113,7 +114,10 @@ export class Freezer {
     return await this.#use(left(answer_timeout_ms), freeze).catch((error: Error) => error.message);
   }
 
-  /** Thaws the guest. Resolves with null if it confirms that it was frozen until now, and otherwise with a reason. */
+  /**
+   * Thaws the guest. Resolves with null if it confirms that it was frozen until now, and otherwise with a
+   * reason.
+   */
   async #finish(): Promise<string | null> {
     const finish = async (agent: AgentConnection): Promise<string | null> => {
       const lasted = await isFrozen(agent, answer_timeout_ms).catch(() => false);
@@ -125,13 +129,17 @@ export class Freezer {
     );
   }
 
-  /** Resolves with whether file systems were thawed without an error. Rejects if the guest may still be frozen. */
+  /**
+   * Resolves with whether file systems were thawed without an error. Rejects if the guest may still be
+   * frozen.
+   */
   async #thaw(agent: AgentConnection): Promise<boolean> {
     if (!(await this.#owes_thaw)) return false;
     const count = await agent
       .execute('guest-fsfreeze-thaw', answer_timeout_ms)
       .catch(async (error: unknown) => {
-        // An error also comes from an agent that does not allow freezing, and from Windows after its own time limit.
+        // An error also comes from an agent that does not allow freezing, and from Windows after its own time
+        // limit.
         if (!(error instanceof DriverError) || (await isFrozen(agent, answer_timeout_ms))) throw error;
         return 0;
       });

@@ -1,4 +1,7 @@
-/** The protocol, the polls and the freeze against a fake agent. test/hosts/guest-agent.test.ts has the real one. */
+/**
+ * The protocol, the polls and the freeze against a fake agent. test/hosts/guest-agent.test.ts has the real
+ * one.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';

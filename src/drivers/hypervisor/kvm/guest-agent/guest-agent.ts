@@ -1,6 +1,6 @@
 /**
- * The QEMU guest agent of one running guest. Its socket serves one client at a time, so uses take turns. These are not
- * the turns of the guest's monitor, so an agent that is silent delays nothing else.
+ * The QEMU guest agent of one running guest. Its socket serves one client at a time, so uses take turns.
+ * These are not the turns of the guest's monitor, so an agent that is silent delays nothing else.
  */
 import { join } from 'node:path';
 import { createTurns } from '../../../process/turns.ts';
@@ -106,7 +106,8 @@ export class GuestAgent {
   }
 
   /**
-   * Thaws the guest and asks it to power off. Resolves with whether the agent has accepted that, and never rejects.
+   * Thaws the guest and asks it to power off. Resolves with whether the agent has accepted that, and never
+   * rejects.
    * @param signal once it is aborted, the request is no longer sent
    */
   shutDown(signal: AbortSignal): Promise<boolean> {

@@ -39,7 +39,9 @@ export class GuestAgents implements FileSystemFreeze {
     return process === undefined ? null : this.#agentOf(process, await this.#guests.record(name));
   }
 
-  /** Call it whenever a guest is seen running. It returns at once, and talks to the agent in the background. */
+  /**
+   * Call it whenever a guest is seen running. It returns at once, and talks to the agent in the background.
+   */
   follow(process: KeptProcess, record: GuestRecord | null): void {
     const macs = record?.guest.nics.map(({ mac }) => mac) ?? [];
     void this.#agentOf(process, record)?.refresh(macs, performance.now());

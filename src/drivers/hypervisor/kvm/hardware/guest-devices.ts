@@ -1,6 +1,6 @@
 /**
- * The disks and NICs of a guest as QEMU is told of them, on its command line as well as over QMP while it runs: what comes to
- * a running guest is what its copy on another host is started with. Pure.
+ * The disks and NICs of a guest as QEMU is told of them, on its command line as well as over QMP while it
+ * runs: what comes to a running guest is what its copy on another host is started with. Pure.
  */
 
 import type { NicSpec } from '../../../network/types.ts';
@@ -34,7 +34,9 @@ export const escaped = (value: string): string => value.replaceAll(',', ',,');
 
 type Options = Readonly<Record<string, unknown>>;
 
-/** The first device kind in boot_order boots first; with a kernel given, QEMU boots that before any device. */
+/**
+ * The first device kind in boot_order boots first; with a kernel given, QEMU boots that before any device.
+ */
 export function bootIndex(
   params: Params,
   kind: 'disk' | 'cdrom' | 'floppy' | 'network',
@@ -47,8 +49,8 @@ export function bootIndex(
 export const isBlockDevice = (path: string): boolean => /^\/dev\/(?!shm\/)/.test(path);
 
 /**
- * Whether a migration that copies the disk keeps its holes. A block device reports none, and QEMU would zero all of the
- * target before it copies. The guest may see only a part of a state disk's file.
+ * Whether a migration that copies the disk keeps its holes. A block device reports none, and QEMU would zero
+ * all of the target before it copies. The guest may see only a part of a state disk's file.
  */
 export const keepsHoles = ({ path, shared, role }: GuestDisk): boolean =>
   role === undefined && shared !== true && !isBlockDevice(path) && !isDiskUri(path);
@@ -58,7 +60,8 @@ function cacheOptions(
   hvparams: GuestSpec['hvparams'],
   disk: GuestSpec['disks'][number] | undefined,
 ): Options {
-  // The host's cache would accept a write that a full thin pool refuses later, when QEMU can no longer repeat it.
+  // The host's cache would accept a write that a full thin pool refuses later, when QEMU can no longer repeat
+  // it.
   const uncached = disk?.shared === true || isBlockDevice(disk?.path ?? '');
   return {
     cache: { direct: uncached || str(hvparams, 'disk_cache', 'default') === 'none', 'no-flush': false },
@@ -66,7 +69,10 @@ function cacheOptions(
   };
 }
 
-/** Most versions of QEMU drop the discards of a mirrored disk, so its guest can free space by writing zeros instead. */
+/**
+ * Most versions of QEMU drop the discards of a mirrored disk, so its guest can free space by writing zeros
+ * instead.
+ */
 const freesZeros = (hvparams: GuestSpec['hvparams'], disk: GuestDisk): boolean =>
   hvparams['disk_discard'] === 'unmap' &&
   (disk.mirror !== undefined || disk.awaits_mirror === true) &&
@@ -80,7 +86,9 @@ const nodeSuffix = (disk: Pick<GuestDisk, 'slot' | 'role'>, index: number): stri
 export const diskName = (disks: GuestSpec['disks'], index: number): string =>
   `disk${nodeSuffix(disks[index] ?? {}, index)}`;
 
-/** The name of the block node of a disk's volume. QEMU cannot rename a node, so each move needs a new name. */
+/**
+ * The name of the block node of a disk's volume. QEMU cannot rename a node, so each move needs a new name.
+ */
 export const fileName = (disk: Pick<GuestDisk, 'slot' | 'role' | 'moved'>, index: number): string =>
   `file${nodeSuffix(disk, index)}${disk.moved ? `-${disk.moved.times}` : ''}`;
 
@@ -127,8 +135,8 @@ export function diskParts(
     driver: isBlockDevice(disk.path) ? 'host_device' : 'file',
     filename: disk.path,
     aio: str(hvparams, 'disk_aio', 'threads'),
-    // Two guests on one image is what must never be. For a protected guest the lease rules see to that; the lock
-    // of a paused and frozen copy on a lost host would only keep its successor from starting.
+    // Two guests on one image is what must never be. For a protected guest the lease rules see to that; the
+    // lock of a paused and frozen copy on a lost host would only keep its successor from starting.
     locking: guest.protected ? 'off' : 'auto',
   };
   const file = {
@@ -151,7 +159,10 @@ export function diskParts(
   return { file, node: diskNode(guest, index), device };
 }
 
-/** A NIC as its tap is to be made: QEMU opens none that was made for one queue with several, nor the other way round. */
+/**
+ * A NIC as its tap is to be made: QEMU opens none that was made for one queue with several, nor the other way
+ * round.
+ */
 export function withQueues(hvparams: Params, nic: NicSpec): NicSpec {
   const queues = Number(hvparams['virtio_net_queues'] ?? 1);
   const is_virtio = str(hvparams, 'nic_type', 'paravirtual') === 'paravirtual';

@@ -1,8 +1,8 @@
 /**
  * The vCPUs and memory of a guest as QEMU is told of them, and how far they can change while it runs. Pure.
  *
- * A guest always has the first `vcpus` of its possible vCPUs, so a copy on another host needs only their number. Added
- * memory comes as modules, which the copy gets with the same names and addresses.
+ * A guest always has the first `vcpus` of its possible vCPUs, so a copy on another host needs only their
+ * number. Added memory comes as modules, which the copy gets with the same names and addresses.
  */
 
 import { bytes_per_mib } from '../../../../text/quantities.ts';
@@ -55,7 +55,10 @@ export function moduleParts(
   };
 }
 
-/** By default, QEMU gives these devices a queue for each vCPU that it is started with. A copy would get another number. */
+/**
+ * By default, QEMU gives these devices a queue for each vCPU that it is started with. A copy would get
+ * another number.
+ */
 function fixedQueues(guest: GuestSpec): readonly string[] {
   const queues = Math.min(mostVcpus(guest), most_queues);
   if (queues === 0) return [];

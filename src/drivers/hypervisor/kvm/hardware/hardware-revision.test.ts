@@ -1,4 +1,7 @@
-/** The devices that a real QEMU makes of our command line, beside those that it makes of Ganeti's. No guest runs. */
+/**
+ * The devices that a real QEMU makes of our command line, beside those that it makes of Ganeti's. No guest
+ * runs.
+ */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

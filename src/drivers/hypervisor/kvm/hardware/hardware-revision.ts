@@ -1,11 +1,12 @@
 /**
- * Which virtual hardware a guest gets. That is decided once, when it boots, and written into the parameters of its
- * record. A migration builds the copy from that record, so a change of defaults never reaches a running guest. Pure.
+ * Which virtual hardware a guest gets. That is decided once, when it boots, and written into the parameters
+ * of its record. A migration builds the copy from that record, so a change of defaults never reaches a
+ * running guest. Pure.
  *
- * Revision 1 (a record without `hardware_revision`) has only the devices that its parameters name. Revision 2 has the
- * devices that Ganeti gives a guest. Revision 3 is revision 2 after a hotplug of SCSI disks (scsi-ids.ts).
- * A host that does not know a revision refuses the parameter before it starts QEMU, and the guest stays where it is.
- * Never change the devices of a revision: add another.
+ * Revision 1 (a record without `hardware_revision`) has only the devices that its parameters name. Revision 2
+ * has the devices that Ganeti gives a guest. Revision 3 is revision 2 after a hotplug of SCSI disks
+ * (scsi-ids.ts). A host that does not know a revision refuses the parameter before it starts QEMU, and the
+ * guest stays where it is. Never change the devices of a revision: add another.
  */
 
 import { extraOptions, namedAccelerators } from '../../../../config/hypervisors/kvm-extra.ts';
@@ -54,7 +55,10 @@ function kvmFlag(params: Params): Params {
   return { kvm_flag: named.has('kvm') ? 'enabled' : 'disabled' };
 }
 
-/** A guest that is about to boot, with its hardware decided. Most get a description that hosts of every version can take. */
+/**
+ * A guest that is about to boot, with its hardware decided. Most get a description that hosts of every
+ * version can take.
+ */
 export function withHardware(guest: GuestSpec): GuestSpec {
   const { hardware_revision: _never_inherited, ...given } = withImpliedMachine(guest.hvparams);
   const params: Params = { ...given, ...(!given['kernel_path'] && { initrd_path: '' }) };

@@ -1,4 +1,7 @@
-/** With a guest that never lets go of anything, having no operating system; one that does is in test/cluster/hotplug.test.ts. */
+/**
+ * With a guest that never lets go of anything, having no operating system; one that does is in
+ * test/cluster/hotplug.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

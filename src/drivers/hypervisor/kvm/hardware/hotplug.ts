@@ -1,7 +1,8 @@
 /**
- * Adds and removes the disks and NICs of a running guest. Its record is written before QEMU adds a device and after
- * QEMU has removed one, so an agent that dies in between can repeat the step. Removal needs the guest's cooperation. A
- * guest that misses the timeout may still release the device much later, and then gets it back.
+ * Adds and removes the disks and NICs of a running guest. Its record is written before QEMU adds a device and
+ * after QEMU has removed one, so an agent that dies in between can repeat the step. Removal needs the guest's
+ * cooperation. A guest that misses the timeout may still release the device much later, and then gets it
+ * back.
  */
 
 import type { NicSpec } from '../../../network/types.ts';

@@ -1,4 +1,7 @@
-/** Where IDE disks and CD-ROMs are attached. Left to itself, QEMU puts them all on one bus, which soon is full. Pure. */
+/**
+ * Where IDE disks and CD-ROMs are attached. Left to itself, QEMU puts them all on one bus, which soon is
+ * full. Pure.
+ */
 
 import { claimedIdePositions, extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
 import { DriverError } from '../../../types.ts';

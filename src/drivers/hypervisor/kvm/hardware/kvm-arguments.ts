@@ -1,7 +1,7 @@
 /**
- * From the description of a guest to QEMU's command line: a pure function. Every guest starts with its CPUs stopped
- * (`-S`) so that its start is confirmed over QMP, and never detaches. Its devices depend on its hardware revision
- * (hardware-revision.ts).
+ * From the description of a guest to QEMU's command line: a pure function. Every guest starts with its CPUs
+ * stopped (`-S`) so that its start is confirmed over QMP, and never detaches. Its devices depend on its
+ * hardware revision (hardware-revision.ts).
  */
 
 import { dirname } from 'node:path';
@@ -249,8 +249,9 @@ function extra({ guest, accel }: KvmArguments): readonly ExtraOption[] {
 }
 
 /**
- * Revision 2: Ganeti's devices in Ganeti's order, so that they get the same PCI slots. Without `-nodefaults`, QEMU adds a
- * display, a parallel port, and empty floppy and CD-ROM drives, each unless the command line has such a device.
+ * Revision 2: Ganeti's devices in Ganeti's order, so that they get the same PCI slots. Without `-nodefaults`,
+ * QEMU adds a display, a parallel port, and empty floppy and CD-ROM drives, each unless the command line has
+ * such a device.
  */
 function ganetiDevices(input: KvmArguments): readonly string[] {
   const { guest } = input;

@@ -1,4 +1,6 @@
-/** What hypervisor parameters make of a real QEMU, as its monitor and the kernel tell. No guest has a system. */
+/**
+ * What hypervisor parameters make of a real QEMU, as its monitor and the kernel tell. No guest has a system.
+ */
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -55,7 +57,9 @@ async function host(t: TestContext) {
   };
 }
 
-/** An authority and a server's certificate of it, under the names of VNC and of SPICE; and a file `secret`. */
+/**
+ * An authority and a server's certificate of it, under the names of VNC and of SPICE; and a file `secret`.
+ */
 async function credentials(dir: string): Promise<void> {
   const at = (file: string) => join(dir, `${file}.pem`);
   const make = (who: string, ...more: string[]) =>

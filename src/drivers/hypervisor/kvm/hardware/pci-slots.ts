@@ -1,9 +1,10 @@
 /**
- * Where the disks and NICs of a guest are on its PCI bus. They have slots of their own from the start, so that one can come or
- * go while the guest runs, and a copy of the guest on another host has each where it was. Disks are counted from the first slot
- * that is not reserved, NICs from the last one down: a NIC keeps its slot, and so the name that the guest gives it, when disks
- * come or go. Those that came from Ganeti stay where they were there. The root bus of q35 has no hotplug, so there the
- * slots are those of a PCI bridge. Pure.
+ * Where the disks and NICs of a guest are on its PCI bus. They have slots of their own from the start, so
+ * that one can come or go while the guest runs, and a copy of the guest on another host has each where it
+ * was. Disks are counted from the first slot that is not reserved, NICs from the last one down: a NIC keeps
+ * its slot, and so the name that the guest gives it, when disks come or go. Those that came from Ganeti stay
+ * where they were there. The root bus of q35 has no hotplug, so there the slots are those of a PCI bridge.
+ * Pure.
  */
 
 import { claimedPciSlots, extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
@@ -32,14 +33,16 @@ const claimedSlots = (params: Params): readonly number[] =>
   claimedPciSlots(extraOptions(String(params['kvm_extra'] ?? '')));
 
 const bridge_id = 'hotplug-bus';
-/** The firmware reserves addresses for later devices only behind a bridge with a hotplug controller (`shpc`). */
+/**
+ * The firmware reserves addresses for later devices only behind a bridge with a hotplug controller (`shpc`).
+ */
 const bridge_options = 'chassis_nr=255,shpc=on,mem-reserve=8M';
 /** On the root bus of q35, whose chipset takes 0x1d and 0x1f. */
 const bridge_slots = [0x1e, 0x1c, 0x1b, 0x19, 0x18, 0x17];
 
 /**
- * QEMU's arguments for the bridge. Unlike a PCIe root port for each device, one conventional bridge takes every model of
- * NIC and needs a single I/O window.
+ * QEMU's arguments for the bridge. Unlike a PCIe root port for each device, one conventional bridge takes
+ * every model of NIC and needs a single I/O window.
  */
 export function hotplugBridge(params: Params): readonly string[] {
   if (!hasBridge(params)) return [];
@@ -59,7 +62,10 @@ export function pciAddress(params: Params, slot: number | undefined): Readonly<R
   return { ...(hasBridge(params) && { bus: bridge_id }), addr: slot.toString(16) };
 }
 
-/** Slots that QEMU gives out itself, from the first on, at most. Among those of disks they would be others in a copy. */
+/**
+ * Slots that QEMU gives out itself, from the first on, at most. Among those of disks they would be others in
+ * a copy.
+ */
 function ownSlots(params: Params): number {
   const chipset_and_balloon = 3;
   const cdrom = params['cdrom_disk_type'];
@@ -89,7 +95,10 @@ function usableSlots(params: Params): number[] {
   return [...Array(slot_count).keys()].filter((slot) => slot >= first && !claimed.includes(slot));
 }
 
-/** Numbers a device in the names that QEMU knows it by. Without slots nothing comes or goes, and its place among the others does. */
+/**
+ * Numbers a device in the names that QEMU knows it by. Without slots nothing comes or goes, and its place
+ * among the others does.
+ */
 export function numberOf(device: { readonly slot?: number }, index: number): number {
   return device.slot ?? index;
 }

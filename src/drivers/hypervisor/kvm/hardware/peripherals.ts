@@ -75,14 +75,19 @@ export function separateAgents(params: Params, socket: string): readonly string[
 
 const isHostDevice = (device: string | null): boolean => device?.startsWith('usb-host') === true;
 
-/** Revision 2: the chipset's USB controller with the emulated devices. With a tablet, the VNC pointer follows the mouse. */
+/**
+ * Revision 2: the chipset's USB controller with the emulated devices. With a tablet, the VNC pointer follows
+ * the mouse.
+ */
 export function chipsetUsb(params: Params): readonly string[] {
   const mouse = str(params, 'usb_mouse', params['vnc_bind_address'] ? 'tablet' : '');
   const all = usbDevices(`${mouse} ${str(params, 'usb_devices')}`);
   return ['-usb', ...devices(all.filter((device) => !isHostDevice(device)))];
 }
 
-/** Revision 2: devices of the host get a USB 3 controller, because most are too fast for that of the chipset. */
+/**
+ * Revision 2: devices of the host get a USB 3 controller, because most are too fast for that of the chipset.
+ */
 export function hostUsb(params: Params): readonly string[] {
   const all = usbDevices(str(params, 'usb_devices')).filter(isHostDevice);
   if (all.length === 0) return [];

@@ -1,4 +1,7 @@
-/** vCPUs, memory, SCSI disks and q35 with real QEMUs. The guests have no operating system; test/hosts/hotplug.test.ts has one. */
+/**
+ * vCPUs, memory, SCSI disks and q35 with real QEMUs. The guests have no operating system;
+ * test/hosts/hotplug.test.ts has one.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,7 +1,8 @@
 /**
- * Changes the vCPUs and memory of a running guest. QEMU knows best what a guest has, because an agent can die in the
- * middle of a change, and a guest can eject a vCPU or a module at any time. So the record is read back from QEMU before
- * and after each change and before a migration. A change names the wanted total, so repeating it does nothing.
+ * Changes the vCPUs and memory of a running guest. QEMU knows best what a guest has, because an agent can die
+ * in the middle of a change, and a guest can eject a vCPU or a module at any time. So the record is read back
+ * from QEMU before and after each change and before a migration. A change names the wanted total, so
+ * repeating it does nothing.
  */
 
 import { isDeepStrictEqual } from 'node:util';

@@ -1,4 +1,7 @@
-/** Where SATA disks and CD-ROMs are attached. They have their own AHCI controllers, because pc has none and q35 only one. Pure. */
+/**
+ * Where SATA disks and CD-ROMs are attached. They have their own AHCI controllers, because pc has none and
+ * q35 only one. Pure.
+ */
 
 const ports_per_controller = 6;
 

@@ -18,7 +18,10 @@ import { graphicsCard } from './kvm-arguments.ts';
 
 type Params = GuestSpec['hvparams'];
 
-/** What the screen is bound to on this host; '': it has none. @throws DriverError for an interface without an address */
+/**
+ * What the screen is bound to on this host; '': it has none.
+ * @throws DriverError for an interface without an address
+ */
 export function screenAddress(params: Params): string {
   const name = params['spice_bind'] ? 'spice_bind' : 'vnc_bind_address';
   const bind = str(params, name);
@@ -82,7 +85,10 @@ async function spice(params: Params, address: string, certificates: string): Pro
     .join(',');
 }
 
-/** A sandboxed QEMU cannot write to a directory that other guests use, so that directory gets a link to its socket. */
+/**
+ * A sandboxed QEMU cannot write to a directory that other guests use, so that directory gets a link to its
+ * socket.
+ */
 async function vncSocket(guest: GuestSpec, directory: string, files: GuestFiles): Promise<string> {
   const path = join(directory, `${guest.name}.vnc`);
   if (!dropsPrivileges(guest)) return path;
@@ -124,8 +130,9 @@ async function password(path: string, files: GuestFiles): Promise<readonly strin
 }
 
 /**
- * A second VNC server, on a socket that only the agent uses. A guest cannot see it and it has no state to migrate, so a
- * guest can move between hosts that add it and hosts that do not. It comes last, because `query-vnc` reports the first.
+ * A second VNC server, on a socket that only the agent uses. A guest cannot see it and it has no state to
+ * migrate, so a guest can move between hosts that add it and hosts that do not. It comes last, because
+ * `query-vnc` reports the first.
  */
 function relayedVnc({ hvparams, helper }: GuestSpec, files: GuestFiles): readonly string[] {
   // QEMU refuses VNC next to a display that uses OpenGL.
@@ -133,7 +140,10 @@ function relayedVnc({ hvparams, helper }: GuestSpec, files: GuestFiles): readonl
   return ['-vnc', `unix:${escaped(files.screen)},id=relayed,share=force-shared`];
 }
 
-/** Writes what QEMU is to read for it, and answers its arguments. @param spice_dir has `spice.pem` and `spice-ca.pem` */
+/**
+ * Writes what QEMU is to read for it, and answers its arguments.
+ * @param spice_dir has `spice.pem` and `spice-ca.pem`
+ */
 export async function prepareScreen(
   guest: GuestSpec,
   files: GuestFiles,

@@ -1,7 +1,7 @@
 /**
- * The SCSI IDs of a guest's disks and CD-ROMs. When a guest boots, QEMU numbers them in order, disks first. A hotplug
- * breaks that order, so the first one writes the IDs into the record, which makes it hardware revision 3. Until then the
- * guest can migrate to hosts that do not know that revision. Pure.
+ * The SCSI IDs of a guest's disks and CD-ROMs. When a guest boots, QEMU numbers them in order, disks first. A
+ * hotplug breaks that order, so the first one writes the IDs into the record, which makes it hardware
+ * revision 3. Until then the guest can migrate to hosts that do not know that revision. Pure.
  */
 
 import type { GuestSpec } from '../../types.ts';

@@ -1,7 +1,8 @@
 /**
- * Which accelerator to use: KVM where it works, otherwise TCG. Found by trying, since /dev/kvm may exist and its
- * guests hang all the same: a boot sector must print its line under KVM within five seconds. Success is remembered until
- * the host reboots. A failure is not: the host may have been busy, or the kernel module may be loaded later.
+ * Which accelerator to use: KVM where it works, otherwise TCG. Found by trying, since /dev/kvm may exist and
+ * its guests hang all the same: a boot sector must print its line under KVM within five seconds. Success is
+ * remembered until the host reboots. A failure is not: the host may have been busy, or the kernel module may
+ * be loaded later.
  */
 import { readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -27,7 +28,9 @@ const kvm_suspicious_ms = 1_500;
 const image_bytes = 1 << 20;
 const marker = 'ACCELERATOR WORKS';
 
-/** The command line that boots the sector at `image` under `accel`; QEMU exits by itself when it has printed. */
+/**
+ * The command line that boots the sector at `image` under `accel`; QEMU exits by itself when it has printed.
+ */
 export function probeArguments(qemu: string, accel: 'kvm' | 'tcg', image: string): readonly string[] {
   return [
     qemu,

@@ -1,12 +1,14 @@
 /**
- * The smallest guest there is: 512 bytes of 16-bit code, assembled here by hand, that write a text to the first serial
- * port. Used to find out by trying whether an accelerator works, and by tests that need a guest in a fifth of a second.
+ * The smallest guest there is: 512 bytes of 16-bit code, assembled here by hand, that write a text to the
+ * first serial port. Used to find out by trying whether an accelerator works, and by tests that need a guest
+ * in a fifth of a second.
  */
 
 /**
- * `exit`: ends QEMU by its `isa-debug-exit` device at port 0xf4. `tick`: writes a dot at every timer interrupt (18 a second).
- * `churn`: besides, counts in each page of half a MiB between two dots, and writes an X for a page that has not counted along.
- * `write`: writes 31 KiB to its disk again and again, and a dot after each write.
+ * `exit`: ends QEMU by its `isa-debug-exit` device at port 0xf4. `tick`: writes a dot at every timer
+ * interrupt (18 a second). `churn`: besides, counts in each page of half a MiB between two dots, and writes
+ * an X for a page that has not counted along. `write`: writes 31 KiB to its disk again and again, and a dot
+ * after each write.
  */
 export type BootSectorThen = 'exit' | 'tick' | 'churn' | 'write';
 
@@ -19,7 +21,8 @@ const next_page = [
 ];
 
 const tails: Readonly<Record<BootSectorThen, readonly number[]>> = {
-  exit: [0xba, 0xf4, 0x00, 0xb0, 0x00, 0xee, 0xf4, 0xeb, 0xfd], // mov dx,0xf4; mov al,0; out dx,al; L: hlt; jmp L
+  // mov dx,0xf4; mov al,0; out dx,al; L: hlt; jmp L
+  exit: [0xba, 0xf4, 0x00, 0xb0, 0x00, 0xee, 0xf4, 0xeb, 0xfd],
   tick: [0xfb, 0xf4, 0xb0, 0x2e, 0xee, 0xeb, 0xfa], // sti; L: hlt; mov al,'.'; out dx,al; jmp L
   write: [
     ...[0xfb, 0x31, 0xdb, 0x8e, 0xc3], // L: sti; xor bx,bx; mov es,bx

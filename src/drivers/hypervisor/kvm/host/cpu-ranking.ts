@@ -7,8 +7,8 @@ export interface CpuModel {
 }
 
 /**
- * Many named models lack these flags although the processors have them: mitigations of speculative execution attacks,
- * `pcid`, which makes one of them cheaper, and huge pages of 1 GiB. Each can be added to any model.
+ * Many named models lack these flags although the processors have them: mitigations of speculative execution
+ * attacks, `pcid`, which makes one of them cheaper, and huge pages of 1 GiB. Each can be added to any model.
  */
 const optional_flags = [
   'amd-ssbd',
@@ -23,7 +23,10 @@ const optional_flags = [
   'virt-ssbd',
 ];
 
-/** A flag of each x86-64 level from 2 to 4. Operating systems require a level, so it counts more than other flags. */
+/**
+ * A flag of each x86-64 level from 2 to 4. Operating systems require a level, so it counts more than other
+ * flags.
+ */
 const level_flags = ['sse4.2', 'avx2', 'avx512f'];
 
 /** Under KVM, QEMU reports the host's vendor for every model, so only the name tells. */
@@ -40,7 +43,8 @@ export function rankCpuModels(
   host: { readonly vendor: string; readonly flags: readonly string[] },
   runnable: readonly CpuModel[],
 ): CpuSupport {
-  // An emulated guest gets the vendor of its model. Under KVM it gets the host's, and the model should match that.
+  // An emulated guest gets the vendor of its model. Under KVM it gets the host's, and the model should match
+  // that.
   const vendor = accel === 'kvm' ? host.vendor : '';
   const is_amd = vendor === 'AuthenticAMD' || vendor === 'HygonGenuine';
   const matches = ({ name }: CpuModel): number => Number(vendor === '' || isAmdModel(name) === is_amd);

@@ -1,4 +1,7 @@
-/** Whether this host has the CPUs, devices, address and memory directory that a guest's parameters name. It claims none of them. */
+/**
+ * Whether this host has the CPUs, devices, address and memory directory that a guest's parameters name. It
+ * claims none of them.
+ */
 import { dirname } from 'node:path';
 import { claimText, type HostClaim, hostClaims } from '../../../../config/hypervisors/host-claims.ts';
 import { isSandboxed } from '../../../../config/hypervisors/kvm-values.ts';

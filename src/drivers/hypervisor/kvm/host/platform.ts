@@ -1,6 +1,7 @@
 /**
- * Whether this host can run a guest's machine type, accelerator and CPU. QEMU itself is asked: a running guest's QEMU
- * says what the guest has, and a QEMU without disks that never runs says what the same guest would get here.
+ * Whether this host can run a guest's machine type, accelerator and CPU. QEMU itself is asked: a running
+ * guest's QEMU says what the guest has, and a QEMU without disks that never runs says what the same guest
+ * would get here.
  */
 
 import { existsSync } from 'node:fs';
@@ -23,8 +24,9 @@ const max_flags_named = 12;
 const topology_flags: ReadonlySet<string> = new Set(['ht', 'cmp-legacy']);
 
 /**
- * The vendor and the enabled flags of the first virtual CPU. QEMU expands a model with the options of `-cpu` and of the
- * machine type, but does not remove what the host lacks. Asking for each flag would take seconds under a busy guest.
+ * The vendor and the enabled flags of the first virtual CPU. QEMU expands a model with the options of `-cpu`
+ * and of the machine type, but does not remove what the host lacks. Asking for each flag would take seconds
+ * under a busy guest.
  */
 export async function cpuOf(client: QmpClient): Promise<Cpu> {
   const cpus = await client.execute('query-cpus-fast', undefined, command_timeout_ms);
@@ -48,7 +50,10 @@ export async function cpuOf(client: QmpClient): Promise<Cpu> {
   return { cpu_vendor: String(await get('vendor')), cpu_flags: cpu_flags.sort(), address_bits };
 }
 
-/** The options that decide on the machine and the CPU. `kvm_extra` comes last on a guest's command line, so it wins. */
+/**
+ * The options that decide on the machine and the CPU. `kvm_extra` comes last on a guest's command line, so it
+ * wins.
+ */
 function trialOptions(hvparams: Params, accel: Accel): readonly string[] {
   const extra = extraOptions(str(hvparams, 'kvm_extra')).findLast(({ name }) => name === '-cpu')?.value;
   const cpu = extra ?? cpuOption(hvparams, accel);
@@ -78,7 +83,10 @@ export function cpuProblem(running: Cpu, here: Cpu): string | null {
   return `the guest would lose the CPU flags ${missing.slice(0, max_flags_named).join(', ')}${more} (${advice})`;
 }
 
-/** Throws `unsupported` unless this host can run the guest. With `running`, it must also be able to migrate here. */
+/**
+ * Throws `unsupported` unless this host can run the guest. With `running`, it must also be able to migrate
+ * here.
+ */
 export type PlatformCheck = (
   qemu: string,
   accel: Accel,

@@ -63,7 +63,8 @@ export function createQemuChoice(
     const begun = running.get(qemu) ?? tryNow(qemu);
     running.set(qemu, begun);
     if (last === undefined) return await begun;
-    // Where KVM hangs, no start waits for that again. The try goes on, and its answer counts for the next one.
+    // Where KVM hangs, no start waits for that again. The try goes on, and its answer counts for the next
+    // one.
     return await Promise.race([begun, setTimeout(retry_patience_ms, last, { ref: false })]);
   }
 

@@ -1,4 +1,7 @@
-/** Asks questions of a QEMU that has no disks and never runs, and remembers the answers until QEMU is replaced. */
+/**
+ * Asks questions of a QEMU that has no disks and never runs, and remembers the answers until QEMU is
+ * replaced.
+ */
 import { randomUUID } from 'node:crypto';
 import { mkdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -47,7 +50,10 @@ async function trial<T>(argv: readonly string[], run_dir: string, ask: Ask<T>): 
   }
 }
 
-/** The function that it returns takes QEMU's path and options. It resolves with a string if QEMU refuses to start. */
+/**
+ * The function that it returns takes QEMU's path and options. It resolves with a string if QEMU refuses to
+ * start.
+ */
 export function createTrials<T extends object>(
   run_dir: string,
   ask: Ask<T>,

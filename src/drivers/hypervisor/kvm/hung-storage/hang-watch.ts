@@ -1,6 +1,7 @@
 /**
  * Notices that the storage of a mirrored guest hangs, and kills such a guest although its process cannot exit
- * (docs/internals/fencing.md, "A killed process that cannot exit"). All of it is observed, so a new agent finds it again.
+ * (docs/internals/fencing.md, "A killed process that cannot exit"). All of it is observed, so a new agent
+ * finds it again.
  */
 import { readFile } from 'node:fs/promises';
 import { steadyMs } from '../../../process/steady-clock.ts';
@@ -101,8 +102,9 @@ export class HangWatch {
   }
 
   /**
-   * Kills a mirrored guest, and resolves to whether it is gone. If not, the caller asks the keeper. That is not done first,
-   * because the keeper accepts nothing less than an exit from a process that it has killed itself.
+   * Kills a mirrored guest, and resolves to whether it is gone. If not, the caller asks the keeper. That is
+   * not done first, because the keeper accepts nothing less than an exit from a process that it has killed
+   * itself.
    * @throws DriverError if the process is stuck
    */
   async kill(kept: KeptProcess, guest: GuestSpec | undefined): Promise<boolean> {

@@ -1,6 +1,7 @@
 /**
- * Finds the guests of an earlier keeper that still wait for their storage. The present keeper does not list them, but their
- * writes may yet arrive. They were killed before this agent started, so /proc is searched only once.
+ * Finds the guests of an earlier keeper that still wait for their storage. The present keeper does not list
+ * them, but their writes may yet arrive. They were killed before this agent started, so /proc is searched
+ * only once.
  */
 import { readdirSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
@@ -15,7 +16,10 @@ function isDying(pid: number): boolean {
   }
 }
 
-/** The result tells whether such a process has `log_file` as its standard output, even if that file was removed. */
+/**
+ * The result tells whether such a process has `log_file` as its standard output, even if that file was
+ * removed.
+ */
 export function createOrphanCheck(): (log_file: string) => Promise<boolean> {
   let pids: readonly number[] | undefined;
   return async (log_file) => {

@@ -1,6 +1,7 @@
 /**
- * Finds the requests that a QEMU has pending on its local replicas. It asks the kernel, because QEMU may not answer, and
- * does not tell which replica a request waits for. The secondary is behind a socket, so it never shows up here.
+ * Finds the requests that a QEMU has pending on its local replicas. It asks the kernel, because QEMU may not
+ * answer, and does not tell which replica a request waits for. The secondary is behind a socket, so it never
+ * shows up here.
  */
 import { readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -64,7 +65,8 @@ function requestOf(
   if (!is_unnamed && !file.startsWith('/')) return null;
   const awaited = replicas().filter(({ names }) => is_unnamed || names.includes(basename(file)));
   if (awaited.length === 0) return null;
-  // A sync may take any time on a device that keeps writing. Without counters, each wake-up counts as progress.
+  // A sync may take any time on a device that keeps writing. Without counters, each wake-up counts as
+  // progress.
   const progress = awaited.map(
     ({ device }) => countersOf(device)[writes_done] || /^voluntary.*/m.exec(read(`${task}/status`))?.[0],
   );
@@ -79,7 +81,8 @@ function requestIn({ device }: Replica): string | null {
 }
 
 /**
- * Returns a text for each pending request. The text stays the same until the request ends or its storage makes progress.
+ * Returns a text for each pending request. The text stays the same until the request ends or its storage
+ * makes progress.
  * @param is_async QEMU uses Linux AIO or io_uring
  */
 export function pendingRequests(pid: number, paths: readonly string[], is_async: boolean): readonly string[] {

@@ -1,10 +1,10 @@
 /**
- * Keeps a thin volume thin in a migration. QEMU's mirror writes the zeros of a block device, and a thin volume allocates
- * space for them. So a paused mirror only records the guest's writes, while qemu-img copies everything but the zeros.
- * The mirror then sends what it has recorded, including new zeros.
+ * Keeps a thin volume thin in a migration. QEMU's mirror writes the zeros of a block device, and a thin
+ * volume allocates space for them. So a paused mirror only records the guest's writes, while qemu-img copies
+ * everything but the zeros. The mirror then sends what it has recorded, including new zeros.
  *
- * This is correct only if nobody has written to the target before, and qemu-img has ended before the mirror resumes.
- * The target therefore calls a disk blank only once, and an interrupted copy is never continued.
+ * This is correct only if nobody has written to the target before, and qemu-img has ended before the mirror
+ * resumes. The target therefore calls a disk blank only once, and an interrupted copy is never continued.
  */
 
 import { existsSync } from 'node:fs';
@@ -50,7 +50,10 @@ export async function offerBlankDisks(files: GuestFiles, uuids: readonly string[
   await writeFile(offerFile(files), JSON.stringify(uuids));
 }
 
-/** Only the first caller gets the offer, because it may have written to the disks by the time of a second call. */
+/**
+ * Only the first caller gets the offer, because it may have written to the disks by the time of a second
+ * call.
+ */
 export async function takeOffer(files: GuestFiles): Promise<Pick<MigrationEndpoint, 'blank_disks'>> {
   if (!existsSync(offerFile(files))) return {};
   const text = await readFile(offerFile(files), 'utf8');

@@ -1,4 +1,7 @@
-/** Emulated guests always converge, so these tests talk to a QEMU that answers as one under KVM does with a busy guest. */
+/**
+ * Emulated guests always converge, so these tests talk to a QEMU that answers as one under KVM does with a
+ * busy guest.
+ */
 import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

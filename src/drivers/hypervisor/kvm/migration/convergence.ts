@@ -1,4 +1,7 @@
-/** How a live migration is made to end when the guest writes faster than it is sent (docs/reference/kvm.md). Pure. */
+/**
+ * How a live migration is made to end when the guest writes faster than it is sent (docs/reference/kvm.md).
+ * Pure.
+ */
 import { default_downtime_ms } from '../../../../config/hypervisors/kvm-values.ts';
 import type { MigrationLimits } from '../../types.ts';
 import type { MigrationInfo } from './migration-info.ts';
@@ -21,9 +24,10 @@ const least_disk_bytes = 2 ** 30;
 type Memory = NonNullable<MigrationInfo['ram']>;
 
 /**
- * Counts the passes over the memory that made no progress. QEMU's own counter does not tell passes apart, because QEMU 10
- * also raises it every five seconds. So a pass ends only once at least half of what was left has been sent, too.
- * The count never falls, and what is left cannot shrink for ever, so every migration ends.
+ * Counts the passes over the memory that made no progress. QEMU's own counter does not tell passes apart,
+ * because QEMU 10 also raises it every five seconds. So a pass ends only once at least half of what was left
+ * has been sent, too. The count never falls, and what is left cannot shrink for ever, so every migration
+ * ends.
  */
 export class PassCounter {
   #start: Memory | undefined;

@@ -1,4 +1,7 @@
-/** QEMU aborts if it has to save a pvscsi controller that still holds a request, as it does while a disk is full. */
+/**
+ * QEMU aborts if it has to save a pvscsi controller that still holds a request, as it does while a disk is
+ * full.
+ */
 
 import { DriverError } from '../../../types.ts';
 import { type GuestFiles, readGuestRecord } from '../guest-directory.ts';

@@ -1,10 +1,11 @@
 /**
- * Disks that go along with a guest: each is mirrored to the copy's host over NBD, in the same privacy as the memory,
- * until nothing differs but what the guest writes meanwhile; the rest goes over while it stands still.
+ * Disks that go along with a guest: each is mirrored to the copy's host over NBD, in the same privacy as the
+ * memory, until nothing differs but what the guest writes meanwhile; the rest goes over while it stands
+ * still.
  *
- * Guarantees: a disk counts as copied only when its mirror has ended without an error after the guest stood still. A host
- * that does not answer holds up neither the guest's writes (they do not wait for the mirror) nor, for long, QEMU: its
- * connection is cut (`yank`) before anything that would wait for it.
+ * Guarantees: a disk counts as copied only when its mirror has ended without an error after the guest stood
+ * still. A host that does not answer holds up neither the guest's writes (they do not wait for the mirror)
+ * nor, for long, QEMU: its connection is cut (`yank`) before anything that would wait for it.
  */
 
 import { readFile, rm, writeFile } from 'node:fs/promises';
@@ -111,8 +112,8 @@ export async function takeDisksIn(
   for (const [at, name] of disks.entries()) {
     const node = sparse.get(name) ?? name;
     const wanted = { type: 'nbd', id: `export${at}`, 'node-name': node, name, writable: true };
-    // Data in this host's page cache would have to be flushed while the guest is paused, and would delay the Raft log.
-    // QEMU may skip some of these syncs. Only the flush at the end of the copy makes it durable.
+    // Data in this host's page cache would have to be flushed while the guest is paused, and would delay the
+    // Raft log. QEMU may skip some of these syncs. Only the flush at the end of the copy makes it durable.
     await client.execute('block-export-add', { ...wanted, writethrough: true }, command_timeout_ms);
   }
   await writeFile(portFile(files), String(port), { mode: 0o600 });
@@ -150,7 +151,10 @@ export function reachable(host: string, port: number): Promise<void> {
   });
 }
 
-/** Begins to mirror those that are not mirrored yet. @param only_writes the disks whose present data is copied in another way */
+/**
+ * Begins to mirror those that are not mirrored yet.
+ * @param only_writes the disks whose present data is copied in another way
+ */
 export async function beginMirrors(
   talk: Talk,
   files: GuestFiles,
@@ -186,7 +190,10 @@ export async function beginMirrors(
 
 const leftBytes = (job: Job): number => job['total-progress'] - job['current-progress'];
 
-/** How far they are, and whether nothing is left but what the guest writes. @throws DriverError when one has ended */
+/**
+ * How far they are, and whether nothing is left but what the guest writes.
+ * @throws DriverError when one has ended
+ */
 export async function pollMirrors(client: QmpClient, disks: number): Promise<MirrorsState> {
   const jobs = await jobsOf(client);
   const ended = jobs.find(({ status }) => status === 'concluded' || status === 'aborting');

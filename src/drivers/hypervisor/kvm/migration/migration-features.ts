@@ -1,4 +1,7 @@
-/** The driver's features `migration` and `postcopy`. They apply migration.ts and postcopy.ts to the guests of this host. */
+/**
+ * The driver's features `migration` and `postcopy`. They apply migration.ts and postcopy.ts to the guests of
+ * this host.
+ */
 import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec, Migration, Postcopy } from '../../types.ts';
@@ -78,7 +81,10 @@ export async function finishArrival(
   await writeGuestRecord(files, { ...own, paused: false });
 }
 
-/** QEMU exits when it cannot load the state. The sender has reported success by then, unless it uses a return path. */
+/**
+ * QEMU exits when it cannot load the state. The sender has reported success by then, unless it uses a return
+ * path.
+ */
 async function loadProblem(guests: GuestProcesses, name: string, timeout_ms: number): Promise<string | null> {
   for (const deadline_ms = steadyMs() + timeout_ms; steadyMs() < deadline_ms; await pause(arrival_poll_ms)) {
     const status = await guests
@@ -112,7 +118,8 @@ export function createMigration(deps: MigrationDeps): Migration {
       })),
     async send(name, endpoint, limits, onProgress, signal) {
       const record = await guests.record(name);
-      // QEMU's tracking of written pages is unreliable while it emulates the processor, so pages could be lost.
+      // QEMU's tracking of written pages is unreliable while it emulates the processor, so pages could be
+      // lost.
       const live = limits.live && (record?.accel === 'kvm' || deps.live_emulated);
       const disks = diskNames(record?.guest.disks ?? []);
       const result = await send(

@@ -19,7 +19,10 @@ export interface MigrationInfo {
     readonly transferred: number;
     readonly remaining: number;
     readonly mbps: number;
-    /** How often QEMU has looked for changed pages: before each pass and, in QEMU 10, every five seconds after the first. */
+    /**
+     * How often QEMU has looked for changed pages: before each pass and, in QEMU 10, every five seconds after
+     * the first.
+     */
     readonly 'dirty-sync-count'?: number;
     readonly 'postcopy-bytes'?: number;
   };

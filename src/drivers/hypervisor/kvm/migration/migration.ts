@@ -1,10 +1,10 @@
 /**
- * Live migration as QEMU does it: the state goes from process to process over TLS with a key of its own for each
- * migration (TLS-PSK), and the copy starts with stopped CPUs and untouched disks.
+ * Live migration as QEMU does it: the state goes from process to process over TLS with a key of its own for
+ * each migration (TLS-PSK), and the copy starts with stopped CPUs and untouched disks.
  *
- * Guarantees: a guest counts as sent only when QEMU says `completed` *and* that it stands still for that reason
- * (`postmigrate`): from there nothing but a `cont` of ours lets it go on. QEMU starts a guest again by itself when a
- * migration fails before that, which is why nobody else may be given it before.
+ * Guarantees: a guest counts as sent only when QEMU says `completed` *and* that it stands still for that
+ * reason (`postmigrate`): from there nothing but a `cont` of ours lets it go on. QEMU starts a guest again by
+ * itself when a migration fails before that, which is why nobody else may be given it before.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -61,7 +61,10 @@ const key_pattern = /^[0-9a-f]{64}$/;
 /** Between two polls of a migration; shorter near its end, where the guest is paused. */
 const most_poll_ms = 250;
 const least_poll_ms = 5;
-/** Without a byte of memory sent for so long it is given up: the other host is gone. The guest may stand still for it. */
+/**
+ * Without a byte of memory sent for so long it is given up: the other host is gone. The guest may stand still
+ * for it.
+ */
 const stalled_ms = 10_000;
 const end_timeout_ms = 30_000;
 /** For QEMU to end a migration by itself; then its connections are cut. */
@@ -69,8 +72,9 @@ const cancel_timeout_ms = 1_000;
 const unlimited_mib_s = 1_000_000;
 
 /**
- * With a return path two of QEMU's threads use one TLS session, and GnuTLS can crash when TLS 1.3 renews an AES key after
- * about 64 GB (QEMU issue 1937). ChaCha20 keys are not renewed. It is slower, so other migrations keep AES.
+ * With a return path two of QEMU's threads use one TLS session, and GnuTLS can crash when TLS 1.3 renews an
+ * AES key after about 64 GB (QEMU issue 1937). ChaCha20 keys are not renewed. It is slower, so other
+ * migrations keep AES.
  */
 const without_aes = 'NORMAL:-AES-256-GCM:-AES-128-GCM:-AES-128-CCM';
 
@@ -79,9 +83,9 @@ const isUnderWay = (info: MigrationInfo): boolean => !hasEnded(info) && info.sta
 const keyFile = (files: GuestFiles): string => join(files.migration_key, 'keys.psk');
 
 /**
- * Cuts the connections to the other host from outside QEMU. It shakes hands and sends the last of the state in its main
- * loop: should the other host fall silent then, the guest stands still and no monitor answers, for as long as TCP waits;
- * `yank` does not know of a connection before its handshake is over.
+ * Cuts the connections to the other host from outside QEMU. It shakes hands and sends the last of the state
+ * in its main loop: should the other host fall silent then, the guest stands still and no monitor answers,
+ * for as long as TCP waits; `yank` does not know of a connection before its handshake is over.
  */
 async function cutConnections(files: GuestFiles): Promise<void> {
   const sent_to = await readSentTo(files).catch((error: NodeJS.ErrnoException) => {
@@ -146,7 +150,8 @@ async function useKey(
 /**
  * Opens the endpoint of a copy that was just started; once more: nothing.
  * @param disks names of those that come along
- * @param postcopy its memory may come after it. Resolves with why that is impossible; null: it is not, or not asked for
+ * @param postcopy its memory may come after it. Resolves with why that is impossible; null: it is not, or not
+ * asked for
  */
 export async function openEndpoint(
   client: QmpClient,
@@ -160,7 +165,8 @@ export async function openEndpoint(
   if ((await query(client))['socket-address'] !== undefined)
     return postcopy ? await postcopyRefusal(client) : null;
   await useKey(client, files, randomBytes(32).toString('hex'), 'server', postcopy);
-  // What the copy's disks hold is looked at when it goes on, not before: until then they are the other host's.
+  // What the copy's disks hold is looked at when it goes on, not before: until then they are the other
+  // host's.
   await setCapabilities(client, { 'late-block-activate': true, multifd: multifd && !postcopy });
   const refusal = postcopy ? await preparePostcopy(client, files, host, port) : null;
   const first_for_disks = port === 0 ? 0 : port + ports_tried;
@@ -232,8 +238,8 @@ const isSent = ({ info, status }: Snapshot): boolean =>
   info.status === 'completed' && status === 'postmigrate';
 
 /**
- * Half of what is left to send, at the speed of now. But empty pages count as left and take no time, and the guest stands still
- * until the end is seen: so never more than a tenth of the time so far.
+ * Half of what is left to send, at the speed of now. But empty pages count as left and take no time, and the
+ * guest stands still until the end is seen: so never more than a tenth of the time so far.
  */
 function untilNextPoll(info: MigrationInfo): number {
   const { remaining = 0, mbps = 0 } = info.ram ?? {};
@@ -334,7 +340,8 @@ async function sendAll(
       const stood_ms = limits.live ? reported('downtime', now.info.downtime) : total_ms;
       return { total_ms, stood_ms, sent_bytes: reported('ram', now.info.ram?.transferred) };
     }
-    // Giving up once post-copy may have begun could cost the guest, so then an unknown status counts as under way.
+    // Giving up once post-copy may have begun could cost the guest, so then an unknown status counts as under
+    // way.
     if (!isKnown(now.info) && ends_ahead_ms === null && !isPostcopy(now.info)) throw unknownStatus(now.info);
     // "completed" a moment before the guest's own state says so is seen again with the next poll.
     if (!isUnderWay(now.info) && now.info.status !== 'completed')
@@ -386,8 +393,9 @@ async function sendAll(
 }
 
 /**
- * False if QEMU refuses, as QEMU 10 does in post-copy. Cutting the connection would then cost the guest. So the rest is
- * sent at full speed: the copy has not run, and the guest can continue here once the migration has completed.
+ * False if QEMU refuses, as QEMU 10 does in post-copy. Cutting the connection would then cost the guest. So
+ * the rest is sent at full speed: the copy has not run, and the guest can continue here once the migration
+ * has completed.
  */
 async function cancel(client: QmpClient): Promise<boolean> {
   try {

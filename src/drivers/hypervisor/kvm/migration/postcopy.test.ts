@@ -1,4 +1,6 @@
-/** Post-copy between two real QEMUs: a guest that writes its memory all the time, which is checked by itself. */
+/**
+ * Post-copy between two real QEMUs: a guest that writes its memory all the time, which is checked by itself.
+ */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,9 +1,10 @@
 /**
- * Post-copy: a guest goes on elsewhere before all of its memory is there. What it touches first is fetched first, from the
- * process that it came from, which stands still and stays until the copy has everything.
+ * Post-copy: a guest goes on elsewhere before all of its memory is there. What it touches first is fetched
+ * first, from the process that it came from, which stands still and stays until the copy has everything.
  *
- * Guarantees: a guest counts as handed over only when QEMU has begun to send it as post-copy does. From there on it does not
- * start the guest here again, whatever fails. A lost connection is made anew for as long as there is hope; the guest waits.
+ * Guarantees: a guest counts as handed over only when QEMU has begun to send it as post-copy does. From there
+ * on it does not start the guest here again, whatever fails. A lost connection is made anew for as long as
+ * there is hope; the guest waits.
  */
 
 import { readFile, writeFile } from 'node:fs/promises';
@@ -42,17 +43,18 @@ const give_up_ms = 30_000;
 export const isPostcopy = ({ status }: MigrationInfo): boolean => status?.startsWith('postcopy-') === true;
 
 /**
- * Whether a guest need not wait any longer for its memory to be sent ahead. One that runs meanwhile: once all was sent, and what it has
- * written since is too much for a short stop. QEMU sends the rest ahead all the same where that has become little by then. One
- * that stands still: at once.
+ * Whether a guest need not wait any longer for its memory to be sent ahead. One that runs meanwhile: once all
+ * was sent, and what it has written since is too much for a short stop. QEMU sends the rest ahead all the
+ * same where that has become little by then. One that stands still: at once.
  */
 export function isTimeForPostcopy({ status, ram }: MigrationInfo, live: boolean): boolean {
   return status === 'active' && (ram?.['dirty-sync-count'] ?? 0) >= (live ? 2 : 1);
 }
 
 /**
- * Whether all is sent but memory that can follow, and this guest stands still for good. QEMU says `postcopy-active` before it has
- * stopped the guest, and lets it go on again if sending what it needs first fails; memory is sent after that only.
+ * Whether all is sent but memory that can follow, and this guest stands still for good. QEMU says
+ * `postcopy-active` before it has stopped the guest, and lets it go on again if sending what it needs first
+ * fails; memory is sent after that only.
  * @param run_state QEMU's own name of it
  */
 export function isHandedOver({ status, ram }: MigrationInfo, run_state: string): boolean {
@@ -62,7 +64,9 @@ export function isHandedOver({ status, ram }: MigrationInfo, run_state: string):
 /** Where a copy listens, for when it has to do so again. */
 const listenFile = (files: GuestFiles): string => join(files.migration_key, 'listens.json');
 
-/** Prepares a copy that does not listen yet. Resolves with why it cannot get its memory later; null: it can. */
+/**
+ * Prepares a copy that does not listen yet. Resolves with why it cannot get its memory later; null: it can.
+ */
 export async function preparePostcopy(
   client: QmpClient,
   files: GuestFiles,

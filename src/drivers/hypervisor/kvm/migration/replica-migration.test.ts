@@ -1,4 +1,7 @@
-/** A real guest with two mirrored disks: the mirrors get in sync, and begin again on the host that it migrates to. */
+/**
+ * A real guest with two mirrored disks: the mirrors get in sync, and begin again on the host that it migrates
+ * to.
+ */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { copyFile, writeFile } from 'node:fs/promises';

@@ -1,6 +1,7 @@
 /**
- * Lets the source of a finished migration close its Ceph images before it is killed. A killed QEMU keeps the exclusive lock of
- * an image for 30 s, and the guest could not write on the target for that long. Every other guest is killed without delay.
+ * Lets the source of a finished migration close its Ceph images before it is killed. A killed QEMU keeps the
+ * exclusive lock of an image for 30 s, and the guest could not write on the target for that long. Every other
+ * guest is killed without delay.
  */
 
 import { steadyMs } from '../../../process/steady-clock.ts';

@@ -1,6 +1,7 @@
 /**
- * The balloon of a QEMU guest. QEMU cannot be asked for its target, so the guest's record has it too. The record is
- * written first, and {@link AutomaticBalloon.inspect} repeats a request that an agent did not live to send.
+ * The balloon of a QEMU guest. QEMU cannot be asked for its target, so the guest's record has it too. The
+ * record is written first, and {@link AutomaticBalloon.inspect} repeats a request that an agent did not live
+ * to send.
  */
 
 import { bytes_per_mib } from '../../../../text/quantities.ts';

@@ -1,4 +1,6 @@
-/** Binds the threads of a QEMU process to CPUs, with `taskset`, until the kernel says that all of them are. */
+/**
+ * Binds the threads of a QEMU process to CPUs, with `taskset`, until the kernel says that all of them are.
+ */
 import { readdir, readFile } from 'node:fs/promises';
 import { type CpuSet, showCpuList } from '../../../../config/hypervisors/cpu-mask.ts';
 import { allowedCpus } from '../../../process/cpu-topology.ts';

@@ -1,6 +1,7 @@
 /**
- * The disk counters of QEMU guests. They come from a monitor socket that nothing else uses, so a query never occupies
- * the monitor that pauses or migrates a guest. The connection stays open, and a guest has at most one query outstanding.
+ * The disk counters of QEMU guests. They come from a monitor socket that nothing else uses, so a query never
+ * occupies the monitor that pauses or migrates a guest. The connection stays open, and a guest has at most
+ * one query outstanding.
  */
 import type { GuestSpec } from '../../types.ts';
 import type { DiskCounters } from '../../usage-types.ts';

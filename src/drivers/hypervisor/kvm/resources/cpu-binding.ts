@@ -1,8 +1,9 @@
 /**
  * Binds the guests of this host to CPUs: by their `cpu_mask`, or to whole cores that no other guest runs on
- * (`cpu-plan.ts`). Nothing is written down: what an exclusive guest has is what its process is bound to, which outlives
- * the agent and ends with the guest. A guest is bound before its CPUs run, and others have left its cores by then. The
- * affinity of its threads binds it on every host, and its cpuset does too where the keeper provides one.
+ * (`cpu-plan.ts`). Nothing is written down: what an exclusive guest has is what its process is bound to,
+ * which outlives the agent and ends with the guest. A guest is bound before its CPUs run, and others have
+ * left its cores by then. The affinity of its threads binds it on every host, and its cpuset does too where
+ * the keeper provides one.
  */
 
 import {
@@ -51,7 +52,10 @@ export interface CpuBinding {
   claim(guest: BoundGuest): Promise<{ readonly prefix: readonly string[]; readonly cpuset: Cpuset }>;
   /** It is bound, or there is no process of it. */
   unclaim(name: string): void;
-  /** Before a guest's CPUs run: binds all guests. @throws DriverError unless this one has what it is to have */
+  /**
+   * Before a guest's CPUs run: binds all guests.
+   * @throws DriverError unless this one has what it is to have
+   */
   bind(guest: BoundGuest): Promise<void>;
   /** Somebody has listed the guests: binds them anew, in the background, if one has come or gone. */
   follow(processes: readonly { readonly pid: number }[]): void;
@@ -84,7 +88,10 @@ function allowedBy(guest: BoundGuest, { online, cores }: CpuTopology): ThreadBin
   return entries.length === 1 ? { all: entries[0]!, vcpus: [] } : { all: everywhere, vcpus: entries };
 }
 
-/** The kind of pages that a guest takes from the NUMA nodes of its cores; undefined if its memory may be anywhere. */
+/**
+ * The kind of pages that a guest takes from the NUMA nodes of its cores; undefined if its memory may be
+ * anywhere.
+ */
 function boundMemory(guest: BoundGuest, { cores }: CpuTopology): Assignment['memory'] {
   if (guest.exclusive === undefined) return undefined;
   const pages = hugePageKib(guest.hvparams) > 0 ? 'huge' : guest.exclusive_memory && 'normal';
@@ -97,7 +104,9 @@ function boundMemory(guest: BoundGuest, { cores }: CpuTopology): Assignment['mem
   return is_too_large ? undefined : pages;
 }
 
-/** What a running guest has to itself, according to the kernel; undefined if it shares its CPUs or has ended. */
+/**
+ * What a running guest has to itself, according to the kernel; undefined if it shares its CPUs or has ended.
+ */
 export async function assignmentOf(pid: number, guest: BoundGuest): Promise<Assignment | undefined> {
   const cpus = guest.exclusive === undefined ? [] : await cpusOfProcess(pid);
   if (cpus.length === 0) return undefined;

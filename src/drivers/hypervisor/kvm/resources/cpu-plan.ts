@@ -1,8 +1,8 @@
 /**
- * Which CPUs of a host belong to which of its guests: a pure function of what runs there. An exclusive guest has whole
- * cores or whole NUMA nodes, and all others share what is left. A guest whose memory is bound never moves. One that has
- * only cores keeps them, unless another guest needs their whole NUMA node. Placement predicts these choices in
- * `src/placement/rules/numa-fit.ts`.
+ * Which CPUs of a host belong to which of its guests: a pure function of what runs there. An exclusive guest
+ * has whole cores or whole NUMA nodes, and all others share what is left. A guest whose memory is bound never
+ * moves. One that has only cores keeps them, unless another guest needs their whole NUMA node. Placement
+ * predicts these choices in `src/placement/rules/numa-fit.ts`.
  */
 import { type CpuSet, showCpuList } from '../../../../config/hypervisors/cpu-mask.ts';
 import { counted } from '../../../../text/quantities.ts';
@@ -116,7 +116,8 @@ class Plan {
   giveCoresAndMemory(guest: CpuGuest): void {
     const free = this.#free(this.#cores);
     const by_node = Map.groupBy(free.toSorted(packed(guest, free)), ({ numa }) => numa);
-    // A running guest has its memory already. On a host with one NUMA node, the check of the host's free memory suffices.
+    // A running guest has its memory already. On a host with one NUMA node, the check of the host's free
+    // memory suffices.
     const is_checked = guest.held.length === 0 && (this.#nodes.length > 1 || Boolean(guest.huge_page_kib));
     for (const [numa, cores] of by_node) {
       const chosen = this.#choose(guest, cores);
@@ -136,7 +137,9 @@ class Plan {
     throw new DriverError('failed', `${text}${whoHas(this.own)}`);
   }
 
-  /** The first units that suffice and that leave every shared guest a CPU; too few if there are no such units. */
+  /**
+   * The first units that suffice and that leave every shared guest a CPU; too few if there are no such units.
+   */
   #choose(guest: CpuGuest, free: readonly Unit[]): readonly Unit[] {
     const chosen: Unit[] = [];
     for (const unit of free) {
@@ -177,7 +180,10 @@ const sizeOf = (guest: CpuGuest): string =>
 const onlyCpus = (units: readonly Unit[], more = ''): string =>
   units.length === 0 ? 'none' : `only CPUs ${showCpuList(cpusOf(units))}${more}`;
 
-/** In one NUMA node if one has room, the fullest of these; from its end, since the first CPUs have the host's own work. */
+/**
+ * In one NUMA node if one has room, the fullest of these; from its end, since the first CPUs have the host's
+ * own work.
+ */
 function packed({ vcpus }: CpuGuest, free: readonly Unit[]): (a: Unit, b: Unit) => number {
   const room = new Map<number, number>();
   for (const { numa, cpus } of free) room.set(numa, (room.get(numa) ?? 0) + cpus.length);

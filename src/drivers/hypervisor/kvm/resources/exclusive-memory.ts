@@ -1,7 +1,7 @@
 /**
- * The memory of exclusive guests: allocated in full at the start, and on the NUMA nodes of their cores if they have cores
- * of their own. The cpuset binds it, not a memory backend, so the RAM blocks are those of any guest and it can migrate
- * between hosts with and without exclusive resources.
+ * The memory of exclusive guests: allocated in full at the start, and on the NUMA nodes of their cores if
+ * they have cores of their own. The cpuset binds it, not a memory backend, so the RAM blocks are those of any
+ * guest and it can migrate between hosts with and without exclusive resources.
  */
 import { readFile } from 'node:fs/promises';
 import { hugeMounts } from '../../../process/cpu-topology.ts';

@@ -1,4 +1,6 @@
-/** Changes the CPUs in the cpuset of a running guest. The keeper creates that cpuset (src/keeper/cpusets.ts). */
+/**
+ * Changes the CPUs in the cpuset of a running guest. The keeper creates that cpuset (src/keeper/cpusets.ts).
+ */
 import { readFile, writeFile } from 'node:fs/promises';
 import { type CpuSet, showCpuList } from '../../../../config/hypervisors/cpu-mask.ts';
 import { ifThere } from './bind-threads.ts';

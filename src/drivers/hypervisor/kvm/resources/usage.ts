@@ -39,7 +39,9 @@ function stealSeconds(pid: number, threads: readonly string[]): number | null {
   return threads.length === 0 || Number.isNaN(total_ns) ? null : total_ns / 1e9;
 }
 
-/** What the process has read from and written to block devices. It misses reads that the page cache served. */
+/**
+ * What the process has read from and written to block devices. It misses reads that the page cache served.
+ */
 function processIo(pid: number): readonly DiskCounters[] {
   const [, read, written] = /^read_bytes: (\d+)\nwrite_bytes: (\d+)/m.exec(readProc(`${pid}/io`)) ?? [];
   return written === undefined
@@ -61,7 +63,9 @@ class GuestUsage {
     this.#files = files;
   }
 
-  /** Reading the record would be a large part of a sample's cost, so that is done only when it has changed. */
+  /**
+   * Reading the record would be a large part of a sample's cost, so that is done only when it has changed.
+   */
   async #refresh(): Promise<void> {
     const { ino, mtimeMs } = statSync(this.#files.record, { throwIfNoEntry: false }) ?? {};
     const version = `${ino} ${mtimeMs}`;
@@ -74,7 +78,8 @@ class GuestUsage {
 
   async #disks(guest: GuestSpec): Promise<readonly DiskCounters[]> {
     if (this.#monitor) return diskCounters(await this.#monitor.blockStats(), guest.disks);
-    // QEMU creates its sockets before its vCPUs. So if those exist, an older release has started it without this monitor.
+    // QEMU creates its sockets before its vCPUs. So if those exist, an older release has started it without
+    // this monitor.
     return this.#threads.length > 0 ? processIo(this.#pid) : [];
   }
 

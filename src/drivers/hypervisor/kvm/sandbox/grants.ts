@@ -1,4 +1,7 @@
-/** The host's paths that a sandboxed QEMU may use. To let it open another one, add that to {@link grantsOf}. Pure. */
+/**
+ * The host's paths that a sandboxed QEMU may use. To let it open another one, add that to {@link grantsOf}.
+ * Pure.
+ */
 import { join } from 'node:path';
 import { cdrom_images, isUrl } from '../../../../config/hypervisors/kvm-values.ts';
 import { isDiskUri } from '../../../storage/uri/disk-uri.ts';
@@ -22,8 +25,9 @@ export type SandboxFiles = Readonly<
 export interface Grant {
   readonly path: string;
   /**
-   * `read`: a file or directory. `write`: a file, device, socket or directory, which is not another guest's too.
-   * `scratch`: a new, empty directory on the file system of `path`. `uri`: what QEMU needs to open a disk URI.
+   * `read`: a file or directory. `write`: a file, device, socket or directory, which is not another guest's
+   * too. `scratch`: a new, empty directory on the file system of `path`. `uri`: what QEMU needs to open a
+   * disk URI.
    */
   readonly access: 'read' | 'write' | 'scratch' | 'uri';
 }
@@ -45,7 +49,10 @@ const diskGrants = ({ path, mirror }: GuestDisk): readonly Grant[] => [
   ...all('write', [mirror?.socket, mirror?.flush_socket]),
 ];
 
-/** What the record of a guest entitles it to. A running guest gains and loses these whenever its record is written. */
+/**
+ * What the record of a guest entitles it to. A running guest gains and loses these whenever its record is
+ * written.
+ */
 export function grantsOf({ guest, moves = {}, capture, accel, incoming }: GrantedGuest): readonly Grant[] {
   const { hvparams, helper } = guest;
   const devices = [

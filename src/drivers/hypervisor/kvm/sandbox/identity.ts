@@ -14,13 +14,17 @@ export interface SandboxUser {
 
 /** Every sandboxed QEMU is in this group. It may read large images that were readable only by root. */
 export const image_readers = 2_100_000_000;
-/** The IDs above that group and below 2^31 are used neither by systemd's containers nor by SSSD's default mapping. */
+/**
+ * The IDs above that group and below 2^31 are used neither by systemd's containers nor by SSSD's default
+ * mapping.
+ */
 const id_count = 47_000_000;
 const lookup_timeout_ms = 10_000;
 
 /**
- * The group of an instance, which is also its user by default. Access to disks depends on the group alone. It is the same
- * on every host, because both ends of a migration have a shared disk open. Never change this function.
+ * The group of an instance, which is also its user by default. Access to disks depends on the group alone. It
+ * is the same on every host, because both ends of a migration have a shared disk open. Never change this
+ * function.
  */
 export const instanceId = (uuid: string): number =>
   image_readers + 1 + (createHash('sha256').update(uuid).digest().readUInt32BE() % id_count);
@@ -31,7 +35,9 @@ function isHostRoot(): boolean {
   return process.getuid?.() === 0 && (!existsSync(map) || /\b4294967295\b/.test(readFileSync(map, 'latin1')));
 }
 
-/** Under an agent without root, QEMU has no privileges to drop, and its sandbox is only the seccomp filter. */
+/**
+ * Under an agent without root, QEMU has no privileges to drop, and its sandbox is only the seccomp filter.
+ */
 export const dropsPrivileges = ({ hvparams }: Pick<GuestSpec, 'hvparams'>): boolean =>
   isSandboxed(hvparams) && isHostRoot();
 

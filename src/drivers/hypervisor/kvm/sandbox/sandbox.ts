@@ -1,7 +1,8 @@
 /**
- * Runs QEMU without privileges, under its seccomp filter, and in a root directory of its own (docs/internals/sandbox.md).
- * That root exists only in QEMU's mount namespace, so it ends with the process. A list in the guest's directory says what
- * was put into it, so that any later agent can add paths and take them away.
+ * Runs QEMU without privileges, under its seccomp filter, and in a root directory of its own
+ * (docs/internals/sandbox.md). That root exists only in QEMU's mount namespace, so it ends with the process.
+ * A list in the guest's directory says what was put into it, so that any later agent can add paths and take
+ * them away.
  */
 import { existsSync } from 'node:fs';
 import { chmod, chown, mkdir, open, realpath, rename, rm, writeFile } from 'node:fs/promises';
@@ -54,7 +55,10 @@ async function placeAll(grants: readonly Grant[], gid: number): Promise<{ steps:
   return { steps, entries };
 }
 
-/** QEMU's options for its seccomp filter. With it, QEMU can neither start programs nor change its user or CPUs. */
+/**
+ * QEMU's options for its seccomp filter. With it, QEMU can neither start programs nor change its user or
+ * CPUs.
+ */
 export const seccompArguments = ({ hvparams }: GuestSpec): readonly string[] =>
   isSandboxed(hvparams)
     ? ['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny']
@@ -76,8 +80,9 @@ async function openDirectory(files: SandboxFiles, gid: number): Promise<void> {
 }
 
 /**
- * Call this once QEMU has its sockets, and before it runs the guest or receives its state. From then on QEMU cannot
- * create or replace anything in its directory, so it cannot put a symbolic link where the agent will look.
+ * Call this once QEMU has its sockets, and before it runs the guest or receives its state. From then on QEMU
+ * cannot create or replace anything in its directory, so it cannot put a symbolic link where the agent will
+ * look.
  */
 export async function lockDirectory(files: SandboxFiles): Promise<void> {
   if (existsSync(listFile(files))) await chmod(files.directory, 0o750);
@@ -114,7 +119,8 @@ export async function prepareSandbox(
   await openDirectory(files, gid);
   const steps = [...first.steps, ...own.before, ['bind', files.directory, own.to], ...rest.steps];
   return [
-    // As a slave, the namespace follows the host's later mounts, and keeps no file system busy that the host unmounts.
+    // As a slave, the namespace follows the host's later mounts, and keeps no file system busy that the host
+    // unmounts.
     unshare,
     '--mount',
     '--propagation',

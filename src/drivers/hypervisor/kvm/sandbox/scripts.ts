@@ -1,10 +1,14 @@
 /**
- * The shell scripts that build a sandbox and enter it. Node can neither mount nor change its namespace, and the process
- * that the keeper starts must itself become QEMU. The text is constant: everything that varies comes as an argument.
+ * The shell scripts that build a sandbox and enter it. Node can neither mount nor change its namespace, and
+ * the process that the keeper starts must itself become QEMU. The text is constant: everything that varies
+ * comes as an argument.
  */
 import { launch_marker } from '../../../process/launch-marker.ts';
 
-/** A verb of {@link run_steps} and its two operands. Most take something of the host, and a path in the sandbox. */
+/**
+ * A verb of {@link run_steps} and its two operands. Most take something of the host, and a path in the
+ * sandbox.
+ */
 export type Step = readonly [
   verb:
     | 'share'
@@ -27,8 +31,9 @@ export type Step = readonly [
 export const system_directories = ['/usr', '/etc', '/opt', '/sys', '/bin', '/sbin', '/lib', '/lib64'];
 
 /**
- * Runs the steps up to `--`. `view` is a `bind` that is read-only. A mount point is never deleted, because below a system directory it is the host's own file.
- * Copies and device files are open to all users, since no other process has this root.
+ * Runs the steps up to `--`. `view` is a `bind` that is read-only. A mount point is never deleted, because
+ * below a system directory it is the host's own file. Copies and device files are open to all users, since no
+ * other process has this root.
  */
 const run_steps = `
 while [ "$1" != -- ]; do
@@ -62,14 +67,15 @@ shift`;
 export const sandbox_sign = '.sandbox';
 
 /**
- * Runs as root in a new mount namespace. Arguments: the root directory, a file for the pid, the steps, `--`, the user,
- * its group, its other groups, the working directory, and QEMU's command line.
+ * Runs as root in a new mount namespace. Arguments: the root directory, a file for the pid, the steps, `--`,
+ * the user, its group, its other groups, the working directory, and QEMU's command line.
  *
- * The change of user clears the parent-death signal, and `setpriv` sets it again afterwards. A keeper that dies in between
- * sends no signal, so the last shell checks that its parent is still the keeper.
+ * The change of user clears the parent-death signal, and `setpriv` sets it again afterwards. A keeper that
+ * dies in between sends no signal, so the last shell checks that its parent is still the keeper.
  *
- * It uses `chroot` and not `pivot_root`, so that the agent can still bind the host's files in this namespace. A process
- * without capabilities cannot leave a chroot, and Linux does not let it create a user namespace there.
+ * It uses `chroot` and not `pivot_root`, so that the agent can still bind the host's files in this namespace.
+ * A process without capabilities cannot leave a chroot, and Linux does not let it create a user namespace
+ * there.
  */
 export const launch_script = `${launch_marker}set -eu
 umask 022

@@ -40,8 +40,8 @@ export function statOrNull(path: string): Promise<FileStats | null> {
 }
 
 /**
- * Where a path leads in the sandbox. The host's symbolic links and permissions apply below a system directory, so a
- * directory there that QEMU could not enter is covered with an empty one.
+ * Where a path leads in the sandbox. The host's symbolic links and permissions apply below a system
+ * directory, so a directory there that QEMU could not enter is covered with an empty one.
  */
 export async function destination(path: string): Promise<{ to: string; before: readonly Step[] }> {
   const to = isSystemPath(path) ? await filesFor(path).realpath(path) : resolve(path);
@@ -122,7 +122,10 @@ async function cephFiles(options: Readonly<Record<string, unknown>>): Promise<re
   return found;
 }
 
-/** The Gluster server checks QEMU's user and group, so the image is shared through the agent's mount of the volume. */
+/**
+ * The Gluster server checks QEMU's user and group, so the image is shared through the agent's mount of the
+ * volume.
+ */
 async function glusterSteps(
   options: Readonly<Record<string, unknown>>,
   gid: number,

@@ -1,4 +1,7 @@
-/** Does to QEMU's devices what a guest would do, through the I/O ports. Use the monitor for resets, which the agent leaves free. */
+/**
+ * Does to QEMU's devices what a guest would do, through the I/O ports. Use the monitor for resets, which the
+ * agent leaves free.
+ */
 import { connectQmp } from '../qmp.ts';
 
 const timeout_ms = 20_000;
@@ -28,7 +31,10 @@ export const port_writes = {
   power_off: 'o /h 0x604 0x2000',
 } as const;
 
-/** Starts the watchdog with its fast clock, so that it fires after two seconds. The firmware must be done with the PCI bus. */
+/**
+ * Starts the watchdog with its fast clock, so that it fires after two seconds. The firmware must be done with
+ * the PCI bus.
+ */
 export async function startWatchdog(socket: string): Promise<void> {
   const [bus] = (await askMonitor(socket, 'query-pci')) as { devices: { qdev_id: string; slot: number }[] }[];
   const { slot } = bus!.devices.find(({ qdev_id }) => qdev_id === 'skein-watchdog')!;

@@ -1,4 +1,7 @@
-/** For tests of migration: two hosts in one, real QEMUs, and a guest on a shared disk that tells on its console that it runs. */
+/**
+ * For tests of migration: two hosts in one, real QEMUs, and a guest on a shared disk that tells on its
+ * console that it runs.
+ */
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -31,8 +34,9 @@ export interface Rig {
 }
 
 /**
- * QEMU 7.2 misses an emulated guest's writes during a live migration if the size of its memory is a multiple of 256 KiB.
- * The guest then arrives with outdated pages, including its stack, and can crash. With 8 KiB more, no write is missed.
+ * QEMU 7.2 misses an emulated guest's writes during a live migration if the size of its memory is a multiple
+ * of 256 KiB. The guest then arrives with outdated pages, including its stack, and can crash. With 8 KiB
+ * more, no write is missed.
  */
 export const trackedMemory = (memory_mib: number): string => `-m size=${memory_mib * 1024 + 8}K`;
 

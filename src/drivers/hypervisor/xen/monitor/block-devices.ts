@@ -1,4 +1,7 @@
-/** Gives each disk to Xen as a block device, so that the kernel's backend serves it and its requests can be counted. */
+/**
+ * Gives each disk to Xen as a block device, so that the kernel's backend serves it and its requests can be
+ * counted.
+ */
 import { openSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -6,8 +9,8 @@ import type { GuestDisk } from '../../types.ts';
 import { runTool } from '../xl.ts';
 
 /**
- * A file gets a loop device, which disappears when the monitor and the backend have both closed it. The one that Xen would
- * set up writes through the page cache.
+ * A file gets a loop device, which disappears when the monitor and the backend have both closed it. The one
+ * that Xen would set up writes through the page cache.
  */
 export async function blockDevice({ path, mode, shared }: GuestDisk): Promise<string> {
   if ((await stat(path)).isBlockDevice()) return path;

@@ -1,4 +1,7 @@
-/** The domain of one guest, through all of its reboots. Changes take turns. A new domain is always created paused. */
+/**
+ * The domain of one guest, through all of its reboots. Changes take turns. A new domain is always created
+ * paused.
+ */
 
 import { execFileSync } from 'node:child_process';
 import { constants, openSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** The target's side of a migration: it accepts one connection that knows the key, and says when the domain is complete. */
+/**
+ * The target's side of a migration: it accepts one connection that knows the key, and says when the domain is
+ * complete.
+ */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
@@ -6,7 +9,10 @@ import type { Readable } from 'node:stream';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { MigrationEndpoint } from '../../types.ts';
 
-/** The only cipher needs the shared key on both sides. TLS 1.3 would let a server present a certificate instead. */
+/**
+ * The only cipher needs the shared key on both sides. TLS 1.3 would let a server present a certificate
+ * instead.
+ */
 export const tls_options = { ciphers: 'ECDHE-PSK-CHACHA20-POLY1305', maxVersion: 'TLSv1.2' } as const;
 export const migration_timeout_ms = 23 * 3_600_000;
 /** Longer than Xen waits for a guest to suspend. */

@@ -1,7 +1,8 @@
 /**
- * The source's side of a migration. Left to itself, `xl migrate` would start the copy and destroy the source, but only the Raft
- * log may decide that. So xl sends the guest's state and never gets its answer. The monitor pauses the suspended domain and
- * hangs up. xl then takes the suspension back, which leaves an ordinary paused domain.
+ * The source's side of a migration. Left to itself, `xl migrate` would start the copy and destroy the source,
+ * but only the Raft log may decide that. So xl sends the guest's state and never gets its answer. The monitor
+ * pauses the suspended domain and hangs up. xl then takes the suspension back, which leaves an ordinary
+ * paused domain.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,13 +16,19 @@ import { command_timeout_ms } from '../xl.ts';
 import type { GuestDomain } from './guest-domain.ts';
 import { complete, silence_timeout_ms, tls_options } from './incoming.ts';
 
-/** Takes the place of ssh: it greets xl as a receiver does, and copies the stream to descriptor 3 until that is closed. */
+/**
+ * Takes the place of ssh: it greets xl as a receiver does, and copies the stream to descriptor 3 until that
+ * is closed.
+ */
 const transport = `echo 'xl migration receiver ready, send binary domain data.'
 exec 4<&0
 cat <&4 >&3 &
 read -r _ <&3
 kill $!`;
-/** For a migration that is not live: `xl save -p` leaves the domain paused by itself, unless a broken pipe kills it. */
+/**
+ * For a migration that is not live: `xl save -p` leaves the domain paused by itself, unless a broken pipe
+ * kills it.
+ */
 const save = `trap '' PIPE; xl save -p "$0" /dev/stdout | cat >&3; exit "$PIPESTATUS"`;
 
 /** Resolves when the target has the whole guest. */

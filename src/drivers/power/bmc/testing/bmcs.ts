@@ -1,4 +1,7 @@
-/** BMCs on the loopback interface: OpenIPMI's simulator, and a stand-in for Redfish. Each has a power switch and no host. */
+/**
+ * BMCs on the loopback interface: OpenIPMI's simulator, and a stand-in for Redfish. Each has a power switch
+ * and no host.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { createSocket } from 'node:dgram';

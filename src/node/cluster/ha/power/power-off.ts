@@ -1,13 +1,13 @@
 /**
- * Switches off an unreachable host if the cluster's `power_off` setting allows it and its instances cannot fail over
- * otherwise (docs/reference/repair.md, "Power control"). Those are guests that are not HA-managed (`guarded`), which
- * may still run after the failover timeout. Running the command proves nothing: only the power status that the host's
- * BMC reports afterwards does (power-watch.ts).
+ * Switches off an unreachable host if the cluster's `power_off` setting allows it and its instances cannot
+ * fail over otherwise (docs/reference/repair.md, "Power control"). Those are guests that are not HA-managed
+ * (`guarded`), which may still run after the failover timeout. Running the command proves nothing: only the
+ * power status that the host's BMC reports afterwards does (power-watch.ts).
  *
- * No host is switched off during a mass failure, which may be only a failed network switch, or before its failover
- * timeout has passed, or if it is reachable again. A host is switched off once per boot, unless the attempt failed, and
- * the limit for ten minutes is a tenth of the nodes, or one node in a small cluster. Each attempt is in the Raft log
- * before the program runs, so that these limits also bind a new leader.
+ * No host is switched off during a mass failure, which may be only a failed network switch, or before its
+ * failover timeout has passed, or if it is reachable again. A host is switched off once per boot, unless the
+ * attempt failed, and the limit for ten minutes is a tenth of the nodes, or one node in a small cluster. Each
+ * attempt is in the Raft log before the program runs, so that these limits also bind a new leader.
  */
 import type { Command } from '../../../../config/commands.ts';
 import type { Node } from '../../../../config/model.ts';
@@ -22,7 +22,10 @@ const window_ms = 600_000;
 /** A failed attempt is followed by another after 30 s, then twice that, up to 10 min. */
 const first_retry_ms = 30_000;
 const last_retry_ms = 600_000;
-/** An attempt whose recorded time is this far from now is not recent, even if the leaders' wall clocks disagree. */
+/**
+ * An attempt whose recorded time is this far from now is not recent, even if the leaders' wall clocks
+ * disagree.
+ */
 const surely_old_s = 86_400;
 
 /** Returns how many nodes of a cluster of this size may be switched off within `window_ms`. */
@@ -33,8 +36,8 @@ export interface Wanted extends SilentNode {
 }
 
 /**
- * Returns the unreachable nodes whose instances can fail over only after a power-off, or none during a mass failure.
- * The caller applies the rate limits.
+ * Returns the unreachable nodes whose instances can fail over only after a power-off, or none during a mass
+ * failure. The caller applies the rate limits.
  */
 export function nodesToPowerOff(world: HaWorld, silent: readonly SilentNode[]): readonly Wanted[] {
   if (world.cluster.ha.power_off !== 'yes' || world.memory?.storm.on !== false) return [];
@@ -44,7 +47,8 @@ export function nodesToPowerOff(world: HaWorld, silent: readonly SilentNode[]): 
   return silent.flatMap((one) => {
     const node = counted.find(({ uuid }) => uuid === one.uuid);
     if (node === undefined || one.program === '' || one.boot !== node.boot) return [];
-    // `horizon` means that the failover timeout has passed since any leader can last have renewed the node's lease.
+    // `horizon` means that the failover timeout has passed since any leader can last have renewed the node's
+    // lease.
     if (evidenceFor(world, node.uuid)?.kind !== 'horizon') return [];
     const silent_ms = silentMs(world, node.uuid);
     if (silent_ms < (world.cluster.ha.power_off_after_ms ?? 0)) return [];
@@ -69,7 +73,10 @@ export interface PowerOffDeps {
   propose(command: Command): Promise<unknown>;
   /** Runs `PROGRAM power-off NODE`. Ends in bounded time; rejects when the program fails. */
   powerOff(program: string, node: string): Promise<void>;
-  /** Returns the current result of {@link nodesToPowerOff}, or an empty list once this node is no longer the leader. */
+  /**
+   * Returns the current result of {@link nodesToPowerOff}, or an empty list once this node is no longer the
+   * leader.
+   */
   wanted(): readonly Wanted[];
   /** Is called when the program has reported success, so that the node's power status is checked soon. */
   ran(node_uuid: string): void;
@@ -83,7 +90,8 @@ export interface PowerOff {
 /** The hosts are switched off one after the other: each takes seconds, and there are few. */
 export function createPowerOff(deps: PowerOffDeps): PowerOff {
   /**
-   * Each node's last attempt according to the Raft log, and when this leader first saw that record, on its own clock.
+   * Each node's last attempt according to the Raft log, and when this leader first saw that record, on its
+   * own clock.
    */
   const seen = new Map<string, { readonly what: string; readonly since_ms: number }>();
   let running = false;
@@ -105,8 +113,8 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
   }
 
   /**
-   * Whether an attempt is allowed now. An attempt without a recorded outcome, as after a change of leader, counts as
-   * failed.
+   * Whether an attempt is allowed now. An attempt without a recorded outcome, as after a change of leader,
+   * counts as failed.
    */
   function mayTry({ uuid, boot, power_off: last }: Node): boolean {
     if (last === undefined || last.boot !== boot) return true;
@@ -114,7 +122,9 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
     return sinceMs(uuid) >= Math.min(last_retry_ms, first_retry_ms * 2 ** Math.min(last.tries - 1, 20));
   }
 
-  /** Returns the next node to switch off: of those that the limits allow, the one with the fewest attempts. */
+  /**
+   * Returns the next node to switch off: of those that the limits allow, the one with the fewest attempts.
+   */
   function next(): Wanted | null {
     const nodes = deps.nodes();
     note(nodes);

@@ -1,10 +1,11 @@
 /**
- * Asks out-of-band programs (Ganeti's interface to BMCs) whether unreachable ("silent") nodes have power, and remembers
- * which have none.
+ * Asks out-of-band programs (Ganeti's interface to BMCs) whether unreachable ("silent") nodes have power, and
+ * remembers which have none.
  *
- * A host without power runs nothing, so all guests of the boot that the Raft log had at the time of the query have
- * ended for good. A missing or invalid answer proves nothing and delays nothing. Reachable nodes are not queried. The
- * answer for a node that becomes reachable again is dropped, because its program may be reporting on another machine.
+ * A host without power runs nothing, so all guests of the boot that the Raft log had at the time of the query
+ * have ended for good. A missing or invalid answer proves nothing and delays nothing. Reachable nodes are not
+ * queried. The answer for a node that becomes reachable again is dropped, because its program may be
+ * reporting on another machine.
  */
 export interface SilentNode {
   readonly uuid: string;
@@ -31,7 +32,10 @@ export interface PowerWatchDeps {
 export interface PowerWatch {
   /** Starts the queries that are due. Call it periodically with all unreachable nodes. */
   look(silent: readonly SilentNode[]): void;
-  /** Call it after a power command for the node. It resets the back-off, so that the node is queried again soon. */
+  /**
+   * Call it after a power command for the node. It resets the back-off, so that the node is queried again
+   * soon.
+   */
   askSoon(node_uuid: string): void;
   /** Returns the proofs for the unreachable nodes that have no power, by node UUID. */
   proofs(): ReadonlyMap<string, PowerProof>;

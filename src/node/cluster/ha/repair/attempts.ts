@@ -1,7 +1,7 @@
 /**
- * Pure functions that track the outcome of each instance's repair, and when it may be retried. A repair has succeeded
- * only when the guest has run for a minute. A guest that stops right after a successful job is in a crash loop, which
- * needs the same back-off as any other failure.
+ * Pure functions that track the outcome of each instance's repair, and when it may be retried. A repair has
+ * succeeded only when the guest has run for a minute. A guest that stops right after a successful job is in a
+ * crash loop, which needs the same back-off as any other failure.
  */
 import { byUuid } from '../../../../config/by-uuid.ts';
 import { faultOn } from '../../../../config/disks/generations.ts';
@@ -15,7 +15,10 @@ import type { HaView } from '../ha-types.ts';
 export const stable_ms = 60_000;
 const first_retry_ms = 1000;
 const last_retry_ms = 300_000;
-/** Other nodes are tried after this many attempts if the start fails, or after one that took `slow_start_ms` to fail. */
+/**
+ * Other nodes are tried after this many attempts if the start fails, or after one that took `slow_start_ms`
+ * to fail.
+ */
 const failed_starts = 2;
 const slow_start_ms = 10_000;
 /** They are also tried, but only once, after this many attempts if the guest starts and soon ends. */
@@ -27,21 +30,24 @@ export function retryDelayMs(count: number): number {
 }
 
 /**
- * The last repair of an instance. `at_ms` is when it entered its `state`, on the leader's clock, or -Infinity after
- * {@link withoutDelays}.
+ * The last repair of an instance. `at_ms` is when it entered its `state`, on the leader's clock, or -Infinity
+ * after {@link withoutDelays}.
  */
 export interface Attempt {
   readonly job: number;
   /** Attempts in a row, this one included, of which none has succeeded yet. */
   readonly count: number;
-  /** In `running`, the job has not ended. In `started`, the guest was started but has not yet run for `stable_ms`. */
+  /**
+   * In `running`, the job has not ended. In `started`, the guest was started but has not yet run for
+   * `stable_ms`.
+   */
   readonly state: 'running' | 'started' | 'failed';
   readonly at_ms: number;
   /** The job starts the guest on its own node. */
   readonly is_in_place?: true;
   /**
-   * The node that a job of this series was last meant to take the guest from, because it did not start there. It is null
-   * if the nodes have changed since.
+   * The node that a job of this series was last meant to take the guest from, because it did not start there.
+   * It is null if the nodes have changed since.
    */
   readonly left?: string | null;
   /** See {@link HaView.failures}. */
@@ -58,7 +64,8 @@ export interface AttemptsView extends Omit<HaView, 'failures'> {
 }
 
 /**
- * Returns the updated attempts. It drops those that succeeded, and those whose instance is removed or should be down.
+ * Returns the updated attempts. It drops those that succeeded, and those whose instance is removed or should
+ * be down.
  */
 export function updateAttempts(attempts: Attempts, view: AttemptsView): Attempts {
   if (attempts.size === 0) return attempts;
@@ -75,7 +82,8 @@ export function updateAttempts(attempts: Attempts, view: AttemptsView): Attempts
 /** Returns the attempt's next state, or null if the repair has succeeded. */
 function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): Attempt | null {
   const become = (state: Attempt['state']): Attempt => ({ ...attempt, state, at_ms: view.now_ms });
-  // A guest that has already moved in vain is probably at fault itself, and must not wander from node to node.
+  // A guest that has already moved in vain is probably at fault itself, and must not wander from node to
+  // node.
   const has_moved = (attempt.left ?? instance.owner.node) !== instance.owner.node;
   const may_move =
     attempt.is_in_place === true && (!has_moved || retryDelayMs(attempt.count) === last_retry_ms);
@@ -92,7 +100,8 @@ function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): 
       return failed(is_lasting && job?.status === 'error');
     }
     case 'started': {
-      // Another job may stop or start the guest, so the guest's state says nothing about the repair meanwhile.
+      // Another job may stop or start the guest, so the guest's state says nothing about the repair
+      // meanwhile.
       if (view.busy.has(instance.uuid)) return attempt;
       const seen_ms = seenAtMs(instance, view);
       if (seen_ms === null) return attempt;
@@ -102,19 +111,22 @@ function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): 
         : attempt;
     }
     case 'failed':
-      // This repair must move the guest off a failed disk replica, so a guest that still runs there is no success.
+      // This repair must move the guest off a failed disk replica, so a guest that still runs there is no
+      // success.
       for (const uuid of instance.disks) {
         const mirror = byUuid(view.disks ?? [], uuid)?.mirror;
         if (mirror?.own_failed || faultOn(mirror, instance.owner.node)) return attempt;
       }
       if (primaryStall(instance, view.live.get(instance.owner.node)) !== undefined) return attempt;
-      // If the guest runs although the repair failed, something else has started it, such as an administrator.
+      // If the guest runs although the repair failed, something else has started it, such as an
+      // administrator.
       return !view.busy.has(instance.uuid) && isSeenRunning(instance, view) ? become('started') : attempt;
   }
 }
 
 /**
- * Returns when the instance's node last reported its guests, or null if it has no report, is unhealthy or has rebooted.
+ * Returns when the instance's node last reported its guests, or null if it has no report, is unhealthy or has
+ * rebooted.
  */
 function seenAtMs(instance: Instance, view: AttemptsView): number | null {
   const owner = byUuid(view.nodes, instance.owner.node);
@@ -133,7 +145,9 @@ function isSeenRunning(instance: Instance, view: AttemptsView): boolean {
   );
 }
 
-/** A process whose agent died before it started the CPUs stays `starting` until another start completes it. */
+/**
+ * A process whose agent died before it started the CPUs stays `starting` until another start completes it.
+ */
 function awaitsStart({ state }: LiveNode['guests'][number]): boolean {
   return state === 'shutdown' || state === 'starting';
 }
@@ -144,8 +158,9 @@ function hasEnded(instance: Instance, view: AttemptsView): boolean {
 }
 
 /**
- * Whether the node's report shows that the guest is not running. A report from before the end of the instance's last
- * job is ignored. The result is false while a guest of an older epoch exists, because its node must end that first.
+ * Whether the node's report shows that the guest is not running. A report from before the end of the
+ * instance's last job is ignored. The result is false while a guest of an older epoch exists, because its
+ * node must end that first.
  */
 export function isReportedDown(
   instance: Instance,
@@ -160,7 +175,10 @@ export function isReportedDown(
   return guest === undefined || (awaitsStart(guest) && guest.epoch === instance.owner.epoch);
 }
 
-/** Returns a text that changes whenever a node fails, returns, becomes a possible target, or gains or loses something that guests need. */
+/**
+ * Returns a text that changes whenever a node fails, returns, becomes a possible target, or gains or loses
+ * something that guests need.
+ */
 export const nodeStatesKey = ({ nodes, live }: Pick<HaView, 'nodes' | 'live'>): string =>
   nodes
     .map(({ uuid, boot, health, offline, drained, returns }) => {
@@ -169,7 +187,9 @@ export const nodeStatesKey = ({ nodes, live }: Pick<HaView, 'nodes' | 'live'>): 
     })
     .join(' ');
 
-/** Lets every failed repair be retried at once and on any node, because its cause may have gone or changed. */
+/**
+ * Lets every failed repair be retried at once and on any node, because its cause may have gone or changed.
+ */
 export function withoutDelays(attempts: Attempts): Map<string, Attempt> {
   return new Map(
     [...attempts].map(([uuid, attempt]) => [

@@ -1,7 +1,7 @@
 /**
- * Moves guests off a host that has lost their network (docs/reference/repair.md, "Lost guest networks"). A guest is
- * migrated if possible, and is restarted only if it is of no use where it is. The delays are read from the replicated
- * jobs, so they hold across a change of leader.
+ * Moves guests off a host that has lost their network (docs/reference/repair.md, "Lost guest networks"). A
+ * guest is migrated if possible, and is restarted only if it is of no use where it is. The delays are read
+ * from the replicated jobs, so they hold across a change of leader.
  */
 import type { StateView } from '../../../../config/api.ts';
 import { waitsForHost } from '../../../../config/ha/planned-shutdown.ts';
@@ -25,7 +25,10 @@ import type { RepairJobs } from './repair-jobs.ts';
 const leases_before_migration = 1;
 /** A switch port with spanning tree forwards nothing for 30 s after its link has come up. */
 const leases_before_restart = 4;
-/** With the time to notice the loss, an urgent restart then begins no later than a failover by the timeout would. */
+/**
+ * With the time to notice the loss, an urgent restart then begins no later than a failover by the timeout
+ * would.
+ */
 const leases_for_urgent_migration = 1.2;
 /** The guest reaches no client, and a failover by the timeout would give it no time at all. */
 const urgent_shutdown_s = 2;
@@ -51,7 +54,9 @@ const isOpen = ({ end_timestamp }: Job): boolean => end_timestamp === null;
 const doubling = (first_s: number, count: number, most_s: number): number =>
   count === 0 ? 0 : Math.min(first_s * 2 ** Math.min(count - 1, 20), most_s);
 
-/** Returns the guest's next step, or null if it has to wait. `cancel` gives up its unfinished migration. Pure. */
+/**
+ * Returns the guest's next step, or null if it has to wait. `cancel` gives up its unfinished migration. Pure.
+ */
 export function nextStep(
   { cut_off, waited_ms, may_migrate, may_fail_over, jobs }: CutOffGuest,
   lease_ms: number,
@@ -63,7 +68,8 @@ export function nextStep(
   const may_restart = may_fail_over && cut_off.justifies_restart;
   const moves = jobs.filter(({ status }) => status === 'success');
   const failures = moves[0] === undefined ? jobs : jobs.slice(0, jobs.indexOf(moves[0]));
-  // Only the first attempt has a deadline that counts from the loss. A later one would be too late from the start.
+  // Only the first attempt has a deadline that counts from the loss. A later one would be too late from the
+  // start.
   const is_late = (spent_ms: number): boolean =>
     is_urgent && may_restart && spent_ms >= leases_for_urgent_migration * lease_ms;
   const [last] = failures;
@@ -111,7 +117,10 @@ export function createCutOffHandler(
   let earlier_ms: ReadonlyMap<string, number> = new Map();
   let since_ms = new Map<string, number>();
 
-  /** An older or milder fault of the same node must not shorten the wait, or a brief loss would restart the guest. */
+  /**
+   * An older or milder fault of the same node must not shorten the wait, or a brief loss would restart the
+   * guest.
+   */
   function waitedMs({ uuid, owner }: Instance, cut_off: CutOff, now_ms: number): number {
     const key = [uuid, owner.epoch, cut_off.is_urgent, cut_off.justifies_restart].join();
     const began_ms = earlier_ms.get(key) ?? now_ms;

@@ -1,4 +1,7 @@
-/** Says which job keeps repair from starting a guest, for `instance why`, `ha status`, the health report and alerts. Pure. */
+/**
+ * Says which job keeps repair from starting a guest, for `instance why`, `ha status`, the health report and
+ * alerts. Pure.
+ */
 import type { StateView } from '../../../../config/api.ts';
 import type { Job } from '../../../../config/model.ts';
 import { jobSummary } from '../../../base/api/job-summary.ts';
@@ -7,8 +10,8 @@ import { type InstanceJobs, instanceJobs } from '../job-watch.ts';
 const named = (job: Job): string => `job ${job.id} (${jobSummary(job)})`;
 
 /**
- * Describes the instance's unfinished repair job, or the job that a repair would wait for. Returns null if there is
- * neither. The text has no capital or full stop, so that callers can put it into a sentence.
+ * Describes the instance's unfinished repair job, or the job that a repair would wait for. Returns null if
+ * there is neither. The text has no capital or full stop, so that callers can put it into a sentence.
  */
 export function jobInTheWay({ holders, repairs }: InstanceJobs, uuid: string): string | null {
   const [holder, repair] = [holders.get(uuid), repairs.get(uuid)];

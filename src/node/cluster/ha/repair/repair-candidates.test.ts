@@ -1,4 +1,7 @@
-/** In drawn clusters that change step by step, every decider makes of the instances in candidates what it makes of all. */
+/**
+ * In drawn clusters that change step by step, every decider makes of the instances in candidates what it
+ * makes of all.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StateView } from '../../../../config/api.ts';

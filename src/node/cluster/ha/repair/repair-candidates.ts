@@ -1,8 +1,8 @@
 /**
  * Selects the instances that the repair deciders see: all except those "at rest", which need nothing
- * (docs/internals/fencing.md, "The repair decider"). The result for a node is cached until its instances, their disks,
- * its guests, its boot or the set of nodes in good standing changes. A pass over a healthy cluster thus examines no
- * instance that is at rest.
+ * (docs/internals/fencing.md, "The repair decider"). The result for a node is cached until its instances,
+ * their disks, its guests, its boot or the set of nodes in good standing changes. A pass over a healthy
+ * cluster thus examines no instance that is at rest.
  *
  * If you make a decider act on or count an instance that {@link isAtRest} excludes, change that function too.
  */
@@ -57,8 +57,8 @@ export function createRepairCandidates(state: Pick<StateView, 'get' | 'find'>): 
 }
 
 /**
- * Whether the node is healthy, is neither proven down nor degraded, has all its guest networks, and has reported from the
- * boot in the Raft log.
+ * Whether the node is healthy, is neither proven down nor degraded, has all its guest networks, and has
+ * reported from the boot in the Raft log.
  */
 function isInGoodStanding(view: NodeView, node: Node): boolean {
   return (
@@ -71,8 +71,8 @@ function isInGoodStanding(view: NodeView, node: Node): boolean {
 }
 
 /**
- * Whether the instance needs nothing. It must not be waiting to move back to a `home` node. It must either be meant to
- * be down, or run with each mirrored disk in sync on two nodes in good standing.
+ * Whether the instance needs nothing. It must not be waiting to move back to a `home` node. It must either be
+ * meant to be down, or run with each mirrored disk in sync on two nodes in good standing.
  * @param live The report of the instance's node, or undefined if that node is not in good standing.
  */
 function isAtRest(

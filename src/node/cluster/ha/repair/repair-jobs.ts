@@ -1,7 +1,7 @@
 /**
- * Submits the repair jobs of instances and tracks how they end, for the back-off. Repeating a submission whose outcome
- * is unknown creates no second job, because the request id stays the same unless the term, the instance's epoch or the
- * opcode has changed.
+ * Submits the repair jobs of instances and tracks how they end, for the back-off. Repeating a submission
+ * whose outcome is unknown creates no second job, because the request id stays the same unless the term, the
+ * instance's epoch or the opcode has changed.
  */
 import type { StateView } from '../../../../config/api.ts';
 import { jobKey } from '../../../../config/keys.ts';
@@ -67,14 +67,17 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
   const { env, state } = ports;
   let attempts = new Map<string, Attempt>();
   /**
-   * A summary of the nodes' states at the last review, or null if it had no attempts. A change cancels the back-offs in
-   * `attempts`.
+   * A summary of the nodes' states at the last review, or null if it had no attempts. A change cancels the
+   * back-offs in `attempts`.
    */
   let standing: string | null = null;
   /** The reports on which the current decision is based. */
   let live: AttemptsView['live'] = new Map();
   let copies: CopyAttempts = new Map();
-  /** How many jobs this leader has submitted for each instance. A submission with an unknown outcome is not counted. */
+  /**
+   * How many jobs this leader has submitted for each instance. A submission with an unknown outcome is not
+   * counted.
+   */
   const submitted = new Map<string, number>();
   const entries = createSharedEntries(ports.propose, () => state.count('nodes'));
 

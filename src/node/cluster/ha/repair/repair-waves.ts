@@ -1,16 +1,19 @@
 /**
- * Divides the repairs after a large failure into waves. Every node applies every step of every repair, and overload shows
- * only seconds after its cause. If all repairs began at once, healthy nodes could lose their leases before the leader
- * had any reason to slow down.
+ * Divides the repairs after a large failure into waves. Every node applies every step of every repair, and
+ * overload shows only seconds after its cause. If all repairs began at once, healthy nodes could lose their
+ * leases before the leader had any reason to slow down.
  */
 import type { HaParams } from '../../../../config/model.ts';
 
-/** The size of the first wave is this number divided by the number of nodes. Small clusters rarely fill that wave. */
+/**
+ * The size of the first wave is this number divided by the number of nodes. Small clusters rarely fill that
+ * wave.
+ */
 const first_wave_work = 3_200;
 const least_wave = 4;
 /**
- * Without overload, a wave lasts two lease renewal intervals: one for its entries to reach the nodes, and one for their
- * renewals to show the load.
+ * Without overload, a wave lasts two lease renewal intervals: one for its entries to reach the nodes, and one
+ * for their renewals to show the load.
  */
 const wave_in_renewals = 2;
 

@@ -56,6 +56,7 @@ function hasRoom({ live }: HaWorld, disks: readonly Disk[], owner: Node, target:
   const freeOn = ({ uuid }: Node): number =>
     (is_thin ? live.get(uuid)?.volume_group?.thin_pool : live.get(uuid))?.free_disk_mib ?? 0;
   const size_mib = disks.reduce((sum, { size }) => sum + size, 0);
-  // Storage can refuse writes while it reports free space. The comparison keeps the guest from moving back and forth then.
+  // Storage can refuse writes while it reports free space. The comparison keeps the guest from moving back
+  // and forth then.
   return freeOn(target) >= Math.min(size_mib, least_free_mib) && freeOn(target) > freeOn(owner);
 }

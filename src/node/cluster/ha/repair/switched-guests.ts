@@ -1,7 +1,7 @@
 /**
- * The repair of an instance that uses only its secondary replicas (docs/internals/failed-primary.md). Attempts alternate
- * between a migration and a failover. A failover checks its target before it stops the guest, so a guest whose secondary
- * node has no room keeps running, and migrates when there is room.
+ * The repair of an instance that uses only its secondary replicas (docs/internals/failed-primary.md).
+ * Attempts alternate between a migration and a failover. A failover checks its target before it stops the
+ * guest, so a guest whose secondary node has no room keeps running, and migrates when there is room.
  */
 import { byUuid } from '../../../../config/by-uuid.ts';
 import { faultOn } from '../../../../config/disks/generations.ts';

@@ -1,6 +1,7 @@
 /**
- * Oracle O1, "no double run": the intervals in which a protected instance's virtual CPUs run on different hosts never
- * overlap (docs/internals/fencing.md, property P). Pure, over what somebody outside all agents saw on one clock.
+ * Oracle O1, "no double run": the intervals in which a protected instance's virtual CPUs run on different
+ * hosts never overlap (docs/internals/fencing.md, property P). Pure, over what somebody outside all agents
+ * saw on one clock.
  */
 
 export interface RunEvent {
@@ -21,8 +22,8 @@ export interface DoubleRun {
 }
 
 /**
- * Returns the overlaps in the order in which they began. A start that is listed after a stop does not overlap with it,
- * even if their times are equal.
+ * Returns the overlaps in the order in which they began. A start that is listed after a stop does not overlap
+ * with it, even if their times are equal.
  */
 export function doubleRuns(events: readonly RunEvent[]): readonly DoubleRun[] {
   const running = new Map<string, Set<string>>();

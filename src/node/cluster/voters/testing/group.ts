@@ -1,5 +1,6 @@
 /**
- * A Raft group of real replicas in virtual time, each with a reconciler while it leads: what the tests of the reconciler run on.
+ * A Raft group of real replicas in virtual time, each with a reconciler while it leads: what the tests of the
+ * reconciler run on.
  */
 import assert from 'node:assert/strict';
 import type { ReplicaApi, Timing } from '../../../../consensus/api.ts';
@@ -125,7 +126,10 @@ export class TestGroup {
     this.wake();
   }
 
-  /** What `node-renew` does, and the host behind the number: it starts anew under the new one, if it is to come back. */
+  /**
+   * What `node-renew` does, and the host behind the number: it starts anew under the new one, if it is to
+   * come back.
+   */
   async #renew(old: MemberId): Promise<void> {
     const number = this.next_number;
     this.next_number += 1;

@@ -1,6 +1,7 @@
 /**
- * Clusters written as a line, for the tests of this folder: voters, then learners, each with what is to be known of it.
- * `n1* n2 n3(silent 61) | n4(rack B)`: n1 leads, n3 has not been heard for 61 s, n4 is a learner in rack B.
+ * Clusters written as a line, for the tests of this folder: voters, then learners, each with what is to be
+ * known of it. `n1* n2 n3(silent 61) | n4(rack B)`: n1 leads, n3 has not been heard for 61 s, n4 is a learner
+ * in rack B.
  */
 import type { MemberId } from '../../../../consensus/types.ts';
 import type { VoterStep } from '../step.ts';

@@ -1,6 +1,7 @@
 /**
- * The document that holds a cluster's configuration. Later releases must read every version of it, so a stored object
- * that changes its shape needs a new version and a conversion here. testing/version-1.json pins the first.
+ * The document that holds a cluster's configuration. Later releases must read every version of it, so a
+ * stored object that changes its shape needs a new version and a conversion here. testing/version-1.json pins
+ * the first.
  */
 
 import * as z from 'zod';

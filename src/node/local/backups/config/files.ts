@@ -1,6 +1,6 @@
 /**
- * Writes, lists and reads configuration backups. Each cluster has its own folder, so a new cluster never prunes those of
- * a lost one. The store encrypts each file, and authenticates it together with its path.
+ * Writes, lists and reads configuration backups. Each cluster has its own folder, so a new cluster never
+ * prunes those of a lost one. The store encrypts each file, and authenticates it together with its path.
  */
 
 import { mergeInOrder } from '../../../../config/backups/backup-dates.ts';

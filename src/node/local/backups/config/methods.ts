@@ -1,4 +1,7 @@
-/** The API methods on configuration backups. A restore is not a job, so that its secrets are in no job or step. */
+/**
+ * The API methods on configuration backups. A restore is not a job, so that its secrets are in no job or
+ * step.
+ */
 
 import * as z from 'zod';
 import { notEncrypted } from '../../../../config/backups/config-backup.ts';

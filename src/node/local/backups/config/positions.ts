@@ -1,4 +1,7 @@
-/** The positions of a folder's configuration backups. They are in one small file, so that a listing reads no document. */
+/**
+ * The positions of a folder's configuration backups. They are in one small file, so that a listing reads no
+ * document.
+ */
 
 import * as z from 'zod';
 import type { BackupStore, StoredFile } from '../../../../drivers/backup-store/types.ts';

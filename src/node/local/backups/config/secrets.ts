@@ -1,4 +1,7 @@
-/** The one list of the secrets in a configuration document. A backup unseals them, and a restore seals them again. */
+/**
+ * The one list of the secrets in a configuration document. A backup unseals them, and a restore seals them
+ * again.
+ */
 
 import type { ConfigDocument } from './document.ts';
 

@@ -1,13 +1,13 @@
 /**
- * Compares one chunk of a disk's two replicas. The result raises an alert directly, so a difference must be found
- * twice.
+ * Compares one chunk of a disk's two replicas. The result raises an alert directly, so a difference must be
+ * found twice.
  */
 import { type CompareOptions, compareCopies, type Hasher, type Range } from '../compare.ts';
 
 /**
- * The pause between the two comparisons. Within it, a pending write normally reaches the secondary replica, or that
- * replica is marked out of sync, which raises the disk's epoch and interrupts the comparison. A write stays pending for
- * longer if the Raft log cannot record that mark in time.
+ * The pause between the two comparisons. Within it, a pending write normally reaches the secondary replica,
+ * or that replica is marked out of sync, which raises the disk's epoch and interrupts the comparison. A write
+ * stays pending for longer if the Raft log cannot record that mark in time.
  */
 const confirm_ms = 10_000;
 

@@ -1,7 +1,7 @@
 /**
- * Compares the replicas of this host's mirrored disks in the background (docs/internals/mirror.md). It only reads,
- * holds no lock, and gives way to jobs that lock the instance (`isUsedByJob`). The leader takes no part, except to
- * record the result.
+ * Compares the replicas of this host's mirrored disks in the background (docs/internals/mirror.md). It only
+ * reads, holds no lock, and gives way to jobs that lock the instance (`isUsedByJob`). The leader takes no
+ * part, except to record the result.
  */
 import { clusterParameter } from '../../../../config/cluster/cluster-parameters.ts';
 import { levelHasCommand } from '../../../../config/commands.ts';
@@ -73,8 +73,8 @@ export class ComparisonLoop {
     if (this.#is_stopped) return;
     const { env, state } = this.#world;
     const cluster = state.get('cluster', 'cluster');
-    // A node takes part in one comparison at a time. The delay is random, so that two nodes do not keep blocking each
-    // other.
+    // A node takes part in one comparison at a time. The delay is random, so that two nodes do not keep
+    // blocking each other.
     const delay_ms = tick_ms * (cluster ? timeScale(cluster) : 0.1) * (0.5 + env.random());
     this.#cancel = env.after(delay_ms, () => {
       this.#pass()
@@ -164,8 +164,8 @@ export class ComparisonLoop {
   }
 
   /**
-   * Whether the replicas must match: the guest runs, or stopped cleanly (`even`). A crashed or paused guest may have
-   * left an unacknowledged write on only one replica.
+   * Whether the replicas must match: the guest runs, or stopped cleanly (`even`). A crashed or paused guest
+   * may have left an unacknowledged write on only one replica.
    */
   async #shouldBeEqual({ disk, instance }: MirroredDisk): Promise<boolean> {
     const { state, drivers } = this.#world;

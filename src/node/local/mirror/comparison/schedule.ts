@@ -1,4 +1,6 @@
-/** Pure rules for when the replicas of a disk are compared, and for which disk a node compares at the moment. */
+/**
+ * Pure rules for when the replicas of a disk are compared, and for which disk a node compares at the moment.
+ */
 import type { ReplicaComparison } from '../../../../config/disks/tables.ts';
 import type { Disk } from '../../../../config/model.ts';
 
@@ -9,13 +11,17 @@ export interface Times {
   readonly interval_s: number;
   readonly wall_s: number;
   /**
-   * The seconds since this agent last recorded a result or an error for the present pair of replicas, or undefined if
-   * it remembers none. They are counted on the boot-time clock, so a wrong date does not affect them.
+   * The seconds since this agent last recorded a result or an error for the present pair of replicas, or
+   * undefined if it remembers none. They are counted on the boot-time clock, so a wrong date does not affect
+   * them.
    */
   readonly counted_s: number | undefined;
 }
 
-/** The seconds since the disk became due, which are negative until then. @param is_wanted a node has asked for it */
+/**
+ * The seconds since the disk became due, which are negative until then.
+ * @param is_wanted a node has asked for it
+ */
 export function overdueBy(
   { ctime, mirror }: Pick<Disk, 'ctime' | 'mirror'>,
   last: ReplicaComparison | undefined,
@@ -24,11 +30,12 @@ export function overdueBy(
 ): number {
   if (last?.error) return (counted_s ?? retry_s) - Math.min(retry_s, interval_s);
   if (is_wanted) return interval_s;
-  // The disk's epoch has changed since a difference was found. A resync may have removed it, so the disk is due now.
+  // The disk's epoch has changed since a difference was found. A resync may have removed it, so the disk is
+  // due now.
   if (last !== undefined && last.differs_at !== null && last.epoch !== mirror?.epoch) return interval_s;
   const age_s = counted_s ?? wall_s - (last?.time ?? ctime);
-  // If the recorded time is more than a day in the future, a clock is or was wrong. The age is then unknown, so the
-  // disk is due now.
+  // If the recorded time is more than a day in the future, a clock is or was wrong. The age is then unknown,
+  // so the disk is due now.
   return age_s < -day_s ? 0 : age_s - interval_s;
 }
 

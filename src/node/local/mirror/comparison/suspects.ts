@@ -1,7 +1,7 @@
 /**
- * After an upgrade from a release whose exports skip syncs under QEMU 10 (docs/internals/mirror.md, "FUA"), this host
- * replaces those exports, and has each of its mirrored disks compared once. It needs no replicated state: it stores
- * each disk's last comparison, and the disk is suspect until the Raft log has a later one.
+ * After an upgrade from a release whose exports skip syncs under QEMU 10 (docs/internals/mirror.md, "FUA"),
+ * this host replaces those exports, and has each of its mirrored disks compared once. It needs no replicated
+ * state: it stores each disk's last comparison, and the disk is suspect until the Raft log has a later one.
  */
 import type { StateView } from '../../../../config/api.ts';
 import { comparisonOf } from '../../../../config/disks/comparisons.ts';
@@ -15,7 +15,10 @@ type World = Pick<ActionWorld, 'env' | 'state' | 'drivers' | 'node_uuid' | 'mayS
 
 const retry_ms = 2_000;
 
-/** The time of a disk's last comparison that had a result, or null. It serves only to recognize that comparison. */
+/**
+ * The time of a disk's last comparison that had a result, or null. It serves only to recognize that
+ * comparison.
+ */
 export const comparedAt = (state: StateView, disk: Disk): number | null =>
   comparisonOf(state, disk)?.time ?? null;
 
@@ -69,7 +72,9 @@ export class SuspectReplicas {
     this.#cancel();
   }
 
-  /** The disks that need a comparison now. One that began before the export was replaced would prove nothing. */
+  /**
+   * The disks that need a comparison now. One that began before the export was replaced would prove nothing.
+   */
   due(): readonly MirroredDisk[] {
     const suspects = stillSuspect(this.#world, this.#suspects);
     return suspects.filter(({ disk }) => this.#exports?.has(disk.uuid) === false);
@@ -102,7 +107,10 @@ export class SuspectReplicas {
         await this.#replace(mirrored).catch((error: Error) => this.#report(error));
   }
 
-  /** Stores the suspects, and returns the exports to replace. Those are ended only afterwards, because they are evidence. */
+  /**
+   * Stores the suspects, and returns the exports to replace. Those are ended only afterwards, because they
+   * are evidence.
+   */
   async #record(): Promise<Set<string>> {
     const stored = await this.#driver.suspects();
     const running = await this.#driver.exports();
@@ -121,7 +129,9 @@ export class SuspectReplicas {
     return new Set(is_affected ? running : []);
   }
 
-  /** The primary notices the broken connection and asks for a new export. Its guest's writes wait until then. */
+  /**
+   * The primary notices the broken connection and asks for a new export. Its guest's writes wait until then.
+   */
   async #replace({ instance, disk, spec }: MirroredDisk): Promise<void> {
     const { env, state, drivers, ask } = this.#world;
     const { path } = await storageOf(drivers, disk.dev_type).info(spec);

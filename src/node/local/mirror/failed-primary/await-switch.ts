@@ -1,4 +1,7 @@
-/** Repair begins a migration as soon as a switch is in the Raft log, but the guest can only leave once it has resumed. */
+/**
+ * Repair begins a migration as soon as a switch is in the Raft log, but the guest can only leave once it has
+ * resumed.
+ */
 
 import { switchedTo } from '../../../../config/disks/switched.ts';
 import type { HypervisorDriver } from '../../../../drivers/hypervisor/types.ts';

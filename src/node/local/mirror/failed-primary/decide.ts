@@ -1,7 +1,8 @@
 /**
  * Pure functions that decide what happens to a guest whose primary storage has returned an error
- * (docs/internals/failed-primary.md). The guest stays paused until the Raft log has either `mirror-switched` or
- * `mirror-failed`. The first is refused after the second, so a proposal with an unknown outcome does no harm.
+ * (docs/internals/failed-primary.md). The guest stays paused until the Raft log has either `mirror-switched`
+ * or `mirror-failed`. The first is refused after the second, so a proposal with an unknown outcome does no
+ * harm.
  */
 import type { MirrorJob } from '../../../../drivers/mirror/types.ts';
 import type { MirrorView } from '../decide.ts';
@@ -20,8 +21,8 @@ export interface ReplicaView {
 }
 
 /**
- * Whether the secondary has every acknowledged write on stable storage. The gate has it sync as soon as the writes
- * pause, so the answer for a busy guest changes to true by itself.
+ * Whether the secondary has every acknowledged write on stable storage. The gate has it sync as soon as the
+ * writes pause, so the answer for a busy guest changes to true by itself.
  */
 export function hasEverything({ epoch, since, gate, job }: ReplicaView): boolean {
   const is_mirrored = job?.state === 'in-sync' && job.since >= since;
@@ -34,9 +35,9 @@ export function needsResend(gate: Gate): boolean {
 }
 
 /**
- * The next step that connects the gate to the secondary, or null if there is none. It is never a release, however long
- * the guest has waited. `compare` keeps a switched guest off the fast path, which serves no reads and depends on the
- * primary replica.
+ * The next step that connects the gate to the secondary, or null if there is none. It is never a release,
+ * however long the guest has waited. `compare` keeps a switched guest off the fast path, which serves no
+ * reads and depends on the primary replica.
  * @param follows whether the secondary has agreed to accept writes in this epoch
  */
 export function gateStep(

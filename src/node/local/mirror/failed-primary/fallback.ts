@@ -1,7 +1,7 @@
 /**
- * Handles a guest that a disk error has paused and that cannot switch. QEMU can only repeat the request, and cannot be
- * told to pass the error on. If the error persists, the guest is therefore ended, and repair starts it again in a
- * process that reports errors to it (`pausesOnError`).
+ * Handles a guest that a disk error has paused and that cannot switch. QEMU can only repeat the request, and
+ * cannot be told to pass the error on. If the error persists, the guest is therefore ended, and repair starts
+ * it again in a process that reports errors to it (`pausesOnError`).
  */
 
 import { soundNodeIn, unfitSource } from '../../../../config/ha/good-replica.ts';
@@ -45,7 +45,10 @@ export async function retryOrRestart(
   await driver.stop(guest.name, 0);
 }
 
-/** A guest that would stay down is better off paused. @throws if its storage or its settings would prevent a start */
+/**
+ * A guest that would stay down is better off paused.
+ * @throws if its storage or its settings would prevent a start
+ */
 async function wouldStartAgain(deps: MirrorLoopDeps, { driver, disks }: FailedGuest): Promise<boolean> {
   const { env, state } = deps;
   const { instance } = disks[0]!;

@@ -1,4 +1,7 @@
-/** The part of the mirror loop for guests whose primary storage has failed. Each guest has one step running at a time. */
+/**
+ * The part of the mirror loop for guests whose primary storage has failed. Each guest has one step running at
+ * a time.
+ */
 
 import { levelHasCommand } from '../../../../config/commands.ts';
 import { switchObstacle } from '../../../../config/disks/apply-switch.ts';
@@ -31,7 +34,10 @@ export class FailedPrimaries {
     this.#loop = loop;
   }
 
-  /** Starts the guest's next step, if it needs one. Returns true if the rest of the loop must leave its disks alone. */
+  /**
+   * Starts the guest's next step, if it needs one. Returns true if the rest of the loop must leave its disks
+   * alone.
+   */
   handle(listed: FailedGuest): boolean {
     const deps = this.#deps;
     const { guest } = listed;

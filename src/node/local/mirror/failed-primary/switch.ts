@@ -1,4 +1,7 @@
-/** The two halves of a switch to the secondary replicas: the entry in the Raft log, and then the work on this host. */
+/**
+ * The two halves of a switch to the secondary replicas: the entry in the Raft log, and then the work on this
+ * host.
+ */
 
 import { featureOf, mirrorJobs } from '../../../../drivers/hypervisor/features.ts';
 import type { GuestInfo, HypervisorDriver } from '../../../../drivers/hypervisor/types.ts';
@@ -77,13 +80,19 @@ export async function checkSecondaries(
   return is_ready ? 'ready' : 'not-yet';
 }
 
-/** Whether this host may let the guest run. Nothing may be awaited between this check and the call that does so. */
+/**
+ * Whether this host may let the guest run. Nothing may be awaited between this check and the call that does
+ * so.
+ */
 export function mayResume({ state, mayStart }: MirrorLoopDeps, { uuid, epoch }: GuestInfo): boolean {
   const instance = state.get('instances', uuid);
   return instance?.owner.epoch === epoch && instance.migration === undefined && mayStart() === null;
 }
 
-/** Keeps a switched guest connected to its replicas on `node`. If it is still paused, it moves there and resumes. */
+/**
+ * Keeps a switched guest connected to its replicas on `node`. If it is still paused, it moves there and
+ * resumes.
+ */
 export async function useSecondaries(deps: MirrorLoopDeps, failed: FailedGuest, node: string): Promise<void> {
   const { driver, guest } = failed;
   await connectGates(deps, failed, true);

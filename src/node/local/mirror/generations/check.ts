@@ -1,6 +1,6 @@
 /**
- * Compares this host's replicas with their recorded generations before they are used, and records in the Raft log
- * whether they are outdated (docs/internals/replica-generations.md).
+ * Compares this host's replicas with their recorded generations before they are used, and records in the Raft
+ * log whether they are outdated (docs/internals/replica-generations.md).
  */
 
 import { faultOn, faultText, recordedGeneration } from '../../../../config/disks/generations.ts';
@@ -20,7 +20,10 @@ export function generationsOf({ drivers }: CheckDeps, { disk }: MirroredDisk): G
   return generations;
 }
 
-/** A higher number is good: the host may have died before it recorded that one, or the entry was lost in a recovery. */
+/**
+ * A higher number is good: the host may have died before it recorded that one, or the entry was lost in a
+ * recovery.
+ */
 export function faultOf(found: Generation | 'missing' | null, recorded: Generation): ReplicaFault | null {
   if (found === 'missing') return 'missing';
   if (found === null) return 'unmarked';
@@ -80,14 +83,18 @@ export async function checkReplica(
   }
   env.log('error', 'a replica is outdated', { instance: one.instance.name, disk, fault });
   const is_open = !faultOn(mirror, node) && (await isOpen(deps, one));
-  // The export may still write the file that was replaced. A guest with a failed primary replica may depend on that.
+  // The export may still write the file that was replaced. A guest with a failed primary replica may depend
+  // on that.
   if (one.instance.owner.node !== node && !mirror.own_failed)
     await deps.drivers.mirror.close(disk, mirror.epoch - 1);
   await deps.propose({ type: 'mirror-outdated', time, disk, node, if_number: number, fault, is_open });
   return problem;
 }
 
-/** Checks all of the instance's replicas on this host, or only that of one disk, and resolves to the first problem. */
+/**
+ * Checks all of the instance's replicas on this host, or only that of one disk, and resolves to the first
+ * problem.
+ */
 export async function replicaProblem(
   deps: CheckDeps,
   instance: Instance,

@@ -1,6 +1,6 @@
 /**
- * Advances the generations of this host's replicas while they are written, so that earlier copies become recognizable
- * (docs/internals/replica-generations.md). No write of a guest ever waits for it.
+ * Advances the generations of this host's replicas while they are written, so that earlier copies become
+ * recognizable (docs/internals/replica-generations.md). No write of a guest ever waits for it.
  */
 
 import { levelHasCommand } from '../../../../config/commands.ts';
@@ -45,7 +45,10 @@ interface Listing {
   readonly until_ms: number;
 }
 
-/** It changes when writes to a replica may have begun or ended, as at a start, a migration or the loss of the other replica. */
+/**
+ * It changes when writes to a replica may have begun or ended, as at a start, a migration or the loss of the
+ * other replica.
+ */
 const phaseOf = ({ mirror }: MirroredDisk): string =>
   `${mirror.epoch} ${mirror.in_sync.length} ${mirror.even}`;
 
@@ -137,7 +140,9 @@ export class GenerationLoop {
     );
   }
 
-  /** Large clusters and full hosts go slower, which bounds the entries in the Raft log and the work of a host. */
+  /**
+   * Large clusters and full hosts go slower, which bounds the entries in the Raft log and the work of a host.
+   */
   #passMs(): number {
     return Math.max(500, 25 * this.#deps.state.count('nodes'), 50 * this.#seen.size);
   }
@@ -216,7 +221,8 @@ export class GenerationLoop {
     const seen = recordedGeneration(state, uuid, node_uuid) && this.#seen.get(uuid);
     const is_new_phase = seen?.phase !== phaseOf(one);
     if (seen && activity === seen.activity && !is_new_phase) return null;
-    // Skein does not write it now. An advance could overwrite the generation of a copy that is just being restored.
+    // Skein does not write it now. An advance could overwrite the generation of a copy that is just being
+    // restored.
     if (seen && mirror.even) {
       await checkReplica(this.#deps, one);
       this.#seen.set(uuid, { ...seen, activity, phase: phaseOf(one) });

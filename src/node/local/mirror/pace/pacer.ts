@@ -1,4 +1,7 @@
-/** Applies speed.ts to the resyncs of this host's guests. It only sets speed limits, so no safety rule depends on it. */
+/**
+ * Applies speed.ts to the resyncs of this host's guests. It only sets speed limits, so no safety rule depends
+ * on it.
+ */
 import type { HypervisorDriver } from '../../../../drivers/hypervisor/types.ts';
 import type { GuestCounters } from '../../../../drivers/hypervisor/usage-types.ts';
 import type { MirrorDriver } from '../../../../drivers/mirror/types.ts';
@@ -62,7 +65,10 @@ export class ResyncPacer {
     return allocated_bytes > done_bytes ? allocated_bytes - done_bytes : undefined;
   }
 
-  /** How long QEMU may sleep between two copies of this disk. A change of the limit can make it copy twice at once. */
+  /**
+   * How long QEMU may sleep between two copies of this disk. A change of the limit can make it copy twice at
+   * once.
+   */
   pauseMs(disk: string): number {
     const bytes_s = this.#resyncs.get(disk)?.told?.bytes_s;
     return bytes_s ? (2 * 1000 * burst_bytes) / bytes_s : 0;

@@ -1,6 +1,6 @@
 /**
- * Checks that the bridges of guests reach the other hosts, and tells the leader which networks this host has lost
- * (docs/internals/probes.md, "Bridges").
+ * Checks that the bridges of guests reach the other hosts, and tells the leader which networks this host has
+ * lost (docs/internals/probes.md, "Bridges").
  */
 
 import { haParams, timeScale } from '../../../../config/ha/ha-settings.ts';
@@ -14,7 +14,10 @@ import { wantedOn } from '../starts/wanted.ts';
 import { type Exchange, type ExchangeWorld, FrameExchange } from './exchange.ts';
 import { bridgeProblem, judgeBridge, shrunkenBridge, type Verdict } from './verdicts.ts';
 
-/** The pause between two exchanges while all is well. It grows with the group, because every frame reaches all hosts. */
+/**
+ * The pause between two exchanges while all is well. It grows with the group, because every frame reaches all
+ * hosts.
+ */
 const least_pause_ms = 15_000;
 const pause_per_node_ms = 250;
 /** A fault that has been confirmed is looked at this often. */

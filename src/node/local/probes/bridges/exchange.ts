@@ -1,6 +1,6 @@
 /**
- * One exchange of frames among a few hosts (docs/internals/probes.md, "Bridges"). First all of them broadcast on each
- * bridge, and then each says whose frames it has received.
+ * One exchange of frames among a few hosts (docs/internals/probes.md, "Bridges"). First all of them broadcast
+ * on each bridge, and then each says whose frames it has received.
  */
 import type { Node } from '../../../../config/model.ts';
 import { checksBridge } from '../../../../config/networks/bridge-checks.ts';

@@ -4,7 +4,10 @@ import type { BridgeState } from '../../../../drivers/network/types.ts';
 import type { HostProblem, LostBridge } from '../../../../ops/host-problems.ts';
 import { uplinkKey } from '../../../../ops/planning/requirements.ts';
 
-/** What one host has done with one bridge. A host takes part only if the bridge has a carrier, and has sent its frame. */
+/**
+ * What one host has done with one bridge. A host takes part only if the bridge has a carrier, and has sent
+ * its frame.
+ */
 export interface Participant {
   readonly node: string;
   readonly mac: string;
@@ -62,8 +65,8 @@ export function judgeBridge(
 }
 
 /**
- * A bridge that works, but whose MTU has fallen below both its own earlier one and that of a peer, loses the large frames
- * of its guests.
+ * A bridge that works, but whose MTU has fallen below both its own earlier one and that of a peer, loses the
+ * large frames of its guests.
  */
 export function shrunkenBridge(
   name: string,

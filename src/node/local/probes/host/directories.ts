@@ -1,4 +1,7 @@
-/** Watches the space, the inodes and the writability of Skein's own directories. Storage pools have their own watch. */
+/**
+ * Watches the space, the inodes and the writability of Skein's own directories. Storage pools have their own
+ * watch.
+ */
 
 import { join } from 'node:path';
 import type { DirectoryUsage, HostFacts } from '../../../../drivers/host/host-facts.ts';
@@ -29,7 +32,9 @@ const directoriesOf = ({ data_dir, run_dir, log_dir }: Paths): readonly Director
   { role: 'cache', path: '/var/cache/skein' },
 ];
 
-/** Both the share and the amount must be low, so that neither a large disk nor a small, empty one is reported. */
+/**
+ * Both the share and the amount must be low, so that neither a large disk nor a small, empty one is reported.
+ */
 const thresholds = [
   { severity: 'critical', share: 0.05, bytes: 1_024 * bytes_per_mib, inodes: 5_000 },
   { severity: 'warning', share: 0.15, bytes: 5_120 * bytes_per_mib, inodes: 50_000 },

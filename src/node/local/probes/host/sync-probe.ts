@@ -1,4 +1,6 @@
-/** Reports where a QEMU that an earlier release has started may still acknowledge writes without syncing them. */
+/**
+ * Reports where a QEMU that an earlier release has started may still acknowledge writes without syncing them.
+ */
 import { levelHasCommand } from '../../../../config/commands.ts';
 import type { SkippedSyncs } from '../../../../drivers/mirror/types.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';

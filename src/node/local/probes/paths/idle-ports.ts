@@ -1,6 +1,6 @@
 /**
- * Tries the ports of migrations and DRBD. A stray connection would break either, so a probe connects only to a port that
- * the peer's agent holds for it at that moment.
+ * Tries the ports of migrations and DRBD. A stray connection would break either, so a probe connects only to
+ * a port that the peer's agent holds for it at that moment.
  */
 import { drbd_ports } from '../../../../config/disks/drbd.ts';
 import { default_hvparams, hypervisorHas } from '../../../../config/hypervisors/index.ts';
@@ -30,7 +30,10 @@ export function migrationPorts(state: TableReader): readonly Wanted[] {
   });
 }
 
-/** DRBD gives up if its port is taken, so only the last of the range is tried, and only while no disk is near it. */
+/**
+ * DRBD gives up if its port is taken, so only the last of the range is tried, and only while no disk is near
+ * it.
+ */
 function drbdPorts(state: TableReader): readonly Wanted[] {
   const { first, last } = drbd_ports;
   for (let port = last - 32; port <= last; port += 1)

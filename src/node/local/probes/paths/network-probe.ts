@@ -1,7 +1,7 @@
 /**
- * Reports the peers that this host reaches on only one of its two networks (docs/internals/mesh.md, "Two networks").
- * The host remembers to which peers its secondary network has ever carried the mesh. Only those can fail; the others
- * may be behind a firewall on purpose.
+ * Reports the peers that this host reaches on only one of its two networks (docs/internals/mesh.md, "Two
+ * networks"). The host remembers to which peers its secondary network has ever carried the mesh. Only those
+ * can fail; the others may be behind a firewall on purpose.
  */
 import * as z from 'zod';
 import type { Node } from '../../../../config/model.ts';

@@ -13,6 +13,9 @@ export const every_ms = 60_000;
 export const connect_timeout_ms = 1_500;
 export const ask_timeout_ms = 2_000;
 
-/** A new mesh connection costs more than all probes together, so most turns of an unconnected peer are skipped. */
+/**
+ * A new mesh connection costs more than all probes together, so most turns of an unconnected peer are
+ * skipped.
+ */
 export const isWorthAsking = ({ mesh, env }: Pick<PathWorld, 'mesh' | 'env'>, peer: Node): boolean =>
   mesh.isUp(peer.member) || env.random() < 0.1;

@@ -1,4 +1,7 @@
-/** Chooses the few nodes that a host probes in one round, so that its cost does not grow with the cluster. Pure. */
+/**
+ * Chooses the few nodes that a host probes in one round, so that its cost does not grow with the cluster.
+ * Pure.
+ */
 import type { Node } from '../../../../config/model.ts';
 import type { TableReader } from '../../../../config/store/table-reader.ts';
 
@@ -9,7 +12,10 @@ const most_failing = 4;
 export const isInService = ({ offline, health, returns }: Node): boolean =>
   !offline && health === 'member' && returns === undefined;
 
-/** The other nodes in service, beginning after `self`. Neighbours in the order of member numbers are always connected. */
+/**
+ * The other nodes in service, beginning after `self`. Neighbours in the order of member numbers are always
+ * connected.
+ */
 export function ringAfter(self: Node, nodes: readonly Node[]): readonly Node[] {
   const ring = nodes.filter(isInService).sort((a, b) => a.member - b.member);
   return [

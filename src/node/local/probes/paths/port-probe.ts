@@ -1,4 +1,7 @@
-/** Probes the TCP ports of other nodes. Every node is probed by a neighbour in each round, and by the others in turn. */
+/**
+ * Probes the TCP ports of other nodes. Every node is probed by a neighbour in each round, and by the others
+ * in turn.
+ */
 import { usesDiskGate, usesDrbd } from '../../../../config/disk-templates.ts';
 import type { Node } from '../../../../config/model.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
@@ -39,7 +42,10 @@ function ringsOf(world: PathWorld, self: Node): readonly (readonly [Service, rea
   ];
 }
 
-/** A leader cannot start guests on a node that it has no connection to, so a failover prefers nodes that reach all others. */
+/**
+ * A leader cannot start guests on a node that it has no connection to, so a failover prefers nodes that reach
+ * all others.
+ */
 function withConnection({ mesh }: PathWorld, { service, peer }: Path, verdict: Verdict): Verdict {
   if (service !== 'agent' || verdict === null || verdict === 'unknown') return verdict;
   return mesh.isUp(peer.member) ? { ...verdict, is_bypassed: true } : { ...verdict, avoid: true };

@@ -1,6 +1,7 @@
 /**
- * Finds out whether this node has the same shared directory as its neighbours. A share that is not mounted leaves an empty
- * directory that can be written. One that hangs or cannot be written is reported by guests/storage-watch.ts.
+ * Finds out whether this node has the same shared directory as its neighbours. A share that is not mounted
+ * leaves an empty directory that can be written. One that hangs or cannot be written is reported by
+ * guests/storage-watch.ts.
  */
 import { templateOf } from '../../../../config/disk-templates.ts';
 import { cluster_key } from '../../../../config/keys.ts';

@@ -33,7 +33,10 @@ export function serveStandingPorts({ mesh, ask, node_uuid, drivers }: PathWorld,
   });
 }
 
-/** Null if the peer is down, restarting or of an older release. Others pass the question on, in case only this path is cut. */
+/**
+ * Null if the peer is down, restarting or of an older release. Others pass the question on, in case only this
+ * path is cut.
+ */
 function listens(world: PathWorld, { service, peer }: Path, port: number): Promise<boolean | null> {
   const { state, mesh, node_uuid } = world;
   const question = { node: peer.uuid, port, is_gate: service === 'mirror' };

@@ -1,6 +1,7 @@
 /**
- * Probes the backup targets that this node uses directly. It never claims a target. Using one starts a program, so the
- * nodes take turns, and in between each only watches cheap signs: its mounts, its programs and the server's port.
+ * Probes the backup targets that this node uses directly. It never claims a target. Using one starts a
+ * program, so the nodes take turns, and in between each only watches cheap signs: its mounts, its programs
+ * and the server's port.
  */
 
 import { join } from 'node:path';
@@ -75,7 +76,9 @@ async function use(world: World, target: BackupTarget): Promise<void> {
   if (target.node === null) await checkShared(world, target);
 }
 
-/** A copy of the target has its files too, but no other node would find the backups that are written to it. */
+/**
+ * A copy of the target has its files too, but no other node would find the backups that are written to it.
+ */
 async function checkShared({ state, node_uuid, measures, ask }: World, target: BackupTarget): Promise<void> {
   const peers = groupRing(state, state.get('nodes', node_uuid)!).slice(0, 2);
   if (peers.length === 0) return;

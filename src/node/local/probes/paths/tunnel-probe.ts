@@ -1,6 +1,6 @@
 /**
- * Probes the tunnels of private networks. A host asks its peers for packets and watches them arrive, so a firewall is
- * reported by the host that has it. It asks one peer at a time, because it only has a counter.
+ * Probes the tunnels of private networks. A host asks its peers for packets and watches them arrive, so a
+ * firewall is reported by the host that has it. It asks one peer at a time, because it only has a counter.
  */
 import { isIP } from 'node:net';
 import type { Network, Node } from '../../../../config/model.ts';

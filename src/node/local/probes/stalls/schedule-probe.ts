@@ -1,4 +1,7 @@
-/** Reports scheduled backups and replication that are due but cannot begin. Only the leader knows why, so only it reports. */
+/**
+ * Reports scheduled backups and replication that are due but cannot begin. Only the leader knows why, so only
+ * it reports.
+ */
 import type { Job } from '../../../../config/model.ts';
 import type { TableReader } from '../../../../config/store/table-reader.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';

@@ -14,7 +14,10 @@ const stalled_after_ms = 45_000;
 /** After the last byte, gigabytes may have to be flushed without any sign of progress. */
 const flush_ms = 300_000;
 
-/** These verbs poll the hypervisor, and report even if nothing has moved. For the others, each note is a sign of work. */
+/**
+ * These verbs poll the hypervisor, and report even if nothing has moved. For the others, each note is a sign
+ * of work.
+ */
 const polling_verbs: readonly string[] = ['instance.send', 'disk.mirror'];
 
 /** A number that changes with any progress. */

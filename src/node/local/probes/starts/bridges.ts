@@ -1,4 +1,7 @@
-/** Finds bridges on which a guest would start, but reach nothing. An isolated bridge may be intended, so other nodes are compared. */
+/**
+ * Finds bridges on which a guest would start, but reach nothing. An isolated bridge may be intended, so other
+ * nodes are compared.
+ */
 import type { BridgeState, Bridges } from '../../../../drivers/network/types.ts';
 import { DriverError } from '../../../../drivers/types.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
@@ -40,7 +43,9 @@ function askNeighbours(
   return Promise.all(answers);
 }
 
-/** Returns a function that looks at this host's bridges, and asks other nodes what they last saw of theirs. */
+/**
+ * Returns a function that looks at this host's bridges, and asks other nodes what they last saw of theirs.
+ */
 export function createBridgeSurvey(world: ProbeWorld): () => Promise<BridgeSurvey> {
   let own: Bridges = {};
   world.mesh.handle('probe.bridges', async (_from, { fresh }) => (fresh ? ownBridges(world) : own));
@@ -55,7 +60,10 @@ export async function surveyBridgesNow(world: World): Promise<BridgeSurvey> {
   return { own: await ownBridges(world), others: await askNeighbours(world, true) };
 }
 
-/** @throws DriverError if guests on that bridge would be cut off. A missing bridge is left to the check of the link. */
+/**
+ * @throws DriverError if guests on that bridge would be cut off. A missing bridge is left to the check of the
+ * link.
+ */
 export function checkUplink({ own, others }: BridgeSurvey, name: string): void {
   const bridge = own[name];
   if (bridge === undefined) return;
@@ -82,7 +90,9 @@ export function checkUplink({ own, others }: BridgeSurvey, name: string): void {
     );
 }
 
-/** The script cannot be tried without a guest, but a host that alone has it or lacks it is most likely wrong. */
+/**
+ * The script cannot be tried without a guest, but a host that alone has it or lacks it is most likely wrong.
+ */
 export function scriptProblems({ own, others }: BridgeSurvey): readonly HostProblem[] {
   const hasScript = (bridges: Bridges): boolean | undefined => Object.values(bridges)[0]?.has_script;
   const has_script = hasScript(own);

@@ -1,6 +1,6 @@
 /**
- * Repeats the checks of a failover for every guest that may have to start on this host. Cheap checks are made in every
- * run. Those that start a program, and those of single disks, take turns (docs/internals/probes.md).
+ * Repeats the checks of a failover for every guest that may have to start on this host. Cheap checks are made
+ * in every run. Those that start a program, and those of single disks, take turns (docs/internals/probes.md).
  */
 import { isShared, runsOnAnyNode, templateOf, volumeTemplate } from '../../../../config/disk-templates.ts';
 import { DriverError } from '../../../../drivers/types.ts';

@@ -1,4 +1,7 @@
-/** The requirements that a node has to meet: those of its own guests, and of the guests that may fail over to it. Pure. */
+/**
+ * The requirements that a node has to meet: those of its own guests, and of the guests that may fail over to
+ * it. Pure.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { runsOnAnyNode } from '../../../../config/disk-templates.ts';

@@ -1,4 +1,6 @@
-/** How jobs ask about standbys. One call has only seconds, so it is repeated until the nodes have finished. */
+/**
+ * How jobs ask about standbys. One call has only seconds, so it is repeated until the nodes have finished.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { mayCompare } from '../../../../config/sites/comparison.ts';

@@ -1,4 +1,7 @@
-/** The one answer to whether the standbys of this site would work, for the status, a switch, a promotion and a rehearsal. */
+/**
+ * The one answer to whether the standbys of this site would work, for the status, a switch, a promotion and a
+ * rehearsal.
+ */
 
 import { startGroups } from '../../../../config/ha/start-order.ts';
 import { levelHas } from '../../../../config/levels.ts';

@@ -37,7 +37,10 @@ function withPoint(
   };
 }
 
-/** The warnings are worked out again, because the administrator may have corrected the standby since it took the point. */
+/**
+ * The warnings are worked out again, because the administrator may have corrected the standby since it took
+ * the point.
+ */
 export function foresee(world: World, question: StandbyQuestion, point: Point | Error | undefined): Foreseen {
   const replica = world.state.get('site_replicas', question.instance);
   const instance = world.state.get('instances', question.instance);

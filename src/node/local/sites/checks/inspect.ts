@@ -1,4 +1,7 @@
-/** A node's part in checking its standbys: the start checks of a failover, and a dry start. It changes nothing. */
+/**
+ * A node's part in checking its standbys: the start checks of a failover, and a dry start. It changes
+ * nothing.
+ */
 
 import type { Instance } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';

@@ -36,7 +36,10 @@ export class RecentResults<T> {
     return this.#results.get(key)?.began_ms ?? Number.MIN_SAFE_INTEGER;
   }
 
-  /** Repeats the tasks that have failed or have not run since `since_ms`, oldest first, for at most `budget_ms`. */
+  /**
+   * Repeats the tasks that have failed or have not run since `since_ms`, oldest first, for at most
+   * `budget_ms`.
+   */
   async refresh(tasks: Tasks<T>, since_ms: number, budget_ms: number): Promise<void> {
     const { after, now_ms } = this.#env;
     const deadline_ms = now_ms() + budget_ms;

@@ -21,7 +21,10 @@ function withoutGuests(report: LiveNode, ended: readonly Instance[]): LiveNode {
   };
 }
 
-/** Returns the check of `instance startup` for one node. An instance that fits takes its memory from the later ones. */
+/**
+ * Returns the check of `instance startup` for one node. An instance that fits takes its memory from the later
+ * ones.
+ */
 export function roomOn(
   present: StateView,
   live: ReadonlyMap<string, LiveNode>,

@@ -17,7 +17,9 @@ const max_objects = 2_000;
 const rules = z.array(is.text).max(max_rules);
 const { name, network, gateway, network6, gateway6 } = network_fields;
 
-/** Parsing drops every other field, so nothing else can reach an opcode. Objects refer to each other by name. */
+/**
+ * Parsing drops every other field, so nothing else can reach an opcode. Objects refer to each other by name.
+ */
 const needs = z.object({
   networks: z
     .array(

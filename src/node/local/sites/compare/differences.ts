@@ -1,4 +1,7 @@
-/** Compares what another site's instances need with what this site has, and words the opcodes that would copy it. Pure. */
+/**
+ * Compares what another site's instances need with what this site has, and words the opcodes that would copy
+ * it. Pure.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { covers } from '../../../../config/backups/backup-coverage.ts';
@@ -126,7 +129,8 @@ function ofGroup({ state }: Scene, { name, ...theirs }: Needs['groups'][number])
       project,
       ...rules,
     });
-  // Groups may name each other. A waiting NIC gets the group at once, so it allows nothing until it has its rules.
+  // Groups may name each other. A waiting NIC gets the group at once, so it allows nothing until it has its
+  // rules.
   const names_groups = [...allow, ...drop].some((rule) => rule.includes('group:'));
   return {
     ...found,
@@ -170,7 +174,10 @@ function affectsThisSite(state: StateView, schedule: Needs['schedules'][number])
   );
 }
 
-/** An existing schedule keeps its target. The other site's retention never reaches the backups of what runs here. */
+/**
+ * An existing schedule keeps its target. The other site's retention never reaches the backups of what runs
+ * here.
+ */
 function ofSchedule({ state }: Scene, theirs: Needs['schedules'][number]): LocalDifference {
   const { name, target: their_target, ...settings } = theirs;
   const { cron, keep, ...rest } = settings;

@@ -27,7 +27,9 @@ function isDue(state: StateView, replica: SiteReplica, wall_s: number): boolean 
   return pass !== null || Math.abs(wall_s - (finished?.time ?? ctime)) >= interval_s;
 }
 
-/** Those that have waited longest come first. None is due while another comparison or a promotion is running. */
+/**
+ * Those that have waited longest come first. None is due while another comparison or a promotion is running.
+ */
 export function dueComparisons(state: StateView, wall_s: number): readonly SiteReplica[] {
   const is_busy = state
     .find('jobs', 'open')
@@ -40,7 +42,10 @@ export function dueComparisons(state: StateView, wall_s: number): readonly SiteR
     .sort((a, b) => lastJob(a) - lastJob(b));
 }
 
-/** The jobs that hold up a promotion or a handover. A repair continues, because a promotion would only begin it again. */
+/**
+ * The jobs that hold up a promotion or a handover. A repair continues, because a promotion would only begin
+ * it again.
+ */
 export function comparisonsInTheWay(state: StateView): readonly number[] {
   const open = state.find('jobs', 'open');
   const promoted = new Set(open.map((job) => subjectOf(job, 'OP_REPLICA_PROMOTE')));

@@ -1,4 +1,7 @@
-/** The leader's exchanges with one site. A job's exchange may overtake a periodic one, which the transitions allow. */
+/**
+ * The leader's exchanges with one site. A job's exchange may overtake a periodic one, which the transitions
+ * allow.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { ReplicaReport } from '../../../../config/sites/replica.ts';

@@ -76,7 +76,8 @@ function isSending(
 /** For how many seconds a transfer has been due; it is negative before that. */
 function overdueBy(view: SitesView, replica: SiteReplica, every_s: number): number {
   const last = view.attempts.get(keyOf('send', replica));
-  // The leader's own clock is preferred, because a wall clock may step. An instance that fails goes behind the others.
+  // The leader's own clock is preferred, because a wall clock may step. An instance that fails goes behind
+  // the others.
   if (last !== undefined) return (view.now_ms - last.began_ms) / 1000 - (last.failures > 0 ? 0 : every_s);
   return Math.abs(view.wall_s - ((replica.delivered ?? replica.sent)?.time ?? 0)) - every_s;
 }

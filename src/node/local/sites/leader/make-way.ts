@@ -1,4 +1,7 @@
-/** Keeps the periodic jobs of replication out of the administrator's way, and the jobs of members out of that of the sites. Pure. */
+/**
+ * Keeps the periodic jobs of replication out of the administrator's way, and the jobs of members out of that
+ * of the sites. Pure.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Job } from '../../../../config/model.ts';
@@ -70,7 +73,9 @@ export function memberJobsInTheWay(state: StateView, wall_s: number): readonly J
 
 const kept_per_status = 10;
 
-/** The finished periodic jobs except the newest few. They would soon push all other jobs out of the job list. */
+/**
+ * The finished periodic jobs except the newest few. They would soon push all other jobs out of the job list.
+ */
 export function jobsToArchive(state: StateView): readonly number[] {
   const needed = new Set(state.find('jobs', 'open').flatMap(({ depends }) => depends.map(({ job }) => job)));
   const ended = state

@@ -1,4 +1,7 @@
-/** Counts for how long the points of removed instances have been kept. A change of leader only makes them last longer. */
+/**
+ * Counts for how long the points of removed instances have been kept. A change of leader only makes them last
+ * longer.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Command } from '../../../../config/commands.ts';

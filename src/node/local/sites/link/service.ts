@@ -11,7 +11,10 @@ import type { SiteHandlers, SiteWorld } from '../types.ts';
 import { isBulk } from './client.ts';
 import type { Unavailable } from './route.ts';
 
-/** For each site. Files are counted apart, so that a hung target does not keep the sites from exchanging their roles. */
+/**
+ * For each site. Files are counted apart, so that a hung target does not keep the sites from exchanging their
+ * roles.
+ */
 const max_running_calls = 64;
 
 const busy: Unavailable = { node_unavailable: 'the node is busy' };
@@ -64,7 +67,10 @@ export function createLinkService(world: SiteWorld, handlers: Partial<SiteHandle
       () => ({ node_unavailable: 'the node has no contact with a leader' }),
     );
 
-  /** The call then runs in a slice of the scheduler. A site counts as an administrator, so that readers cannot hold it up. */
+  /**
+   * The call then runs in a slice of the scheduler. A site counts as an administrator, so that readers cannot
+   * hold it up.
+   */
   function awaitTurn(key: LinkKey): Promise<Unavailable | null> {
     const caller = { key: `site ${callerOf(key).name}`, is_admin: true };
     return world.requests.run(caller, new AbortController().signal, async () => null).catch(() => busy);

@@ -1,6 +1,7 @@
 /**
- * Pairs this cluster with the one that made a token. The new key is computed from the token and this cluster's own secret
- * key, so the same command can finish a pairing that was interrupted after the other cluster had recorded it.
+ * Pairs this cluster with the one that made a token. The new key is computed from the token and this
+ * cluster's own secret key, so the same command can finish a pairing that was interrupted after the other
+ * cluster had recorded it.
  */
 
 import type { Command } from '../../../../config/commands.ts';

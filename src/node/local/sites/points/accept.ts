@@ -68,7 +68,9 @@ async function readOffer({ store, folder }: OpenSeries, { instance, id }: PointR
   return { ...found, manifest };
 }
 
-/** The sender can write only the provisional names, so a late write cannot reach a file that has been checked. */
+/**
+ * The sender can write only the provisional names, so a late write cannot reach a file that has been checked.
+ */
 async function takeFiles(
   world: ActionWorld,
   { target, folder }: OpenSeries,

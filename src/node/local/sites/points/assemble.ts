@@ -1,4 +1,7 @@
-/** Makes the files of a point whose data has arrived as blocks. It runs on a node that has the target's directory. */
+/**
+ * Makes the files of a point whose data has arrived as blocks. It runs on a node that has the target's
+ * directory.
+ */
 
 import { join } from 'node:path';
 import { checksumsName } from '../../../../drivers/backup-store/chain-checksums.ts';
@@ -12,7 +15,10 @@ import type { Held } from '../transfer/held-blocks.ts';
 import { held_folder, heldName } from '../transfer/held-files.ts';
 import { abandonedParts, partName } from '../transfer/part-files.ts';
 
-/** The blocks are copied, so a late write cannot reach the point, and a failure leaves them for the next attempt. */
+/**
+ * The blocks are copied, so a late write cannot reach the point, and a failure leaves them for the next
+ * attempt.
+ */
 export async function assembleFiles(
   { env, drivers, state }: ActionWorld,
   { target, folder, task }: OpenSeries,
@@ -21,7 +27,8 @@ export async function assembleFiles(
 ): Promise<void> {
   const pathOf = (...names: readonly string[]): string => join(target.location, ...pathParts(...names));
   const present = sizesByName(await directory.files(folder));
-  // The sender cannot write the provisional files of another id. Those that a crash has left count as abandoned.
+  // The sender cannot write the provisional files of another id. Those that a crash has left count as
+  // abandoned.
   task('').signal.throwIfAborted();
   await directory.remove(folder, abandonedParts(state, [...present.keys()]));
   const draft_id = newBackupId(env.wall_s(), env.uuid());

@@ -1,6 +1,6 @@
 /**
- * Shortens the chains of the newest point with the data on the standby's disks, so that the link never carries a second
- * full copy. The point keeps its id, after which the sender's bitmaps are named.
+ * Shortens the chains of the newest point with the data on the standby's disks, so that the link never
+ * carries a second full copy. The point keeps its id, after which the sender's bitmaps are named.
  */
 
 import type { StateView } from '../../../../config/api.ts';

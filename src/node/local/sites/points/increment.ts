@@ -1,4 +1,7 @@
-/** A point as its own files and the chains that they continue. The receiver joins the two, so a sender names no older file. Pure. */
+/**
+ * A point as its own files and the chains that they continue. The receiver joins the two, so a sender names
+ * no older file. Pure.
+ */
 
 import * as z from 'zod';
 import * as is from '../../../../config/field-schemas.ts';
@@ -23,7 +26,10 @@ interface SizedDisk {
   readonly size: number;
 }
 
-/** Any match gives the right data, because a disk is compared with the chain's checksums unless it has a bitmap for it. */
+/**
+ * Any match gives the right data, because a disk is compared with the chain's checksums unless it has a
+ * bitmap for it.
+ */
 export function matchBase(base: Manifest | null, disks: readonly SizedDisk[]): (number | null)[] {
   const earlier = base?.instance.disks ?? [];
   return disks.map(({ uuid, size }, position) => {

@@ -9,7 +9,10 @@ import { needPoint, needStandby, openPoints, readPoint } from './point-store.ts'
 
 type SavedDisk = ReturnType<typeof disksOf>[number];
 
-/** How many files of the chain a disk has already. One that has grown is written anew, because its new part may hold anything. */
+/**
+ * How many files of the chain a disk has already. One that has grown is written anew, because its new part
+ * may hold anything.
+ */
 function presentLayers(had: SavedDisk | undefined, wanted: SavedDisk): number {
   if (had?.size !== wanted.size) return 0;
   return had.chain.every(({ name }, at) => wanted.chain[at]?.name === name) ? had.chain.length : 0;

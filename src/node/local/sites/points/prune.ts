@@ -10,7 +10,10 @@ import { needWritable } from '../../backups/target-owner.ts';
 import { abandonedParts } from '../transfer/part-files.ts';
 import { needStandby, openPoints } from './point-store.ts';
 
-/** Points that a job published but never recorded. Those before the oldest point may be from an earlier standby, and stay. */
+/**
+ * Points that a job published but never recorded. Those before the oldest point may be from an earlier
+ * standby, and stay.
+ */
 function unrecorded(catalog: Catalog, { instance, points, incoming }: SiteReplica): readonly string[] {
   const known = new Set([incoming?.id, ...points.map(({ id }) => id)]);
   const own = entriesOf(catalog).flatMap(({ id, instance_uuid }) => (instance_uuid === instance ? id : []));

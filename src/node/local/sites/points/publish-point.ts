@@ -7,7 +7,9 @@ import type { Manifest } from '../../backups/manifest.ts';
 import type { OpenSeries } from '../../backups/series.ts';
 import { claimTarget } from '../../backups/target-owner.ts';
 
-/** This site alone decides which instance and which project a backup belongs to, and where it is in the order. */
+/**
+ * This site alone decides which instance and which project a backup belongs to, and where it is in the order.
+ */
 export async function publishPoint(world: ActionWorld, series: OpenSeries, given: Manifest): Promise<void> {
   const { project: _project, original_uuid: _original, log_index: _index, ...manifest } = given;
   const instance = world.state.get('instances', manifest.instance_uuid);

@@ -1,4 +1,7 @@
-/** Writes what has changed on an instance's disks since a point, to the other site or to this site's own target. */
+/**
+ * Writes what has changed on an instance's disks since a point, to the other site or to this site's own
+ * target.
+ */
 
 import { cluster_key } from '../../../../config/keys.ts';
 import { guestSettings } from '../../../../config/sites/guest-settings.ts';

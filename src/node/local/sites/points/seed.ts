@@ -1,4 +1,7 @@
-/** Saves a former primary's own disks as a recovery point, so that the other site has to send only the differences. */
+/**
+ * Saves a former primary's own disks as a recovery point, so that the other site has to send only the
+ * differences.
+ */
 
 import type { Actions } from '../../../base/steps/types.ts';
 import { type Manifest, newBackupId, ownBytes } from '../../backups/manifest.ts';

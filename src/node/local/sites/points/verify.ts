@@ -1,4 +1,7 @@
-/** Compares this node's replica of a standby's disk with the checksums of the applied point. It never writes the disk. */
+/**
+ * Compares this node's replica of a standby's disk with the checksums of the applied point. It never writes
+ * the disk.
+ */
 
 import { usesDrbd } from '../../../../config/disk-templates.ts';
 import type { Layer } from '../../../../drivers/backup-store/types.ts';

@@ -31,7 +31,10 @@ export function runningMarks(world: World): string[] {
   ]);
 }
 
-/** @param before those that ran when the other site was asked. A guest that has moved meanwhile is no conflict. */
+/**
+ * @param before those that ran when the other site was asked. A guest that has moved meanwhile is no
+ * conflict.
+ */
 export function findConflicts(
   world: World,
   before: readonly Instance[],

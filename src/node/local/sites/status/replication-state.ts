@@ -1,4 +1,7 @@
-/** One word for the replication of an instance. Members may see it, whereas an error's text may name other instances. Pure. */
+/**
+ * One word for the replication of an instance. Members may see it, whereas an error's text may name other
+ * instances. Pure.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { conflictsOf, replicaStatusOf } from './site-status.ts';

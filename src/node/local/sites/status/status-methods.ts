@@ -9,7 +9,10 @@ import type { SiteStatus } from './status-types.ts';
 import { surveySites } from './survey.ts';
 
 export const site_status_methods = {
-  /** With `cached`, it does not wait for the other sites, but uses their last answers. `max_age_ms` is that of the start checks. */
+  /**
+   * With `cached`, it does not wait for the other sites, but uses their last answers. `max_age_ms` is that of
+   * the start checks.
+   */
   'site.status': clusterMethod({
     params: z.object({ cached: z.boolean().default(false), max_age_ms: z.int().min(0).default(0) }),
     access: needs(['cluster', 'node', 'instance'], 'read', 'the status of sites'),

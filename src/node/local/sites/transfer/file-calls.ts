@@ -1,4 +1,6 @@
-/** The calls that carry the files of a transfer. Each is allowed only between its `begin` and its `complete`. */
+/**
+ * The calls that carry the files of a transfer. Each is allowed only between its `begin` and its `complete`.
+ */
 
 import * as z from 'zod';
 import * as is from '../../../../config/field-schemas.ts';
@@ -26,12 +28,18 @@ const checksums = bytes.refine(
 );
 
 export const file_calls = {
-  /** Removes the files of abandoned transfers, and returns the manifest of the point to build on, if one is usable. */
+  /**
+   * Removes the files of abandoned transfers, and returns the manifest of the point to build on, if one is
+   * usable.
+   */
   open: {
     params: transfer.extend({ blocks: z.boolean().optional() }),
     result: z.object({
       base: z.nullable(z.string()),
-      /** Present if the receiver takes `blocks`, which older releases do not: how far earlier attempts have come on each disk. */
+      /**
+       * Present if the receiver takes `blocks`, which older releases do not: how far earlier attempts have
+       * come on each disk.
+       */
       reached: z.array(is.count).max(max_disks).optional(),
     }),
   },

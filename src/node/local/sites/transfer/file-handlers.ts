@@ -1,4 +1,7 @@
-/** What the other site may do to the target: write the provisional files and blocks of one transfer, and read its base's checksums. */
+/**
+ * What the other site may do to the target: write the provisional files and blocks of one transfer, and read
+ * its base's checksums.
+ */
 
 import { cluster_key } from '../../../../config/keys.ts';
 import { checkLevel, levelHas } from '../../../../config/levels.ts';

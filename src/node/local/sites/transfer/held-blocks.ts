@@ -1,4 +1,7 @@
-/** Reads and writes the held blocks of one standby. There is no index, so no crash can make one disagree with the data. */
+/**
+ * Reads and writes the held blocks of one standby. There is no index, so no crash can make one disagree with
+ * the data.
+ */
 
 import { heldRuns } from '../../../../drivers/backup-store/held-layout.ts';
 import { cluster_bytes } from '../../../../drivers/backup-store/transfer/cluster-map.ts';
@@ -38,7 +41,10 @@ export async function holdBlocks(
   }
 }
 
-/** The clusters that are not held with these checksums. One that cannot be read is among them, so it is written again. */
+/**
+ * The clusters that are not held with these checksums. One that cannot be read is among them, so it is
+ * written again.
+ */
 export async function lackingBlocks(
   { directory, key }: Held,
   disk: number,

@@ -1,4 +1,7 @@
-/** Deletes the held blocks of transfers that will not be continued. A mistake here costs only a repeated transfer. */
+/**
+ * Deletes the held blocks of transfers that will not be continued. A mistake here costs only a repeated
+ * transfer.
+ */
 
 import type { BackupTarget } from '../../../../config/backups/backups.ts';
 import { openDirectory } from '../../backups/stores.ts';
@@ -30,7 +33,9 @@ async function expireIn(world: SiteWorld, target: BackupTarget): Promise<void> {
   }
 }
 
-/** It looks into all directories of this node, because a site may have been removed or given another target. */
+/**
+ * It looks into all directories of this node, because a site may have been removed or given another target.
+ */
 export async function expireHeldBlocks(world: SiteWorld): Promise<void> {
   for (const target of world.state.list('backup_targets')) {
     if (target.s3 || (target.node !== null && target.node !== world.node_uuid)) continue;

@@ -1,6 +1,6 @@
 /**
- * The files in which a site's target holds the blocks of unfinished transfers. They outlive an attempt, but no recovery
- * point refers to them, and nothing relies on their content. Pure.
+ * The files in which a site's target holds the blocks of unfinished transfers. They outlive an attempt, but
+ * no recovery point refers to them, and nothing relies on their content. Pure.
  */
 
 import { hash } from 'node:crypto';
@@ -21,7 +21,10 @@ const shortHash = (text: string): string => hash('sha256', text).slice(0, 32);
 export const clusterPrefix = (state: StateView): string =>
   `${shortHash(state.get('cluster', cluster_key)!.uuid)}-`;
 
-/** Begins the names of a standby's files. The other site chooses the instance's UUID, so that is not used as it is. */
+/**
+ * Begins the names of a standby's files. The other site chooses the instance's UUID, so that is not used as
+ * it is.
+ */
 export const heldKey = (state: StateView, { site, instance }: SiteReplica): string =>
   clusterPrefix(state) + shortHash(`${site} ${instance}`);
 

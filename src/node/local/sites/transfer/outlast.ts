@@ -1,4 +1,7 @@
-/** A new attempt has to read and compare what was sent before, so a long transfer waits for a link that is down. */
+/**
+ * A new attempt has to read and compare what was sent before, so a long transfer waits for a link that is
+ * down.
+ */
 
 import { CallRefused } from '../../../../drivers/site-link/types.ts';
 import type { Env } from '../../../../runtime/env.ts';
@@ -7,7 +10,10 @@ import type { AskSite } from '../protocol.ts';
 
 const retry_ms = 2_000;
 const max_outage_ms = 300_000;
-/** A large transfer ends only if one attempt compares all of it, so each second of comparing is worth a second of waiting. */
+/**
+ * A large transfer ends only if one attempt compares all of it, so each second of comparing is worth a second
+ * of waiting.
+ */
 const compared_bytes_per_ms = 50_000;
 export const max_resumed_outage_ms = 3_600_000;
 /** It waits this many times as long as it has worked, because it holds the instance's lock meanwhile. */

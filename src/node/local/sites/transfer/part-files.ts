@@ -1,4 +1,7 @@
-/** The provisional files of a transfer, which are the only ones in a standby's folder that the other site can write. Pure. */
+/**
+ * The provisional files of a transfer, which are the only ones in a standby's folder that the other site can
+ * write. Pure.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { SiteReplica } from '../../../../config/sites/replica.ts';

@@ -1,4 +1,7 @@
-/** Saves the disks of a capture as blocks, which the other site holds from one attempt to the next (docs/internals/sites.md). */
+/**
+ * Saves the disks of a capture as blocks, which the other site holds from one attempt to the next
+ * (docs/internals/sites.md).
+ */
 
 import type {
   BackupStoreDriver,

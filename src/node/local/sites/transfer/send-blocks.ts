@@ -1,4 +1,6 @@
-/** Sends the blocks of one disk that the other site does not hold yet, with a fixed number of them in memory. */
+/**
+ * Sends the blocks of one disk that the other site does not hold yet, with a fixed number of them in memory.
+ */
 
 import { forLater } from '../../../../drivers/backup-store/transfer/pipelining.ts';
 import type { Block } from '../../../../drivers/backup-store/types.ts';

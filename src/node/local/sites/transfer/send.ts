@@ -16,7 +16,10 @@ export interface UploadRequest {
   readonly base: string | null;
   readonly urgent: boolean;
   readonly stop_token: string | undefined;
-  /** False while a stopped guest waits for the point, because the receiver needs longer for one that can be continued. */
+  /**
+   * False while a stopped guest waits for the point, because the receiver needs longer for one that can be
+   * continued.
+   */
   readonly resumable: boolean;
   /** Counts the data that the other site holds from earlier attempts. */
   readonly reused: { bytes: number };

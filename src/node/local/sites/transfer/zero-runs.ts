@@ -1,6 +1,6 @@
 /**
- * Leaves the blocks of zeros out of a piece, because a qcow2 table of 64 KiB may describe a single cluster. The packed form
- * is one bit for each block, followed by the blocks whose bit is set. Pure.
+ * Leaves the blocks of zeros out of a piece, because a qcow2 table of 64 KiB may describe a single cluster.
+ * The packed form is one bit for each block, followed by the blocks whose bit is set. Pure.
  */
 
 const block_bytes = 1_024;

@@ -12,8 +12,8 @@ function plainConditions(filter: unknown): readonly unknown[] {
 }
 
 /**
- * The archive has every job with its secrets, and refuses a search that finds too many. So it gets only those conditions
- * that can reveal nothing, and the whole filter is applied later to what the member may see.
+ * The archive has every job with its secrets, and refuses a search that finds too many. So it gets only those
+ * conditions that can reveal nothing, and the whole filter is applied later to what the member may see.
  */
 export function archiveFilter({ token, is_user, roles }: Bearer, filter: QueryFilter | null): QueryFilter {
   const of_projects = [...(roles?.keys() ?? [])].map((name) => ['==', 'project', name]);

@@ -1,6 +1,6 @@
 /**
- * Submits every opcode as an administrator of one project, with the names and UUIDs of others' objects in every parameter.
- * A twin cluster without those objects must give the same answers.
+ * Submits every opcode as an administrator of one project, with the names and UUIDs of others' objects in
+ * every parameter. A twin cluster without those objects must give the same answers.
  */
 
 import assert from 'node:assert/strict';

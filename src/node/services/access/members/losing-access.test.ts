@@ -1,4 +1,6 @@
-/** What ends when a role is revoked or an instance changes its project, and the limits of a project's tokens. */
+/**
+ * What ends when a role is revoked or an instance changes its project, and the limits of a project's tokens.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';

@@ -61,7 +61,8 @@ function confineAll(who: Bearer, ops: readonly OpInput[]): MemberJob {
   const other = ops.find(({ OP_ID }) => !member_ops.has(OP_ID) || !opcodes.has(OP_ID));
   if (other !== undefined) throw reserved(shortened(other.OP_ID));
   if (ops.length > max_ops) throw reserved(`more than ${max_ops} opcodes in one job`);
-  // The other opcodes would escape the project's share of the job slots, and hold locks that the run waits for.
+  // The other opcodes would escape the project's share of the job slots, and hold locks that the run waits
+  // for.
   if (ops.length > 1 && ops.some(({ OP_ID }) => OP_ID === 'OP_BACKUP_SCHEDULE_RUN'))
     throw reserved('OP_BACKUP_SCHEDULE_RUN together with other opcodes');
   const project = projectOf(who, ops[0]!);

@@ -1,4 +1,7 @@
-/** The access rules of uploads. Without `cluster:modify`, a call is limited to the projects that its caller administers. Pure. */
+/**
+ * The access rules of uploads. Without `cluster:modify`, a call is limited to the projects that its caller
+ * administers. Pure.
+ */
 
 import { type Bearer, hasRole, mayAll, needAll, type Pass } from '../../../base/api/bearer.ts';
 import { HttpError } from '../../../base/api/http-error.ts';

@@ -35,7 +35,8 @@ const image_fields = ['name', 'uuid', 'project', 'ctime', 'format', 'size', 'dis
 
 export const query_scopes: ReadonlyMap<QueryKind, Scope> = new Map<QueryKind, Scope>([
   ['project', { tables: ['projects'] }],
-  // A role shows no node. An empty list lets members use the routes that also ask for nodes, such as the metrics.
+  // A role shows no node. An empty list lets members use the routes that also ask for nodes, such as the
+  // metrics.
   ['node', { tables: ['nodes'] }],
   ['instance', { tables: ['instances'] }],
   ['disk', { tables: ['disks'], hidden: () => (field) => field === 'logical_id' }],

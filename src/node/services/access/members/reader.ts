@@ -1,4 +1,7 @@
-/** How an access rule tells its method for whom it answers, so that the method never looks at what they may not see. */
+/**
+ * How an access rule tells its method for whom it answers, so that the method never looks at what they may
+ * not see.
+ */
 import * as z from 'zod';
 import type { StateView } from '../../../../config/api.ts';
 import { role } from '../../../../config/projects/project-schemas.ts';

@@ -78,8 +78,8 @@ function expiryOf({ expires_s, not_after }: Wanted, now_s: number): number | nul
 }
 
 /**
- * The secret is never stored, but any node can compute it again from the same request. It also depends on the UUID, so
- * that a repetition cannot bring a revoked secret back.
+ * The secret is never stored, but any node can compute it again from the same request. It also depends on the
+ * UUID, so that a repetition cannot bring a revoked secret back.
  */
 async function secretFor(
   member: Member,

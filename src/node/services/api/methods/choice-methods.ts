@@ -1,4 +1,7 @@
-/** What an instance can be made of. Whoever may create or modify an instance needs this, even without `cluster:read`. */
+/**
+ * What an instance can be made of. Whoever may create or modify an instance needs this, even without
+ * `cluster:read`.
+ */
 import * as z from 'zod';
 import { isAmong, namesAllowed } from '../../../../config/access/api-token.ts';
 import type { StateView } from '../../../../config/api.ts';
@@ -66,7 +69,10 @@ function withinProject(state: StateView, project: Project, choices: InstanceChoi
 }
 
 export const choice_methods = {
-  /** `os` asks every node for its OS definitions. `networks` has the patterns of the networks that may be used. */
+  /**
+   * `os` asks every node for its OS definitions. `networks` has the patterns of the networks that may be
+   * used.
+   */
   'instance.choices': clusterMethod({
     params: z.object({
       os: z.boolean().optional(),

@@ -19,7 +19,10 @@ export const test_methods = {
     access: 'root',
     run: (member) => member.flush().then(() => null),
   }),
-  /** This agent's process dies at the job's n-th entry that it proposes (null: only counts). Answers the entries counted since the last order. */
+  /**
+   * This agent's process dies at the job's n-th entry that it proposes (null: only counts). Answers the
+   * entries counted since the last order.
+   */
   'test.crash': clusterMethod({
     params: z.object({
       job: z.number().int().positive(),

@@ -131,7 +131,10 @@ export const firewall_report_methods = {
       };
     },
   }),
-  /** The client asks again with the cursor. Each call finds the host and checks the rights again, so it follows a migration. */
+  /**
+   * The client asks again with the cursor. Each call finds the host and checks the rights again, so it
+   * follows a migration.
+   */
   'firewall.log': clusterMethod({
     params: z.object({ instance: word, cursor: word.optional() }),
     access: readsFilter,

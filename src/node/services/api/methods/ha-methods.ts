@@ -110,8 +110,8 @@ export const ha_methods = {
     },
   }),
   /**
-   * Confirms that a node is off in that boot, by default its present one. It is refused while the node is reachable.
-   * The confirmation counts after `horizon_ms` without a heartbeat.
+   * Confirms that a node is off in that boot, by default its present one. It is refused while the node is
+   * reachable. The confirmation counts after `horizon_ms` without a heartbeat.
    */
   'node.vouch': clusterMethod({
     params: z.object({

@@ -154,7 +154,9 @@ export const host_methods = {
     access: readsHosts,
     run: (deps: HostDeps): Promise<AgentStatus> => agentStatus(deps),
   }),
-  /** Whether this host is ready to run guests. What is not given comes from the cluster, or from the defaults. */
+  /**
+   * Whether this host is ready to run guests. What is not given comes from the cluster, or from the defaults.
+   */
   'host.check': hostMethod({
     params: settings_schema,
     help: 'skein host check --help',

@@ -31,7 +31,10 @@ const one_instance = z.object({ instance: z.string().min(1) });
 
 export const instance_methods = {
   ...choice_methods,
-  /** The end of what the guest has written to its serial console on its present node; with `ended`, before it last ended. */
+  /**
+   * The end of what the guest has written to its serial console on its present node; with `ended`, before it
+   * last ended.
+   */
   'instance.console-log': clusterMethod({
     params: one_instance.extend({ ended: z.boolean().optional() }),
     access: (who, params, pass) => pass({ ...params, instance: consoleOf(who, params.instance) }),
@@ -46,7 +49,10 @@ export const instance_methods = {
       return { node, base64: answer };
     },
   }),
-  /** Whether the hypervisor on the instance's node accepts its parameters, and its storage directory is ready. Nothing is started. */
+  /**
+   * Whether the hypervisor on the instance's node accepts its parameters, and its storage directory is ready.
+   * Nothing is started.
+   */
   'instance.dry-start': clusterMethod({
     params: one_instance,
     access: 'root',
@@ -56,8 +62,8 @@ export const instance_methods = {
     },
   }),
   /**
-   * With `attach`, the connection becomes the console's byte stream after the answer, wherever the guest runs.
-   * A remote client attaches through a WebSocket, and uses `check` to get the same answer first.
+   * With `attach`, the connection becomes the console's byte stream after the answer, wherever the guest
+   * runs. A remote client attaches through a WebSocket, and uses `check` to get the same answer first.
    * `started_paused` means that the guest was started paused and has not run yet.
    */
   'instance.console': clusterMethod({
@@ -91,8 +97,9 @@ export const instance_methods = {
   }),
   'instance.why': clusterMethod({
     /**
-     * `brief` leaves out the reasons, which may name any node, instance or job. The answer never has console output:
-     * `has_last_words` tells a caller who may read it to ask `instance.console-log`, which the audit trail records.
+     * `brief` leaves out the reasons, which may name any node, instance or job. The answer never has console
+     * output: `has_last_words` tells a caller who may read it to ask `instance.console-log`, which the audit
+     * trail records.
      */
     params: one_instance.extend({ brief: z.boolean().optional(), no_console: z.boolean().optional() }),
     access(who, params, pass) {
@@ -185,7 +192,10 @@ export async function withOwner(member: Member, name: string): Promise<{ instanc
   return { instance, node };
 }
 
-/** Answers a question about an instance on its node: by `here` if that is this one, otherwise by the mesh call `method`. */
+/**
+ * Answers a question about an instance on its node: by `here` if that is this one, otherwise by the mesh call
+ * `method`.
+ */
 async function askOwner<M extends 'console.log' | 'console.last-words' | 'instance.dry-start'>(
   member: Member,
   name: string,

@@ -61,7 +61,8 @@ export const job_methods = {
   submit: clusterMethod({
     params: submit_schema,
     async access(who, params, pass) {
-      // The first attempt may have created or removed the object, so its repetition could fail the check of rights.
+      // The first attempt may have created or removed the object, so its repetition could fail the check of
+      // rights.
       const jobs = who.state.get('requests', params.request_id)?.jobs;
       const first = jobs && who.state.get('jobs', jobKey(jobs[0]!));
       return first && isOwn(who, first.reason) ? { jobs } : pass(permitJobs(who, params));
@@ -94,7 +95,8 @@ export const job_methods = {
         }
       }
       const events = new PacedEvents<JobEvent>(ctx.pace, (event) => ctx.event(redactUrls(event)));
-      // Each event has the whole job or the whole progress of a step, so a client that lags needs only the latest.
+      // Each event has the whole job or the whole progress of a step, so a client that lags needs only the
+      // latest.
       const show = (event: JobEvent) => events.add(event, (older) => isSameSubject(older, event));
       const job = await events.until(watchJob(member, id, show, ctx.signal));
       await ctx.pace();

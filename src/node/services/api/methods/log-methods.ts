@@ -1,4 +1,7 @@
-/** `node.log`: the log of this agent, or that of another member. Needs no leader, since it helps most without one. */
+/**
+ * `node.log`: the log of this agent, or that of another member. Needs no leader, since it helps most without
+ * one.
+ */
 import * as z from 'zod';
 import type { LogPage } from '../../../../drivers/host/log-file.ts';
 import { findNamed } from '../../../../ops/engine/full-names.ts';

@@ -1,6 +1,6 @@
 /**
- * API methods that create, join and leave a cluster. Creating and joining write `member.json` last, so that a crash on
- * the way leaves a host that is in no cluster and can try again.
+ * API methods that create, join and leave a cluster. Creating and joining write `member.json` last, so that a
+ * crash on the way leaves a host that is in no cluster and can try again.
  */
 
 import * as z from 'zod';
@@ -50,7 +50,9 @@ export function membershipMethods(deps: MembershipMethodsDeps): ReadonlyMap<stri
   return bindMethods(membership_methods, { ...deps, changing: false, life: deps.env.uuid() });
 }
 
-/** A membership that cannot begin here (its port is taken, say) is none: the next start must not try it again. */
+/**
+ * A membership that cannot begin here (its port is taken, say) is none: the next start must not try it again.
+ */
 async function beginNew(deps: Membership, file: MemberFile): Promise<Member> {
   try {
     return await deps.begin(file);
@@ -85,7 +87,9 @@ async function exclusively<T>(deps: Membership, act: () => Promise<T>): Promise<
 }
 
 export const membership_methods = {
-  /** Creates a cluster of one. Like `cluster.join`, it refuses a member before it validates the parameters. */
+  /**
+   * Creates a cluster of one. Like `cluster.join`, it refuses a member before it validates the parameters.
+   */
   'cluster.init': hostMethod({
     params: z.custom<Input<typeof init_schema>>(),
     access: 'root',
@@ -126,8 +130,8 @@ export const membership_methods = {
       }),
   }),
   /**
-   * Ends all guests of this host and forgets its membership. Refused while the cluster knows this host, or cannot be
-   * asked, unless `force`.
+   * Ends all guests of this host and forgets its membership. Refused while the cluster knows this host, or
+   * cannot be asked, unless `force`.
    */
   'cluster.leave': hostMethod({
     params: z.object({ force: z.boolean().optional() }),

@@ -31,7 +31,10 @@ const filter_schema = z.object({
 const propose = ({ leader }: Member, command: Command) =>
   leader.call('lead.propose', { command }, { timeout_ms: propose_timeout_ms, repeat: true });
 
-/** Every node compiles a new filter in one turn of its event loop, and the leader tries all filters on each job. */
+/**
+ * Every node compiles a new filter in one turn of its event loop, and the leader tries all filters on each
+ * job.
+ */
 async function checkFilterSize(
   { state }: Member,
   uuid: string,

@@ -1,6 +1,6 @@
 /**
- * API methods that answer with a report on the whole cluster: as the leader's jobs see it, after a read that the leader
- * confirmed, worked out on a thread of this agent.
+ * API methods that answer with a report on the whole cluster: as the leader's jobs see it, after a read that
+ * the leader confirmed, worked out on a thread of this agent.
  */
 
 import * as z from 'zod';
@@ -103,7 +103,10 @@ function trouble(member: Member): string | null {
 }
 
 export const report_methods = {
-  /** What the cluster still holds, and what losses would do. `lost`: only that, of `n3`, `n3,n4`, `rack:r7`, `2` or `rack`. Linearizable. */
+  /**
+   * What the cluster still holds, and what losses would do. `lost`: only that, of `n3`, `n3,n4`, `rack:r7`,
+   * `2` or `rack`. Linearizable.
+   */
   'cluster.capacity': clusterMethod({
     params: z.object({ disk_template: z.string().optional(), lost: z.string().optional() }),
     access: readsHosts,
@@ -183,7 +186,10 @@ export const report_methods = {
       return { plan, out_of_sync, lines: balanceLines(plan), trouble: trouble(member) };
     },
   }),
-  /** The cluster as the engine that places instances sees it now. Linearizable. The node that leads is the `master`. */
+  /**
+   * The cluster as the engine that places instances sees it now. Linearizable. The node that leads is the
+   * `master`.
+   */
   'placement.cluster': clusterMethod({
     params: no_params,
     access: readsHosts,

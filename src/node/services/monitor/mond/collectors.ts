@@ -102,7 +102,10 @@ export class MondCollectors {
     return { cpu_number: cpus.length, cpus, cpu_total: cpus.reduce((sum, load) => sum + load, 0) };
   }
 
-  /** `hbal --mond-xen` wants a load for every instance, so this has all hypervisors, and 0 for a stopped instance. */
+  /**
+   * `hbal --mond-xen` wants a load for every instance, so this has all hypervisors, and 0 for a stopped
+   * instance.
+   */
   #guestLoads(): object {
     const loads = this.#primaries().flatMap(({ name, uuid, admin_state }) => {
       const load = this.#windows['xen-cpu-avg-load'].guest(uuid) ?? (admin_state === 'up' ? null : 0);

@@ -5,7 +5,10 @@ import { good, type Status, status_codes, worstOf } from './report.ts';
 
 export interface ObservedInstance {
   readonly instance: Pick<Instance, 'name' | 'uuid' | 'admin_state' | 'mtime'>;
-  /** The hypervisor's word for its guest: `shutdown` if there is none, and `unknown` before the hypervisor was asked. */
+  /**
+   * The hypervisor's word for its guest: `shutdown` if there is none, and `unknown` before the hypervisor was
+   * asked.
+   */
   readonly state: string;
   readonly usage: InstanceFigures | null;
 }

@@ -1,6 +1,6 @@
 /**
- * The HTTP server of Ganeti's monitoring agent. Another program, such as Ganeti's own agent, may have the port. The agent
- * then works without this server, and tries again every minute.
+ * The HTTP server of Ganeti's monitoring agent. Another program, such as Ganeti's own agent, may have the
+ * port. The agent then works without this server, and tries again every minute.
  */
 import { createServer } from 'node:http';
 import type { Env } from '../../../../runtime/env.ts';

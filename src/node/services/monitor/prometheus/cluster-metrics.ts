@@ -1,4 +1,7 @@
-/** The metrics of `/skein/v1/metrics`: the states of nodes, instances and jobs, which every node reports alike. Pure. */
+/**
+ * The metrics of `/skein/v1/metrics`: the states of nodes, instances and jobs, which every node reports
+ * alike. Pure.
+ */
 
 import { isSize } from '../../../../config/projects/usage.ts';
 import { host_problem_kinds } from '../../../../ops/host-problems.ts';
@@ -110,7 +113,8 @@ export const cluster_metrics: readonly Metric<ClusterFacts>[] = [
   // The label is not called `instance`, because Prometheus uses that for the target of a scrape.
   metric('instance_status', 'Primary node and status of the instance.', ['name', 'node', 'status'], (facts) =>
     facts.instances
-      // Only the leader gets the nodes' reports. Without one, a missing report does not mean that the node is down.
+      // Only the leader gets the nodes' reports. Without one, a missing report does not mean that the node is
+      // down.
       .filter(({ status }) => facts.stale_ms === null || status !== 'ERROR_nodedown')
       .map(({ name, pnode, status }) => [[name, pnode, status], 1]),
   ),

@@ -4,7 +4,9 @@ import { type Pace, unpaced } from '../../../base/api/request-scheduler.ts';
 
 export const exposition_type = 'text/plain; version=0.0.4; charset=utf-8';
 
-/** The values of the metric's labels in order, and its own value. A sample whose value is unknown is left out. */
+/**
+ * The values of the metric's labels in order, and its own value. A sample whose value is unknown is left out.
+ */
 export type Sample = readonly [labels: readonly unknown[], value: unknown];
 
 export interface Metric<Facts> {
@@ -28,8 +30,8 @@ export function metric<Facts>(
 }
 
 /**
- * Prometheus's text format. Each scrape has a registry of its own, so a series ends with its guest, and clients with
- * different rights share nothing.
+ * Prometheus's text format. Each scrape has a registry of its own, so a series ends with its guest, and
+ * clients with different rights share nothing.
  */
 export async function exposition<Facts>(
   metrics: readonly Metric<Facts>[],

@@ -1,5 +1,6 @@
 /**
- * Fields of an instance's disks and network interfaces: each property as a list, and of each device by its number.
+ * Fields of an instance's disks and network interfaces: each property as a list, and of each device by its
+ * number.
  */
 
 import { missingGroups, type NicFilter, nicFilter } from '../../../../config/firewall/nic-filter.ts';

@@ -1,4 +1,7 @@
-/** Every kind of object that can be queried. Each subject declares its fields, rows and access in its own file. */
+/**
+ * Every kind of object that can be queried. Each subject declares its fields, rows and access in its own
+ * file.
+ */
 
 import { cluster_resource } from './cluster-fields.ts';
 import { firewall_resource } from './firewall-fields.ts';

@@ -1,4 +1,7 @@
-/** Who waits for which lock, as any replica can tell it. The order in which they get it is the leader's: `skein job why`. */
+/**
+ * Who waits for which lock, as any replica can tell it. The order in which they get it is the leader's:
+ * `skein job why`.
+ */
 import type { StateView } from '../../../../config/api.ts';
 import { isPending } from '../../../../config/jobs/job-status.ts';
 import type { Job, LockRequest } from '../../../../config/model.ts';

@@ -32,7 +32,8 @@ function osRows(context: QueryContext): readonly OsRow[] {
       found.set(name, variants.set(variant, (variants.get(variant) ?? new Set()).add(node.name)));
     }
   }
-  // As in Ganeti, a node that has not answered does not count. Otherwise it would make every definition invalid.
+  // As in Ganeti, a node that has not answered does not count. Otherwise it would make every definition
+  // invalid.
   const answered = context.definitions ?? context.live;
   const capable = context.state
     .list('nodes')
@@ -68,7 +69,10 @@ function common<T>(
 const parametersOf = ({ parameters }: OsDefinition) =>
   parameters.map(({ name, description }) => [name, description]);
 
-/** In Ganeti's form: for each node's uuid a list, empty where it is missing. The last of an entry says that it is trusted. */
+/**
+ * In Ganeti's form: for each node's uuid a list, empty where it is missing. The last of an entry says that it
+ * is trusted.
+ */
 function nodeStatus({ context: { definitions }, name }: OsRow): unknown {
   if (definitions === undefined) return undefined;
   const entry = (os: OsDefinition) => [

@@ -1,6 +1,7 @@
 /**
- * Fields for single parameters: `be/vcpus`, `hv/acpi`, `ndp/ssh_port`. The lists and their titles are Ganeti's. Every
- * other parameter of a hypervisor has a field too. A field has no value if the instance's hypervisor lacks the parameter.
+ * Fields for single parameters: `be/vcpus`, `hv/acpi`, `ndp/ssh_port`. The lists and their titles are
+ * Ganeti's. Every other parameter of a hypervisor has a field too. A field has no value if the instance's
+ * hypervisor lacks the parameter.
  */
 import { hypervisors } from '../../../../config/hypervisors/index.ts';
 import type { ValueRule } from '../../../../config/hypervisors/parameter.ts';

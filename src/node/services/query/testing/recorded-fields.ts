@@ -1,5 +1,6 @@
 /**
- * The fields that a Ganeti 3.0.2 lists (`GET /2/query/KIND/fields`), in its order: name, title and kind of each.
+ * The fields that a Ganeti 3.0.2 lists (`GET /2/query/KIND/fields`), in its order: name, title and kind of
+ * each.
  */
 export const recorded_fields = {
   export: `

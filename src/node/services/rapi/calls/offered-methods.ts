@@ -8,7 +8,9 @@ import type { Dict } from '../request.ts';
 
 export type MethodName = keyof ApiMethods;
 
-/** Access rules and routes tell their methods who is calling with these parameters, so no client may set them. */
+/**
+ * Access rules and routes tell their methods who is calling with these parameters, so no client may set them.
+ */
 export const reserved_params: readonly string[] = [
   'reader',
   'readable',
@@ -34,7 +36,10 @@ export function offeredMethod(name: string): MethodName {
   return name as MethodName;
 }
 
-/** Access rules rely on the types of their parameters, so this must come first. @throws HttpError, ApiFailure */
+/**
+ * Access rules rely on the types of their parameters, so this must come first.
+ * @throws HttpError, ApiFailure
+ */
 export function checkParams(method: MethodName, params: Dict): void {
   const reserved = reserved_params.find((name) => Object.hasOwn(params, name));
   if (reserved) throw new HttpError(403, `Forbidden: the parameter ${reserved} is internal`);

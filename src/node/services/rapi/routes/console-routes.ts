@@ -1,4 +1,6 @@
-/** Which consoles an instance has, and the file for a SPICE client. The WebSockets are in console-socket.ts. */
+/**
+ * Which consoles an instance has, and the file for a SPICE client. The WebSockets are in console-socket.ts.
+ */
 import { isAmong } from '../../../../config/access/api-token.ts';
 import { consolesAllowed } from '../../../../config/access/grants.ts';
 import { includesRole } from '../../../../config/projects/roles.ts';

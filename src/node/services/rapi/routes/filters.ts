@@ -1,4 +1,7 @@
-/** `/2/filters`, the rules of the job queue: rows of the table of resources. They are changed at once, not by a job. */
+/**
+ * `/2/filters`, the rules of the job queue: rows of the table of resources. They are changed at once, not by
+ * a job.
+ */
 
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
 import { rowOf, shortOrBulk, text } from '../answer-schema.ts';

@@ -43,8 +43,8 @@ function readWait(request: RapiRequest) {
 }
 
 /**
- * Answers as soon as the job is not what the client knows of it, at the latest after {@link wait_ms}: as it is then. That
- * is what Ganeti 3.0 does, although its manual says null.
+ * Answers as soon as the job is not what the client knows of it, at the latest after {@link wait_ms}: as it
+ * is then. That is what Ganeti 3.0 does, although its manual says null.
  */
 async function waitForChange(request: RapiRequest, cluster: ClusterApi) {
   const { fields, previous, serial } = readWait(request);
@@ -56,7 +56,8 @@ async function waitForChange(request: RapiRequest, cluster: ClusterApi) {
   };
   const cancel = cluster.after(wait_ms, end);
   request.signal.addEventListener('abort', end);
-  // It ends with the job, with this request, or because the cluster cannot be asked: then the next look says so.
+  // It ends with the job, with this request, or because the cluster cannot be asked: then the next look says
+  // so.
   cluster
     .call('job.watch', { job: idOf(request) }, over.signal, (event) => {
       if ((event as JobEvent).type === 'job') changed.resolve();

@@ -12,7 +12,10 @@ import { adapted, field_sets } from './field-sets.ts';
 
 type Kind = keyof typeof field_sets;
 
-/** By name, UUID, or, of instances and nodes, the first part of a name if there is only one such. @throws HttpError 404 */
+/**
+ * By name, UUID, or, of instances and nodes, the first part of a name if there is only one such.
+ * @throws HttpError 404
+ */
 export async function findRow(
   request: RapiRequest,
   cluster: ClusterApi,

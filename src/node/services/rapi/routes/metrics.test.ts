@@ -17,7 +17,9 @@ const rows: Record<string, Dict[]> = {
   job: [{ status: 'waiting' }, { status: 'success' }],
 };
 
-/** @param leader what a read that needs the leader does first. If it is `hangs`, time limits expire at once */
+/**
+ * @param leader what a read that needs the leader does first. If it is `hangs`, time limits expire at once
+ */
 function scrape(leader: 'answers' | 'hangs' | 'fails'): Promise<string> {
   async function call(
     method: string,

@@ -1,4 +1,7 @@
-/** The two Prometheus endpoints. Both answer without a leader, and a token gets the metrics of what it may read. */
+/**
+ * The two Prometheus endpoints. Both answer without a leader, and a token gets the metrics of what it may
+ * read.
+ */
 
 import { within } from '../../../../runtime/within.ts';
 import { HttpError } from '../../../base/api/http-error.ts';
@@ -42,7 +45,8 @@ async function clusterFacts(
     );
     return { rows, stale_ms };
   }
-  // Only the short list has the time limit. The others may take longer on a busy node, which is no sign of a lost quorum.
+  // Only the short list has the time limit. The others may take longer on a busy node, which is no sign of a
+  // lost quorum.
   const nodes = await (stale
     ? ask('node')
     : within(cluster.after, ask('node'), leader_timeout_ms, 'the leader'));

@@ -1,4 +1,6 @@
-/** Routes that show what a drain, a rebalance or a rolling reboot would do, and that pause a rolling reboot. */
+/**
+ * Routes that show what a drain, a rebalance or a rolling reboot would do, and that pause a rolling reboot.
+ */
 import { type LocalAction, local_actions } from '../../../../ops/planning/evacuation.ts';
 import { max_given_moves } from '../../../../ops/planning/given-moves.ts';
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
@@ -48,7 +50,10 @@ function localDisks(query: QueryArgs): LocalAction | undefined {
   );
 }
 
-/** Targets that are equally good change with each report of free memory, so the job is told which ones were shown. */
+/**
+ * Targets that are equally good change with each report of free memory, so the job is told which ones were
+ * shown.
+ */
 const movesOf = ({ steps }: Pick<Plan, 'steps'>) =>
   steps
     .filter(({ to }) => to !== null)

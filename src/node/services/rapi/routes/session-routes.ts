@@ -79,8 +79,9 @@ function ownUser({ access }: RapiRequest): Account {
 }
 
 /**
- * Changes the caller's account after checking the password again, because a session alone must not be enough to take it
- * over. @param given with a `code`, a user who has TOTP must also give the right one
+ * Changes the caller's account after checking the password again, because a session alone must not be enough
+ * to take it over.
+ * @param given with a `code`, a user who has TOTP must also give the right one
  */
 async function changeAccount(
   request: RapiRequest,

@@ -70,7 +70,8 @@ export const own_resources: readonly Resource[] = [
     ),
     async events(request, cluster, send) {
       const last = resumeAt(request);
-      // One entry of the log may have caused several events: those of the last one are sent again rather than lost.
+      // One entry of the log may have caused several events: those of the last one are sent again rather than
+      // lost.
       const since = last === null ? 0 : Math.max(1, last - 1);
       await cluster.call('events', { since }, request.signal, (event) => {
         const { index, kind } = event as ClusterEvent;

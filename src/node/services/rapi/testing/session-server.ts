@@ -1,4 +1,7 @@
-/** The remote API with sessions, on a real socket and a real state. The leader, the clock and the guests are the test's. */
+/**
+ * The remote API with sessions, on a real socket and a real state. The leader, the clock and the guests are
+ * the test's.
+ */
 
 import type { TestContext } from 'node:test';
 import { expandPresets } from '../../../../config/access/api-token.ts';

@@ -1,4 +1,7 @@
-/** Chooses the ACME certificate by the name that a client asks for (SNI). All other clients get the node's own. */
+/**
+ * Chooses the ACME certificate by the name that a client asks for (SNI). All other clients get the node's
+ * own.
+ */
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { acme_key } from '../../../../config/acme/acme-schemas.ts';
 import type { Member } from '../../../base/member-types.ts';

@@ -1,8 +1,8 @@
 /**
- * The cluster's own authority: one certificate that clients may pin, whichever node they ask. The log has the certificate;
- * its key is in a file on every member, each of which got it from another over the mesh. A leader makes it when the
- * log has none or nobody has the key any more. Before it ends it is renewed with the same key and name, so that clients which
- * pin the former certificate go on until that ends.
+ * The cluster's own authority: one certificate that clients may pin, whichever node they ask. The log has the
+ * certificate; its key is in a file on every member, each of which got it from another over the mesh. A
+ * leader makes it when the log has none or nobody has the key any more. Before it ends it is renewed with the
+ * same key and name, so that clients which pin the former certificate go on until that ends.
  */
 import type { PemPair } from '../../../base/secrets/make-certificate.ts';
 

@@ -1,4 +1,7 @@
-/** What the remote API proves itself by: made by openssl, and shared so that every node shows the same authority. */
+/**
+ * What the remote API proves itself by: made by openssl, and shared so that every node shows the same
+ * authority.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';

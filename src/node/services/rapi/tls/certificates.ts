@@ -1,4 +1,7 @@
-/** What this node's remote API proves itself by: the operator's `rapi.pem` if there is one, else what the cluster was given, or makes. */
+/**
+ * What this node's remote API proves itself by: the operator's `rapi.pem` if there is one, else what the
+ * cluster was given, or makes.
+ */
 
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -35,7 +38,8 @@ async function operatorsPair(path: string): Promise<PemPair | null> {
 const validity = (cert: string) => ({ starts: startOf(cert), ends: endOf(cert) });
 
 /**
- * How it stands with this node's certificate. An operator's file is judged as it is now: as the next start would find it.
+ * How it stands with this node's certificate. An operator's file is judged as it is now: as the next start
+ * would find it.
  * @param shown what the server shows; '': nothing yet
  * @param authority what that should end with, by the log; '': nothing will do
  */

@@ -1,6 +1,7 @@
 /**
- * A member's part in the authority of the remote API. Every member has one, also without an API of its own: only a leader makes
- * or renews the authority, and any member may lead. It does so when it needs one itself, or when another asks.
+ * A member's part in the authority of the remote API. Every member has one, also without an API of its own:
+ * only a leader makes or renews the authority, and any member may lead. It does so when it needs one itself,
+ * or when another asks.
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';

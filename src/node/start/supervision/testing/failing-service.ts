@@ -1,4 +1,6 @@
-/** Causes the named failures one by one in a real process, and prints for each whether it would end the agent. */
+/**
+ * Causes the named failures one by one in a real process, and prints for each whether it would end the agent.
+ */
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';

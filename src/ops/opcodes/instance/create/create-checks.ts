@@ -29,7 +29,10 @@ import { isNewSystem } from './data-source.ts';
 import { lacksTemplate, otherTemplate } from './default-template.ts';
 import { unusedSettings } from './unused-settings.ts';
 
-/** `image` is the OS image for the first disk, or ''. Earlier releases recorded one for a restore too, where it must be ignored. */
+/**
+ * `image` is the OS image for the first disk, or ''. Earlier releases recorded one for a restore too, where
+ * it must be ignored.
+ */
 export type CheckedPlan = Plan & {
   readonly image: string;
   readonly unused?: readonly string[];

@@ -150,7 +150,10 @@ export interface CreateParams extends CreateSettings {
   readonly data_source: DataSource;
 }
 
-/** The form in which an import, a clone or a restore records its request. A leader of an earlier release reads the added fields. */
+/**
+ * The form in which an import, a clone or a restore records its request. A leader of an earlier release reads
+ * the added fields.
+ */
 export function recordedSettings({ data_source, ...settings }: CreateParams): CreateSettings {
   const unused = { sender: null, install: false, check_os: false, skein_disk_images: null };
   const source =

@@ -1,4 +1,6 @@
-/** Turns a request into the instance, disks and NICs to create, and chooses their nodes. It changes nothing. */
+/**
+ * Turns a request into the instance, disks and NICs to create, and chooses their nodes. It changes nothing.
+ */
 
 import { hasDisks } from '../../../../config/disk-templates.ts';
 import { dataDisks } from '../../../../config/disks/state-disks.ts';

@@ -1,4 +1,7 @@
-/** Jobs resume across an upgrade, so the steps that create an instance must stay as they are for each source of data. */
+/**
+ * Jobs resume across an upgrade, so the steps that create an instance must stay as they are for each source
+ * of data.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput, Step } from '../../../../config/model.ts';

@@ -1,4 +1,7 @@
-/** Where the first data of a new instance comes from. It has exactly one source, so nothing can overwrite restored disks. */
+/**
+ * Where the first data of a new instance comes from. It has exactly one source, so nothing can overwrite
+ * restored disks.
+ */
 
 import type { Disk, Instance } from '../../../../config/model.ts';
 import type { Sender } from '../../backup/instance-arrival.ts';
@@ -11,9 +14,15 @@ export interface FillTarget {
 }
 
 export type NewSystem =
-  /** The OS definition, or the image in the OS parameter `os-image`. The plan decides, because a reservation may name either. */
+  /**
+   * The OS definition, or the image in the OS parameter `os-image`. The plan decides, because a reservation
+   * may name either.
+   */
   | { readonly kind: 'os' }
-  /** No script runs. The disks get `os-image` or their entry of `disk_images` ('' for none), and otherwise stay empty. */
+  /**
+   * No script runs. The disks get `os-image` or their entry of `disk_images` ('' for none), and otherwise
+   * stay empty.
+   */
   | { readonly kind: 'images'; readonly disk_images: readonly string[] };
 
 export type DataSource =

@@ -1,4 +1,7 @@
-/** Replaces a default disk template that the cluster cannot use. New clusters enable sharedfile whether they have a share or not. */
+/**
+ * Replaces a default disk template that the cluster cannot use. New clusters enable sharedfile whether they
+ * have a share or not.
+ */
 import { hasDisks, isLocal, templateOf, usesProviders } from '../../../../config/disk-templates.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { clusterOf } from '../../common/lookup.ts';

@@ -1,4 +1,7 @@
-/** Ganeti's `identify_defaults`: what a new instance would inherit anyway is not its own, and so follows the cluster. */
+/**
+ * Ganeti's `identify_defaults`: what a new instance would inherit anyway is not its own, and so follows the
+ * cluster.
+ */
 import type { Cluster, Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, fillOsParams } from '../../../../config/params.ts';
 

@@ -1,6 +1,7 @@
 /**
- * Creates an instance: checks everything, adds it to the configuration as stopped, creates its disks, installs its OS and
- * starts it. Any failure rolls all of that back. A forthcoming instance is only added; instance-commit.ts plans the rest.
+ * Creates an instance: checks everything, adds it to the configuration as stopped, creates its disks,
+ * installs its OS and starts it. Any failure rolls all of that back. A forthcoming instance is only added;
+ * instance-commit.ts plans the rest.
  */
 
 import { volumeSpec } from '../../../../config/disks/volume.ts';

@@ -1,7 +1,7 @@
 /**
- * Creates many instances. They are placed in their order, each beside those before it; then a job is made for each, with its nodes
- * named. As with Ganeti's `hail`, one that fits nowhere fails them all, and one that does not fit in the group that it asks for is
- * left out.
+ * Creates many instances. They are placed in their order, each beside those before it; then a job is made for
+ * each, with its nodes named. As with Ganeti's `hail`, one that fits nowhere fails them all, and one that
+ * does not fit in the group that it asks for is left out.
  */
 
 import type { OpInput } from '../../../../config/model.ts';
@@ -63,7 +63,10 @@ function readInstance(given: Readonly<Record<string, unknown>>, index: number): 
 const isPlacedHere = ({ pnode, commit, data_source }: CreateParams): boolean =>
   pnode === null && !commit && data_source.kind !== 'import';
 
-/** Refuses instances that exceed a quota together. NICs are left out, because each plan has chosen the same free address. */
+/**
+ * Refuses instances that exceed a quota together. NICs are left out, because each plan has chosen the same
+ * free address.
+ */
 function checkTotalQuota({ state }: RunContext, plans: readonly Plan[]): void {
   const commands = plans
     .filter(({ instance }) => instance.project)

@@ -1,4 +1,7 @@
-/** Names the settings of a request that its new instance does not use. Earlier releases accepted them, so they are only warnings. */
+/**
+ * Names the settings of a request that its new instance does not use. Earlier releases accepted them, so they
+ * are only warnings.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { os_image_param, os_iso_param } from '../../../../config/instances/os-parameters.ts';

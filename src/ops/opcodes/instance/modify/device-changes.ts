@@ -1,6 +1,7 @@
 /**
- * Ganeti's lists of changes to what an instance has several of, disks and NICs: `[verb, which, fields]`, and the older
- * `[verb, fields]` and `[which, fields]`. `which` is an index, -1 for the last, a name or a UUID. Pure.
+ * Ganeti's lists of changes to what an instance has several of, disks and NICs: `[verb, which, fields]`, and
+ * the older `[verb, fields]` and `[which, fields]`. `which` is an index, -1 for the last, a name or a UUID.
+ * Pure.
  */
 import type { Params } from '../../../../config/model.ts';
 import { isObject, type Param, wrongInput } from '../../../params.ts';

@@ -1,7 +1,7 @@
 /**
- * When the guest of an instance gets and loses what `instance modify` changes of its disks and NICs: while it runs, if its
- * hypervisor can do that, or at its next start. What it is to lose then stays reserved until it has ended
- * (src/config/instances/apply-retired.ts).
+ * When the guest of an instance gets and loses what `instance modify` changes of its disks and NICs: while it
+ * runs, if its hypervisor can do that, or at its next start. What it is to lose then stays reserved until it
+ * has ended (src/config/instances/apply-retired.ts).
  */
 
 import { levelHasCommand } from '../../../../config/commands.ts';
@@ -62,7 +62,10 @@ function refusal({ name }: InstanceFacts, why: string): OpError {
   );
 }
 
-/** Asks its host, if its guest runs. @throws OpError where what is asked for can be neither now nor at the next start */
+/**
+ * Asks its host, if its guest runs.
+ * @throws OpError where what is asked for can be neither now nor at the next start
+ */
 export async function whenToPlug(
   ctx: RunContext,
   instance: string,

@@ -1,4 +1,7 @@
-/** Changes an instance's parameters, disks and NICs, or converts its disks. What cannot be hotplugged changes at its next start. */
+/**
+ * Changes an instance's parameters, disks and NICs, or converts its disks. What cannot be hotplugged changes
+ * at its next start.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Command } from '../../../../config/commands.ts';
@@ -396,7 +399,8 @@ function setCommands(
   { uuid, changes }: { readonly uuid: string; readonly changes: Changes },
   devices: DevicePlan | null,
 ): readonly Command[] {
-  // A guest that has let go of something may have been given up meanwhile, and started elsewhere with all of it.
+  // A guest that has let go of something may have been given up meanwhile, and started elsewhere with all of
+  // it.
   const if_epoch = devices?.when === 'now' ? devices.facts.owner.epoch : null;
   return [
     ...(Object.keys(changes).length === 0 && if_epoch === null
@@ -444,8 +448,8 @@ async function admitLarger(
 }
 
 /**
- * Only a change of backend parameters, disks or NICs is looked at: what is of old, and stays, is for `cluster verify` to say.
- * Both minmem and maxmem have to fit.
+ * Only a change of backend parameters, disks or NICs is looked at: what is of old, and stays, is for
+ * `cluster verify` to say. Both minmem and maxmem have to fit.
  */
 function checkPolicy(
   state: StateView,

@@ -1,6 +1,7 @@
 /**
- * Gives a running guest the `vcpus` and `maxmem` that `instance modify` has just stored. The configuration comes first,
- * so that the capacity is reserved before the guest uses it. What the guest cannot get now, it gets at its next start.
+ * Gives a running guest the `vcpus` and `maxmem` that `instance modify` has just stored. The configuration
+ * comes first, so that the capacity is reserved before the guest uses it. What the guest cannot get now, it
+ * gets at its next start.
  */
 
 import type { Instance, Params } from '../../../../config/model.ts';
@@ -20,7 +21,10 @@ export interface ResizePlan {
   readonly args: Verb['args'];
 }
 
-/** Null if the guest is not to be asked. Call it inside `learn`. @param given the backend parameters of the request */
+/**
+ * Null if the guest is not to be asked. Call it inside `learn`.
+ * @param given the backend parameters of the request
+ */
 export async function planResize(
   ctx: RunContext,
   before: Instance,

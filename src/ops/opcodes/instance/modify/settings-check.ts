@@ -31,7 +31,10 @@ interface Findings {
   readonly earlier: readonly string[];
 }
 
-/** The hypervisor parameters that get another value, including those that are inherited from the cluster or the OS. */
+/**
+ * The hypervisor parameters that get another value, including those that are inherited from the cluster or
+ * the OS.
+ */
 export function changedHvParams({ state }: RunContext, before: Instance, after: Instance): Params {
   const old = fillHvParams(clusterOf(state), before);
   const now = Object.entries(fillHvParams(clusterOf(state), after));
@@ -95,7 +98,8 @@ async function findProblems(ctx: RunContext, start: NewSettings, trial: Trial): 
   if (!trial.dry_start || trial.too_large || found.introduced.length + found.earlier.length > 0) return found;
   const { problem } = await ctx.step('dry-start', start.node, 'takeover.dry-start', trial.dry_start.after);
   if (problem === null) return found;
-  // A hypervisor names only its first problem. Someone who corrects one of two mistakes must not be refused for the other.
+  // A hypervisor names only its first problem. Someone who corrects one of two mistakes must not be refused
+  // for the other.
   const old = await ctx.step('dry-start-before', start.node, 'takeover.dry-start', trial.dry_start.before);
   return old.problem === null
     ? { introduced: [problem], earlier: [] }

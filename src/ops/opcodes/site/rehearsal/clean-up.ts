@@ -104,7 +104,10 @@ async function endRehearsal(ctx: RunContext, step: string, site: string): Promis
     await ctx.until(() => copiesOf(state, site).length === 0, stop_patience_ms, 'the copies to be removed');
 }
 
-/** For promoted instances that are about to start, and may need the memory of the copies. @param step unique within the op */
+/**
+ * For promoted instances that are about to start, and may need the memory of the copies.
+ * @param step unique within the op
+ */
 export async function endRehearsals(ctx: RunContext, step: string, uuids: readonly string[]): Promise<void> {
   const sites = await ctx.learn('rehearsed-sites', () => [
     ...new Set(uuids.flatMap((uuid) => ctx.state.get('site_replicas', uuid)?.site ?? [])),

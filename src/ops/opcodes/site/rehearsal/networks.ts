@@ -1,4 +1,7 @@
-/** Gives each network or link of the standbys a private twin without NAT, in which the copies keep their addresses. */
+/**
+ * Gives each network or link of the standbys a private twin without NAT, in which the copies keep their
+ * addresses.
+ */
 
 import type { Command } from '../../../../config/commands.ts';
 import { hypervisorHas } from '../../../../config/hypervisors/index.ts';
@@ -12,7 +15,10 @@ import type { NicRequest } from '../../instance/instance-spec.ts';
 
 export type NewNetwork = Extract<Command, { type: 'network-add' }>['network'];
 
-/** The addresses on a plain link are unknown. Its twin only passes frames, and has a prefix that is reserved for tests. */
+/**
+ * The addresses on a plain link are unknown. Its twin only passes frames, and has a prefix that is reserved
+ * for tests.
+ */
 const unknown_subnet = { network: '198.18.0.0/24', gateway: null, network6: null, gateway6: null };
 
 /** A private network always has a gateway, and its default is the address that the first guest has got. */

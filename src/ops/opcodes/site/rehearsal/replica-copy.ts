@@ -1,4 +1,7 @@
-/** Creates the stopped copy of one recovery point for a rehearsal. It locks neither the standby nor its points. */
+/**
+ * Creates the stopped copy of one recovery point for a rehearsal. It locks neither the standby nor its
+ * points.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { isLocal, isReplicated } from '../../../../config/disk-templates.ts';

@@ -1,4 +1,7 @@
-/** Boots copies of a site's recovery points on isolated networks, records how each has fared, and removes them. */
+/**
+ * Boots copies of a site's recovery points on isolated networks, records how each has fared, and removes
+ * them.
+ */
 
 import { fillHvParams } from '../../../../config/params.ts';
 import { awaitChild, submitChildren } from '../../../engine/child-jobs.ts';
@@ -63,7 +66,10 @@ function choose(ctx: RunContext, given: Given): readonly Guest[] {
   return guests;
 }
 
-/** A copy has other networks and disks than its standby, so its boot does not show that the standby could start. */
+/**
+ * A copy has other networks and disks than its standby, so its boot does not show that the standby could
+ * start.
+ */
 async function withObstacles(ctx: RunContext, guests: readonly Guest[]): Promise<readonly Guest[]> {
   const obstacles = await checkHere(
     ctx,
@@ -173,7 +179,8 @@ async function rehearse(ctx: RunContext, given: Given): Promise<unknown> {
   const guests = (await ctx.learn('instances', () => withObstacles(ctx, choose(ctx, given)))).map(
     (guest) => ({ ...guest }),
   );
-  // Whichever leader rolls this job back after a failure or a cancellation thereby submits the job that cleans up.
+  // Whichever leader rolls this job back after a failure or a cancellation thereby submits the job that
+  // cleans up.
   await ctx.commit('begin', [], [submitCleanUp(ctx, 'undo', site)]);
   await removeAll(ctx, 'earlier', site);
   await copyAll(ctx, site, unfailed(guests));

@@ -1,9 +1,14 @@
-/** How a standby differs from its original, and which of its warnings mean that the guest may not work. Pure. */
+/**
+ * How a standby differs from its original, and which of its warnings mean that the guest may not work. Pure.
+ */
 
 import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
 import type { Params } from '../../../../config/model.ts';
 
-/** How the harmless warnings begin. They are stored, and other releases send them, so these texts must not change. */
+/**
+ * How the harmless warnings begin. They are stored, and other releases send them, so these texts must not
+ * change.
+ */
 export const notes = {
   tags: 'tags for placement and repair are not replicated',
   host: 'it has the values of its own site for these host settings',
@@ -26,7 +31,9 @@ interface Layers {
   readonly filled: Params;
 }
 
-/** Names the parameters that the original has, but that concern the host and so have not reached the standby. */
+/**
+ * Names the parameters that the original has, but that concern the host and so have not reached the standby.
+ */
 export function hostParamWarnings(hypervisor: string, original: Layers, standby: Layers): readonly string[] {
   const lacking: string[] = [];
   const others: string[] = [];

@@ -1,4 +1,6 @@
-/** Gives a standby the disks of a recovery point. Where and how they are stored is for this site to decide. */
+/**
+ * Gives a standby the disks of a recovery point. Where and how they are stored is for this site to decide.
+ */
 
 import type { Command } from '../../../../config/commands.ts';
 import { isLocal } from '../../../../config/disk-templates.ts';
@@ -119,7 +121,10 @@ async function growDisks(
   }
 }
 
-/** @param first take effect in the same entry as the new list of disks, so that a refusal of either changes nothing */
+/**
+ * @param first take effect in the same entry as the new list of disks, so that a refusal of either changes
+ * nothing
+ */
 export async function changeDisks(
   ctx: RunContext,
   facts: InstanceFacts,

@@ -1,4 +1,7 @@
-/** Keeps jobs from writing the disks of a standby or diverged instance. An opcode that is not listed here is refused. Pure. */
+/**
+ * Keeps jobs from writing the disks of a standby or diverged instance. An opcode that is not listed here is
+ * refused. Pure.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { OpInput } from '../../../../config/model.ts';

@@ -97,7 +97,9 @@ function hasFree({ state }: NicScene, network: Network, wish: string): boolean {
   return isWish(wish) && nextFree(network, isUsed, wish) !== null;
 }
 
-/** A host routes the addresses of a routed NIC to its guest, so the other site could take over any of them. */
+/**
+ * A host routes the addresses of a routed NIC to its guest, so the other site could take over any of them.
+ */
 function addressesOnLink(
   { state }: NicScene,
   nicparams: Params,
@@ -111,7 +113,10 @@ function addressesOnLink(
   );
 }
 
-/** A new group is entered as missing, and the same log entry attaches it if it can. Its removal meanwhile cannot fail the job. */
+/**
+ * A new group is entered as missing, and the same log entry attaches it if it can. Its removal meanwhile
+ * cannot fail the job.
+ */
 function groupsOf(
   { state, site, project, warn }: NicScene,
   nic: SentNic,

@@ -1,4 +1,7 @@
-/** A member chooses the networks of an instance, so one that this site lacks costs only that NIC, and not the standby. Pure. */
+/**
+ * A member chooses the networks of an instance, so one that this site lacks costs only that NIC, and not the
+ * standby. Pure.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Network, Nic } from '../../../../config/model.ts';

@@ -1,4 +1,7 @@
-/** Takes a standby off a dead host: with its disks if another node has them, and otherwise with new, empty ones. */
+/**
+ * Takes a standby off a dead host: with its disks if another node has them, and otherwise with new, empty
+ * ones.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { isReplicated } from '../../../../config/disk-templates.ts';

@@ -1,4 +1,7 @@
-/** The settings that a standby takes from a recovery point. The point is untrusted, so only what concerns the guest travels. Pure. */
+/**
+ * The settings that a standby takes from a recovery point. The point is untrusted, so only what concerns the
+ * guest travels. Pure.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { findByIdentity } from '../../../../config/backups/backup-owner.ts';
@@ -52,7 +55,10 @@ const only = (names: readonly string[], params: Params): Params =>
     Object.entries(params).filter(([name, value]) => names.includes(name) && value !== null),
   );
 
-/** A value that the instance already has or inherits is left alone, so that an original keeps following its cluster. */
+/**
+ * A value that the instance already has or inherits is left alone, so that an original keeps following its
+ * cluster.
+ */
 function merged(names: readonly string[], sent: Params, own: Params, filled: Params): Params {
   return Object.fromEntries([
     ...Object.entries(own).filter(([name]) => !names.includes(name) || name in sent),
@@ -105,7 +111,10 @@ function paramsOf(
   };
 }
 
-/** Each site decides on the tags that placement and repair act on. A tag that a schedule here chooses is never taken away. */
+/**
+ * Each site decides on the tags that placement and repair act on. A tag that a schedule here chooses is never
+ * taken away.
+ */
 function tagsOf(
   { state, warn }: NicScene,
   sent: readonly string[],
@@ -126,7 +135,10 @@ function nameOf({ state, uuid, warn }: NicScene, sent: string, present: string):
   return present;
 }
 
-/** Cloud-init knows a re-created instance by its first UUID. That also owns backups, so it must not be another instance's. */
+/**
+ * Cloud-init knows a re-created instance by its first UUID. That also owns backups, so it must not be another
+ * instance's.
+ */
 function identityFor(
   state: StateView,
   { instance: uuid, identity }: SiteReplica,

@@ -10,7 +10,10 @@ import { needInstance, needNode } from '../../common/lookup.ts';
 import { bringToPoint, needStandby } from '../bring-to-point.ts';
 import { isHostDown } from '../standby/relocate.ts';
 
-/** A transfer waits for one part at most. Each part reads all of a disk's checksums, so it must not be small either. */
+/**
+ * A transfer waits for one part at most. Each part reads all of a disk's checksums, so it must not be small
+ * either.
+ */
 export const part_mib = 16_384;
 
 interface Read {

@@ -1,4 +1,7 @@
-/** A promotion compares nothing. The leader cancels the comparisons in its way (src/node/local/sites/leader/comparisons.ts). */
+/**
+ * A promotion compares nothing. The leader cancels the comparisons in its way
+ * (src/node/local/sites/leader/comparisons.ts).
+ */
 
 import { comparisonOf } from '../../../../config/sites/comparison.ts';
 import type { RunContext } from '../../../engine/op-context.ts';

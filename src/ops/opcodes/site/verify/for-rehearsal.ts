@@ -1,4 +1,7 @@
-/** A rehearsal boots copies of the points, but a promotion starts the standbys' own disks. So it compares those too. */
+/**
+ * A rehearsal boots copies of the points, but a promotion starts the standbys' own disks. So it compares
+ * those too.
+ */
 
 import {
   comparisonOf,

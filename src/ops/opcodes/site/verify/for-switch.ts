@@ -48,7 +48,10 @@ async function poll(
   );
 }
 
-/** Below feature level 5 it does nothing, and the other site compares unasked. @throws OpError if a standby is not intact */
+/**
+ * Below feature level 5 it does nothing, and the other site compares unasked.
+ * @throws OpError if a standby is not intact
+ */
 export async function compareForSwitch(
   ctx: RunContext,
   site: string,

@@ -1,4 +1,7 @@
-/** Continues the comparison of one standby. It may end before the pass does, so its submitter reads the record. */
+/**
+ * Continues the comparison of one standby. It may end before the pass does, so its submitter reads the
+ * record.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { OpInput } from '../../../../config/model.ts';

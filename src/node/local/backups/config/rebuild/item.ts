@@ -1,4 +1,7 @@
-/** What the parts of a rebuild share: the unit of work, and how saved objects are recognized in the new cluster. */
+/**
+ * What the parts of a rebuild share: the unit of work, and how saved objects are recognized in the new
+ * cluster.
+ */
 
 import type { StateView } from '../../../../../config/api.ts';
 import { identityOf } from '../../../../../config/backups/backup-owner.ts';
@@ -18,7 +21,10 @@ export interface Context {
   readonly time: number;
 }
 
-/** The commands are applied all or none. Without commands the object is present, unless a note says why it is skipped. */
+/**
+ * The commands are applied all or none. Without commands the object is present, unless a note says why it is
+ * skipped.
+ */
 export interface Decision {
   readonly commands?: readonly Command[];
   readonly note?: string;

@@ -1,4 +1,6 @@
-/** Rebuilds the cluster parameters that do not describe hosts. A value that is no longer the default is kept. */
+/**
+ * Rebuilds the cluster parameters that do not describe hosts. A value that is no longer the default is kept.
+ */
 
 import {
   type ClusterParameterName,

@@ -1,4 +1,6 @@
-/** Opcodes that succeed for an administrator of `shop`. Together they use every parameter that a role allows. */
+/**
+ * Opcodes that succeed for an administrator of `shop`. Together they use every parameter that a role allows.
+ */
 
 import { windows_hvparams } from '../../../../../config/hypervisors/windows-guest.ts';
 import type { OpInput } from '../../../../../config/model.ts';

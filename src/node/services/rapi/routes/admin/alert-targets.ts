@@ -1,4 +1,7 @@
-/** `/skein/v1/alert-targets`: where alerts are sent. No answer contains a webhook's full URL, a header or a password. */
+/**
+ * `/skein/v1/alert-targets`: where alerts are sent. No answer contains a webhook's full URL, a header or a
+ * password.
+ */
 import * as z from 'zod';
 import { newAlertTarget, severity, webhookFormat } from '../../../../../config/alerts/alert-schemas.ts';
 import { target_changes, target_settings } from '../../../alerts/target-settings.ts';

@@ -1,4 +1,6 @@
-/** The routes that only administrators may use, even to read. Their methods check what the caller may grant. */
+/**
+ * The routes that only administrators may use, even to read. Their methods check what the caller may grant.
+ */
 
 import { includesRole } from '../../../../../config/projects/roles.ts';
 import { HttpError } from '../../../../base/api/http-error.ts';

@@ -1,4 +1,7 @@
-/** `/skein/v1/backup-file`: downloads a file from a backup. A download that fails is broken off, so it never looks whole. */
+/**
+ * `/skein/v1/backup-file`: downloads a file from a backup. A download that fails is broken off, so it never
+ * looks whole.
+ */
 import type { ServerResponse } from 'node:http';
 import { connect } from 'node:net';
 import { pipeline } from 'node:stream/promises';

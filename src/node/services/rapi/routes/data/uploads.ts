@@ -1,4 +1,6 @@
-/** `/skein/v1/uploads`: receives a file in parts, and adds it to the catalog like any other file of the node. */
+/**
+ * `/skein/v1/uploads`: receives a file in parts, and adds it to the catalog like any other file of the node.
+ */
 
 import * as z from 'zod';
 import { HttpError } from '../../../../base/api/http-error.ts';
