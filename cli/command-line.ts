@@ -2,7 +2,9 @@
  * Runs a command line: registers only the group of commands that is asked for (start-up time is part of every
  * command), and turns every error into one line what was wrong, one line what to try, and an exit status.
  */
+
 import { Command, CommanderError } from 'commander';
+import { infoOf } from '../src/errors/error-info.ts';
 import { version } from '../src/node/base/host/version.ts';
 import { ApiCallError } from '../src/node/services/api/api-client.ts';
 import { failureText } from '../src/text/terms.ts';
@@ -347,6 +349,7 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
   let program = createProgram(terminal);
   let status: number = exit_status.ok;
   let runbook_text = '';
+  let json_error = '';
   const wrap: Wrap =
     <A extends readonly unknown[]>(action: Action<A>) =>
     async (...args: unknown[]) => {
@@ -357,8 +360,8 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
         const result = await action(session, ...(args as unknown as A));
         status = typeof result === 'number' ? result : exit_status.ok;
       } catch (error) {
-        if (error instanceof ApiCallError) session.troubles.push({ kind: error.code, text: error.message });
-        else if (error instanceof CliError) session.troubles.push({ text: error.message });
+        if (error instanceof ApiCallError) session.troubles.push({ kind: error.code, info: infoOf(error) });
+        else if (error instanceof CliError) session.troubles.push({ info: infoOf(error) });
         throw error;
       } finally {
         // Scripts compare the output of Ganeti's programs, so those print no links.
@@ -389,10 +392,12 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
     return status;
   } catch (error) {
     const failed = exitOf(error, terminal, program, typed);
+    if (program.opts<GlobalOptions>().json) json_error = errorJson(error);
     // To Ganeti's users it means `ask another node`, and scripts pass over it.
     return failed === exit_status.no_master && program.name() !== 'skein' ? exit_status.failure : failed;
   } finally {
     if (runbook_text !== '') terminal.err(runbook_text);
+    if (json_error !== '') terminal.err(json_error);
   }
 }
 
@@ -416,6 +421,15 @@ function exitOf(error: unknown, terminal: Terminal, program: Command, typed: rea
     return exit_status.usage;
   }
   throw error;
+}
+
+/**
+ * Returns an agent's error as one line of JSON, or '' for any other error. It goes to standard error, because
+ * scripts take whatever is on standard output for the result.
+ */
+function errorJson(error: unknown): string {
+  if (!(error instanceof ApiCallError)) return '';
+  return `${JSON.stringify({ error: { code: error.code, message: error.message, ...infoOf(error) } })}\n`;
 }
 
 const takesOpcodes = (command: Command): boolean => command.name().startsWith('submit');

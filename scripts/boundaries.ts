@@ -31,6 +31,7 @@ const runtime = all('src/runtime/');
 /** The table of docs/architecture.md; a folder may always import itself. */
 const import_table: readonly { readonly folder: string; readonly may: readonly Allowed[] }[] = [
   { folder: 'src/text/', may: [] },
+  { folder: 'src/errors/', may: [] },
   { folder: 'src/consensus/', may: [] },
   { folder: 'src/config/', may: [] },
   { folder: 'src/placement/', may: [typesOf('src/config/'), disk_templates] },
@@ -297,7 +298,8 @@ function projectImport(path: string, found: Import): string | null {
   const target = resolved(path, found.specifier);
   const rule = import_table.find(({ folder }) => path.startsWith(folder));
   if (rule === undefined || target.startsWith(rule.folder)) return null;
-  // Every folder may use src/text/; its file reader only where I/O is allowed.
+  // Every folder may use src/errors/ and src/text/, but the file reader only where I/O is allowed.
+  if (target.startsWith('src/errors/')) return null;
   if (target.startsWith('src/text/') && (allowsIo(path) || !allowsIo(target))) return null;
   if (rule.may.some((allowed) => target.startsWith(allowed.path) && (!allowed.types || found.types)))
     return null;

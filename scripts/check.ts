@@ -3,6 +3,7 @@
  * the generated reference is current. It runs all checks, reports every problem, and exits with 1 if there is
  * one.
  */
+
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import { plan } from '../test/plan.ts';
 import { checkBoundaries, type Violation } from './boundaries.ts';
 import { lengthProblems, planProblems, scheduledMinutes } from './ci/check-plan.ts';
 import { checkCommentWidth } from './comment-width.ts';
+import { checkMessageMatching } from './message-matching.ts';
 import { checkTemplateNames } from './template-names.ts';
 
 const root = join(import.meta.dirname, '..');
@@ -90,6 +92,7 @@ const outcomes: readonly (readonly [string, boolean])[] = [
   ['types of the web interface', tool('types of the web interface', 'tsc', ['-p', 'ui'])],
   ['boundaries', boundaries()],
   ['comment width', checkEveryFile('Comment width', checkCommentWidth)],
+  ['matching of messages', checkEveryFile('Matching of messages', checkMessageMatching)],
   ['test plan', await testPlan()],
   ['reference', tool('reference', 'node', ['scripts/docs/generate.ts', '--check'])],
 ];

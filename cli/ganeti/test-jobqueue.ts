@@ -2,7 +2,9 @@
  * `gnt-debug test-jobqueue`: whether the queue of a real cluster does what is promised of it. Changes nothing
  * but the queue.
  */
+
 import type { Job, OpInput, OpStatus } from '../../src/config/model.ts';
+import { hasReason } from '../../src/errors/error-info.ts';
 import type { ApiMethods } from '../../src/node/services/api/api-types.ts';
 import { type ExitStatus, exit_status } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
@@ -52,7 +54,7 @@ const checks: Readonly<Record<string, (queue: Queue) => Promise<string | null>>>
     const wrong = { OP_ID: 'OP_TEST_JQUEUE', fail: 'perhaps' };
     return submit([{ ops: [says([])] }, { ops: [wrong] }]).then(
       (ids) => `jobs ${ids.join(', ')} were accepted`,
-      (error: Error) => (/invalid fail "perhaps"/.test(error.message) ? null : error.message),
+      (error: Error) => (hasReason(error, 'invalid-parameter') ? null : error.message),
     );
   },
 };

@@ -1,5 +1,9 @@
 /** The errors and log lines of jobs as text, from the job object itself. */
+
 import type { JobOp, OpInput, OpStatus } from '../../src/config/model.ts';
+import { hintFor } from '../../src/errors/advice.ts';
+import { opErrorInfo } from '../../src/errors/received.ts';
+import { namesCommand } from '../../src/errors/released-messages.ts';
 
 const final_states: ReadonlySet<OpStatus> = new Set(['success', 'error', 'canceled']);
 
@@ -24,39 +28,29 @@ export function opError(op: JobOp): string {
 /** What to try after an op failed; '' if the message says all that there is to say. */
 export function opAdvice(op: JobOp, job: number): string {
   const { message, code } = opFailure(op);
-  if (/ by policy: | violates policy: |instance policy/.test(message))
-    return 'skein group info to see the instance policy, or --ignore-ipolicy';
-  const [, project] = /^project (\S+) would exceed its quota/.exec(message) ?? [];
-  if (project !== undefined) return `skein project info ${project}`;
-  if (message.endsWith('must be fenced before a removal'))
-    return 'wait for the node, or have an administrator run skein node confirm-off';
-  // The message already names a command to run.
-  if (/\bskein [a-z]+ [a-z]|`instance [a-z]/.test(message)) return '';
+  if (namesCommand(message)) return '';
+  const hint = hintFor(opErrorInfo(op));
+  if (hint !== undefined) return hint;
   switch (code) {
-    case 'unknown_entity': {
-      const [, kind] = /\b(instance|group|node|network|OS) "/.exec(message) ?? [];
-      return kind === undefined ? '' : `skein ${kind.toLowerCase()} list`;
-    }
     case 'insufficient_resources':
     case 'temp_insufficient_resources':
       return 'skein node list to see the free memory and disk space';
+    case 'unknown_entity':
     case 'already_exists':
     case 'resource_not_unique':
     case 'wrong_input':
       return '';
     case 'wrong_state':
-      return stateAdvice(op.input, message);
+      return stateAdvice(op.input);
     default:
       return `skein job info ${job}`;
   }
 }
 
-function stateAdvice({ OP_ID, instance_name, node_name }: OpInput, message: string): string {
+function stateAdvice({ OP_ID, instance_name, node_name }: OpInput): string {
   if (OP_ID === 'OP_INSTANCE_CREATE') return '';
   if (typeof instance_name !== 'string')
     return typeof node_name === 'string' ? `skein node info ${node_name}` : '';
-  if (/\b(must|expected it to) be (down|stopped)\b/.test(message))
-    return `skein instance stop ${instance_name}`;
   // `why` only explains why an instance does not run.
   const starts = OP_ID === 'OP_INSTANCE_STARTUP' || OP_ID === 'OP_INSTANCE_REBOOT';
   return `skein instance ${starts ? 'why' : 'info'} ${instance_name}`;

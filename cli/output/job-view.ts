@@ -5,6 +5,7 @@
 
 import { withNames } from '../../src/config/jobs/reason-trail.ts';
 import type { Job } from '../../src/config/model.ts';
+import { opErrorInfo } from '../../src/errors/received.ts';
 import type { JobEvent } from '../../src/node/base/api/api-data.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { printable } from '../../src/text/escape.ts';
@@ -198,10 +199,8 @@ export function reportEnd(session: Session, stored: Job, quiet: boolean): ExitSt
   }
   const failed = job.ops.find((op) => op.status === 'error');
   const why = failed && (session.globals.ganeti ? opError(failed) : failureText(opFailure(failed).message));
-  if (failed) {
-    const { code, message } = opFailure(failed);
-    session.troubles.push(failedOp(failed.input.OP_ID, code, message));
-  }
+  if (failed)
+    session.troubles.push(failedOp(failed.input.OP_ID, opFailure(failed).code, opErrorInfo(failed)));
   const advice = failed ? opAdvice(failed, job.id) : `skein job info ${job.id}`;
   session.terminal.err(errorText(`job ${job.id} failed: ${why ?? 'no reason given'}`, advice));
   return exit_status.failure;

@@ -4,6 +4,7 @@ import {
   ApiCallError,
   type ApiClient,
   type CallOptions,
+  callErrorOf,
   type Line,
   LineDecoder,
 } from '../../src/node/services/api/api-client.ts';
@@ -104,7 +105,7 @@ export function remoteApi(remote: RemoteConnection): ApiClient {
     try {
       const line = await exchange(method, params, AbortSignal.any([closed.signal, late.signal]), onEvent);
       notice = line.notice ?? '';
-      if (line.error) throw new ApiCallError(line.error.code, line.error.message, line.error.next ?? '');
+      if (line.error) throw callErrorOf(line.error);
       return line.result as never;
     } finally {
       clearTimeout(timer);

@@ -2,7 +2,9 @@
  * `npm run docs`: writes the generated pages and blocks of the manual. With `--check`, it only names those
  * that are outdated.
  */
+
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { type ReasonRow, reasons } from '../../src/errors/reasons.ts';
 import { resources as queries } from '../../src/node/services/query/fields/index.ts';
 import { resources as routes } from '../../src/node/services/rapi/resources.ts';
 import { commandsPage } from './commands.ts';
@@ -46,9 +48,44 @@ function apiRoutesPage(): string {
   ]);
 }
 
+function errorReasonsPage(): string {
+  return page('Error reasons', [
+    'An error has a stable `reason` and typed `fields`, so a program never needs to match its message. ' +
+      'Any field can be missing, and later releases add reasons. Treat an unknown reason like `other`.',
+    table(
+      ['Where', 'What has the reason and the fields'],
+      [
+        ['A failed job with `--json`', '`error` of the opcode that failed, from feature level 6'],
+        [
+          '`skein job list -o operror`, and queries',
+          'One item for each opcode, which is null unless that opcode failed',
+        ],
+        [
+          'A request that the agent refuses, with `--json`',
+          '`error` of the JSON object on the last line of standard error',
+        ],
+        [
+          'The routes below `/skein/`',
+          'The body of the error. The routes below `/2/` keep the body that Ganeti has.',
+        ],
+      ],
+    ),
+    'The members of a project get only those fields whose values their message shows too.',
+    table(
+      ['Reason', 'Fields', 'Meaning'],
+      Object.entries<ReasonRow>(reasons).map(([reason, { meaning, fields = {} }]) => [
+        code(reason),
+        Object.keys(fields).map(code).join(', '),
+        meaning,
+      ]),
+    ),
+  ]);
+}
+
 const pages: Readonly<Record<string, string>> = {
   'api-routes': apiRoutesPage(),
   'cluster-parameters': clusterParametersPage(),
+  'error-reasons': errorReasonsPage(),
   'hypervisor-parameters': hypervisorParametersPage(),
   commands: await commandsPage(),
   metrics: metricsPage(),

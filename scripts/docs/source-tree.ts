@@ -31,6 +31,7 @@ const purposes: Readonly<Record<string, string>> = {
   'src/node/local': "acts on this host's guests, disks and networks",
   'src/node/base': 'declares and stores what the other layers share',
   'src/ganeti': "import and export of Ganeti's configuration",
+  'src/errors': 'the stable reasons of errors, and what follows from them',
   'src/text': 'decoding, limits and escaping of untrusted text',
   bin: 'the launchers of skein and skeind',
   cli: "the command line, Ganeti's programs and the lab",

@@ -78,6 +78,7 @@ const since = {
   'a snapshot of a removed disk': 6,
   'the machine of a node': 6,
   'the repair of partial failures': 6,
+  'the reason of a failed job': 6,
 };
 
 type Feature = keyof typeof since;

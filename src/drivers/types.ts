@@ -3,6 +3,7 @@
  * return plain results, and know nothing of Raft, jobs or the mesh. Every external program runs from an
  * argument list with a timeout, and its standard error goes into the error. All operations are idempotent.
  */
+import { type ErrorInfo, withInfo } from '../errors/error-info.ts';
 
 /** What a driver says when something is wrong. `hint` ends in something to try. */
 export class DriverError extends Error {
@@ -16,11 +17,12 @@ export class DriverError extends Error {
     | 'no-space'
     | 'unsupported';
   readonly hint: string;
-  constructor(code: DriverError['code'], message: string, hint = '') {
+  constructor(code: DriverError['code'], message: string, hint = '', info?: ErrorInfo) {
     super(message);
     this.name = 'DriverError';
     this.code = code;
     this.hint = hint;
+    withInfo(this, info);
   }
 }
 

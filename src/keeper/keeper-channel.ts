@@ -3,8 +3,10 @@
  * lease is judged by what was known when it was asked for. Every request ends with an answer, a timeout or
  * the closing of the pipe.
  */
+
 import type { Duplex } from 'node:stream';
 import { DriverError } from '../drivers/types.ts';
+import { receivedInfo } from '../errors/received.ts';
 import { encodeLine, LineReader } from '../runtime/json-lines.ts';
 import type { KeeperInput, KeeperOutput } from './keeper-protocol.ts';
 
@@ -90,7 +92,7 @@ export class KeeperChannel {
     this.#pending.delete(reply.id);
     clearTimeout(waiting.timer);
     if (reply.ok) waiting.resolve(reply.value);
-    else waiting.reject(new DriverError('failed', reply.error));
+    else waiting.reject(new DriverError('failed', reply.error, '', receivedInfo(reply.info, reply.error)));
   }
 
   /** Calls the handler at once if the channel is closed already. */

@@ -13,6 +13,7 @@
 
 import type { MasterIpParams } from '../drivers/master-ip/types.ts';
 import type { KeptProcess, ProcessSpec } from '../drivers/process/types.ts';
+import type { ErrorInfo } from '../errors/error-info.ts';
 import type { FenceTest } from './fence-test.ts';
 import type { Released } from './release.ts';
 import type { WatchdogFacts } from './watchdog-device.ts';
@@ -88,6 +89,8 @@ export type FromKeeper =
       readonly ok: boolean;
       readonly value: unknown;
       readonly error: string;
+      /** The keepers of releases up to 0.2.0 send no reason. */
+      readonly info?: ErrorInfo;
     }
   | {
       readonly type: 'exit';

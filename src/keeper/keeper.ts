@@ -9,9 +9,11 @@
  * promise that the guest is gone and that its tag will not start here again. It lets other nodes start the
  * instance without waiting for the failover timeout.
  */
+
 import { dirname } from 'node:path';
 import type { MasterIpDriver } from '../drivers/master-ip/types.ts';
 import type { KeptProcess, ProcessSpec } from '../drivers/process/types.ts';
+import { infoOf } from '../errors/error-info.ts';
 import type { GuardedGuests } from '../runtime/restart-policy.ts';
 import { sleep } from '../runtime/sleep.ts';
 import { AgentProcess } from './agent-process.ts';
@@ -549,7 +551,8 @@ export class Keeper {
     const send = this.#agent.replySender();
     outcome.then(
       (value) => send({ type: 'reply', id, ok: true, value, error: '' }),
-      (error: Error) => send({ type: 'reply', id, ok: false, value: null, error: error.message }),
+      (error: Error) =>
+        send({ type: 'reply', id, ok: false, value: null, error: error.message, info: infoOf(error) }),
     );
   }
 

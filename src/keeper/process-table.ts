@@ -8,10 +8,12 @@
  * - `kill` resolves only when the kernel shows that the process and its children are gone.
  * - A new process enters the table synchronously, so fencing cannot miss it.
  */
+
 import { type ChildProcess, spawn as spawnChild } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { whenSafeToHold } from '../drivers/hypervisor/kvm/before-hold.ts';
 import type { KeptProcess, ProcessSpec } from '../drivers/process/types.ts';
+import { because, withInfo } from '../errors/error-info.ts';
 import { sleep } from '../runtime/sleep.ts';
 import { watchAdopted } from './adopted.ts';
 import { setCpuset } from './cpusets.ts';
@@ -290,16 +292,14 @@ export class ProcessTable {
     let waited_ms = 0;
     for (let step_ms = 2; this.#entries.get(name) === entry; step_ms = Math.min(step_ms * 2, 100)) {
       if (waited_ms >= timeout_ms) {
-        // Callers take the "after SIGKILL" error below to mean that the guest runs no code, which is not
-        // certain here.
+        // The reason `killed-but-blocked` promises that the guest runs no code, which is not certain here.
         if (entry.domain?.halted === false)
           throw new Error(
             `the Xen domain of ${name} was not destroyed within ${timeout_ms / 1000} s, and may be running`,
           );
         const state = procStat(entry.child.pid ?? 0)?.state ?? 'gone';
-        throw new Error(
-          `${name} still exists ${timeout_ms / 1000} s after SIGKILL (process state ${state}; D means blocked on I/O)`,
-        );
+        const message = `${name} still exists ${timeout_ms / 1000} s after SIGKILL (process state ${state}; D means blocked on I/O)`;
+        throw withInfo(new Error(message), because('killed-but-blocked'));
       }
       await sleep(timers, step_ms);
       waited_ms += step_ms;

@@ -4,6 +4,8 @@
  * by the handler; this file only makes sure that asking is cheap to refuse.
  */
 
+import { infoOf, withInfo } from '../errors/error-info.ts';
+import { receivedInfo } from '../errors/received.ts';
 import { deadlineSignal } from '../runtime/deadline.ts';
 import { within } from '../runtime/within.ts';
 import {
@@ -104,7 +106,7 @@ export class JoinService {
     } catch (error) {
       const code =
         error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : 'internal';
-      return [0, code, errorText(error), error instanceof RpcError ? error.data : null];
+      return [0, code, errorText(error), error instanceof RpcError ? error.data : null, infoOf(error)];
     } finally {
       this.#active--;
     }
@@ -228,6 +230,9 @@ function readAnswer(frame: Uint8Array): RpcError | { readonly result: unknown } 
   }
   if (Array.isArray(value) && value[0] === 1) return { result: value[1] };
   if (Array.isArray(value) && typeof value[1] === 'string')
-    return new RpcError(value[1], String(value[2]), value[3] ?? null);
+    return withInfo(
+      new RpcError(value[1], String(value[2]), value[3] ?? null),
+      receivedInfo(value[4], String(value[2])),
+    );
   return new RpcError('broken', 'the answer to the join request is malformed');
 }

@@ -7,6 +7,7 @@
  */
 
 import type { Params } from '../config/model.ts';
+import { because, type ErrorInfo } from '../errors/error-info.ts';
 import { redactUrls } from '../text/redact.ts';
 import type { Opcode, OpInput } from './types.ts';
 import { OpError } from './types.ts';
@@ -188,13 +189,18 @@ export function parser<S extends Table>(table: S): (input: OpInput) => Parsed<S>
     for (const key of Object.keys(input)) {
       if (key === 'OP_ID' || Object.hasOwn(known, key)) continue;
       const hint = nearest(key, Object.keys(table));
-      throw wrongInput(`unknown parameter ${JSON.stringify(key)}${hint ? `; did you mean ${hint}?` : ''}`);
+      throw wrongInput(
+        `unknown parameter ${JSON.stringify(key)}${hint ? `; did you mean ${hint}?` : ''}`,
+        because('invalid-parameter', { parameter: key }),
+      );
     }
     const result: Record<string, unknown> = {};
     for (const [key, param] of Object.entries(known)) {
       const value = input[key];
+      const refuse = (message: string): OpError =>
+        wrongInput(message, because('invalid-parameter', { parameter: key, expected: param.expected }));
       if (value === undefined) {
-        if (param.required) throw wrongInput(`${key} is required: expected ${param.expected}`);
+        if (param.required) throw refuse(`${key} is required: expected ${param.expected}`);
         if (!param.unused) result[key] = param.fallback;
         continue;
       }
@@ -202,7 +208,7 @@ export function parser<S extends Table>(table: S): (input: OpInput) => Parsed<S>
       if (parsed === undefined) {
         // What is secret is not repeated: errors are kept, and shown to others.
         const shown = is_secret.test(key) ? '(value not shown)' : shorten(value);
-        throw wrongInput(`invalid ${key} ${shown}: expected ${param.expected}${notYet(key, value)}`);
+        throw refuse(`invalid ${key} ${shown}: expected ${param.expected}${notYet(key, value)}`);
       }
       if (!param.unused) result[key] = parsed;
     }
@@ -220,8 +226,8 @@ function notYet(key: string, value: unknown): string {
   return lacking.length === 0 ? '' : `; ${lacking.join(', ')} is not supported in this release`;
 }
 
-export function wrongInput(message: string): OpError {
-  return new OpError('OpPrereqError', message, 'wrong_input');
+export function wrongInput(message: string, info?: ErrorInfo): OpError {
+  return new OpError('OpPrereqError', message, 'wrong_input', info);
 }
 
 /** A value for an error message: short, on one line. */

@@ -11,6 +11,7 @@ import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
 import type { StandbyCheck, StandbyQuestion, SwitchQuestion } from '../config/sites/standby-check.ts';
 import type { StorageHang } from '../drivers/hypervisor/storage-hangs.ts';
 import type { BrokenNic } from '../drivers/network/types.ts';
+import { type ErrorInfo, withInfo } from '../errors/error-info.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
 import type { ProbeReport } from './host-problems.ts';
@@ -302,10 +303,11 @@ export class NodeCallError extends Error {
    * stale term or no lease. `canceled`: by signal.
    */
   readonly code: 'failed' | 'node-lost' | 'refused' | 'canceled';
-  constructor(code: NodeCallError['code'], message: string) {
+  constructor(code: NodeCallError['code'], message: string, info?: ErrorInfo) {
     super(message);
     this.name = 'NodeCallError';
     this.code = code;
+    withInfo(this, info);
   }
 }
 
@@ -326,11 +328,12 @@ export class OpError extends Error {
     | 'internal_error'
     | 'environment_error'
     | '';
-  constructor(kind: OpError['kind'], message: string, ecode: OpError['ecode'] = '') {
+  constructor(kind: OpError['kind'], message: string, ecode: OpError['ecode'] = '', info?: ErrorInfo) {
     super(message);
     this.name = kind;
     this.kind = kind;
     this.ecode = ecode;
+    withInfo(this, info);
   }
 }
 

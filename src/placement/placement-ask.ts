@@ -32,6 +32,8 @@ export interface Refusal {
   readonly code: RefusedFor;
   /** Follows the node's name: `needs 2048 MiB of memory, has 512 MiB free (1536 MiB short)`. */
   readonly text: string;
+  /** With the code `group`: the node's group is not connected to one of the instance's networks. */
+  readonly lacks_network?: true;
 }
 
 export interface NodeRefusal extends Refusal {

@@ -62,6 +62,7 @@ function refusalOf(search: Search, node: number): Refusal {
     return {
       code: 'group',
       text: `is in group ${name}, which is not connected to every network of the instance`,
+      lacks_network: true,
     };
   }
   const breach = instanceBreach(wanted.instance, policyAt(view.cluster, node), table.exclusive[node] === 1);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { because } from '../errors/error-info.ts';
 import { failedOp, type Runbook, runbookOf } from './runbooks.ts';
 
 test('a cause chooses the runbook before its effect does, and similar words choose none', () => {
@@ -22,6 +23,9 @@ test('a cause chooses the runbook before its effect does, and similar words choo
 });
 
 test('a start with a mistyped name has no runbook', () => {
-  assert.equal(runbookOf(failedOp('OP_INSTANCE_STARTUP', 'unknown_entity', '')), null);
-  assert.equal(runbookOf(failedOp('OP_INSTANCE_STARTUP', 'environment_error', '')), 'guest-does-not-start');
+  assert.equal(runbookOf(failedOp('OP_INSTANCE_STARTUP', 'unknown_entity', because('not-found'))), null);
+  assert.equal(
+    runbookOf(failedOp('OP_INSTANCE_STARTUP', 'environment_error', because('other'))),
+    'guest-does-not-start',
+  );
 });

@@ -2,6 +2,8 @@
  * Chooses the runbook for an alert, a finding or an error. That happens when they are shown, so nothing is
  * stored, and a link always names a page of the release that shows it. Pure.
  */
+import { runbookFor } from '../errors/advice.ts';
+import type { ErrorInfo } from '../errors/error-info.ts';
 
 interface Signs {
   /** The heading of the page. */
@@ -100,10 +102,13 @@ export type Runbook = keyof typeof runbooks;
 
 export interface Trouble {
   readonly kind?: string | undefined;
-  readonly text: string;
+  readonly text?: string;
+  readonly info?: ErrorInfo;
 }
 
-export function runbookOf({ kind = '', text }: Trouble): Runbook | null {
+export function runbookOf({ kind = '', text = '', info }: Trouble): Runbook | null {
+  const of_reason = info && runbookFor(info);
+  if (of_reason !== undefined) return of_reason;
   const entries = Object.entries<Signs>(runbooks) as [Runbook, Signs][];
   const found = entries.find(
     ([, { kinds, texts }]) => kinds.includes(kind) || texts.some((sign) => sign.test(text)),
@@ -112,8 +117,8 @@ export function runbookOf({ kind = '', text }: Trouble): Runbook | null {
 }
 
 /** A mistyped name or parameter is no failure of the operation itself. @param code Ganeti's error code */
-export function failedOp(op_id: string, code: string, text: string): Trouble {
-  return ['unknown_entity', 'wrong_input'].includes(code) ? { text } : { kind: op_id, text };
+export function failedOp(op_id: string, code: string, info: ErrorInfo): Trouble {
+  return ['unknown_entity', 'wrong_input'].includes(code) ? { info } : { kind: op_id, info };
 }
 
 export const manual_path = '/ui/manual/';

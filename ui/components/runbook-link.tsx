@@ -2,6 +2,7 @@
  * Links from problems and errors to their runbooks. The first load leaves this file out, because of the
  * table's size.
  */
+import { opErrorInfo } from '../../src/errors/received.ts';
 import { failedOp, runbookOf, runbooks, type Trouble } from '../../src/text/runbooks.ts';
 import { type Job, jobError } from '../api/jobs.ts';
 import { ManualLink, Notice } from './states.tsx';
@@ -31,5 +32,10 @@ export function JobFailure({ job }: { readonly job: Job }) {
   const failed = job.ops.find(({ status }) => status === 'error');
   if (!failed) return null;
   const code = (failed.result as [string, unknown[]] | null)?.[1]?.[1];
-  return <Failure {...failedOp(failed.input.OP_ID, String(code), jobError(job) ?? '')} />;
+  return (
+    <Failure
+      {...failedOp(failed.input.OP_ID, String(code), opErrorInfo(failed))}
+      text={jobError(job) ?? ''}
+    />
+  );
 }

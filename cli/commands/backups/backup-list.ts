@@ -1,7 +1,7 @@
 /** `skein backup list`: the backups in the targets, followed by the exports on the nodes. */
 
 import type { Command } from 'commander';
-import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
+import { hasReason } from '../../../src/errors/error-info.ts';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { oneLine } from '../../../src/text/escape.ts';
 import { formatSize, type SizeUnit } from '../../options/sizes.ts';
@@ -70,8 +70,7 @@ function warn(session: Session, { backups, targets }: Listing): ExitStatus {
 
 /** An agent of an earlier release has no targets. */
 const withoutTargets = (error: unknown): Listing => {
-  if (error instanceof ApiCallError && error.message.startsWith('unknown method'))
-    return { backups: [], targets: [] };
+  if (hasReason(error, 'unknown-method')) return { backups: [], targets: [] };
   throw error;
 };
 

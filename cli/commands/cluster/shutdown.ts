@@ -4,6 +4,7 @@
  */
 
 import type { Command } from 'commander';
+import { hasReason } from '../../../src/errors/error-info.ts';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
 import type { ApiMethods, ShutdownEvent } from '../../../src/node/services/api/api-types.ts';
 import { parseDuration } from '../../options/sizes.ts';
@@ -37,7 +38,7 @@ export async function prepareOwnHost(
     return exit_status.ok;
   } catch (error) {
     view.end();
-    if (error instanceof ApiCallError && error.message.startsWith('unknown method')) return null;
+    if (hasReason(error, 'unknown-method')) return null;
     throw error;
   }
 }

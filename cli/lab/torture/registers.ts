@@ -10,7 +10,7 @@ import { randomUUID } from 'node:crypto';
 import type { Command } from '../../../src/config/commands.ts';
 import { template_without_disks } from '../../../src/config/disk-templates.ts';
 import type { OpInput } from '../../../src/config/model.ts';
-import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
+import { hasReason } from '../../../src/errors/error-info.ts';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { CliError } from '../../runtime/exit-status.ts';
 import type { Lab, LabNode } from '../lab.ts';
@@ -111,7 +111,7 @@ async function propose(node: LabNode, command: Command): Promise<void> {
   try {
     await node.call('test.propose', { command });
   } catch (error) {
-    if (!(error instanceof ApiCallError) || !/unknown method/.test(error.message)) throw error;
+    if (!hasReason(error, 'unknown-method')) throw error;
     throw new CliError(
       'the agents of this lab were not started in test mode',
       'skein lab down, then SKEIN_TEST=1 skein lab up',

@@ -4,11 +4,13 @@
  * looked at before every line is served, guests and agent die with it, and the next keeper lets go of the
  * master address first.
  */
+
 import { hasFencedIo } from '../../../src/drivers/hypervisor/kvm/disks/needs-drain.ts';
 import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import type { MasterIpParams } from '../../../src/drivers/master-ip/types.ts';
 import type { KeptProcess, ProcessSpec } from '../../../src/drivers/process/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
+import { because } from '../../../src/errors/error-info.ts';
 import { agent_start_timeout_ms, quiet_ms } from '../../../src/keeper/agent-process.ts';
 import {
   afterProof,
@@ -289,7 +291,12 @@ export class SimKeeper {
                 else if (keeper.now_ms() < until_ms) keeper.after(50, look);
                 else
                   reject(
-                    new DriverError('failed', `${name} still exists ${timeout_ms / 1000} s after SIGKILL`),
+                    new DriverError(
+                      'failed',
+                      `${name} still exists ${timeout_ms / 1000} s after SIGKILL`,
+                      '',
+                      because('killed-but-blocked'),
+                    ),
                   );
               };
               look();

@@ -3,11 +3,13 @@
  * exit (docs/internals/hung-primary.md). A hang is of the worst kind: it stops QEMU in the middle of a
  * request to its gate.
  */
+
 import type { StateView } from '../../../src/config/api.ts';
 import { isolate, storageHang } from '../../../src/drivers/hypervisor/storage-hangs.ts';
 import type { GuestInfo } from '../../../src/drivers/hypervisor/types.ts';
 import type { ProcessKeeper } from '../../../src/drivers/process/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
+import { because } from '../../../src/errors/error-info.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 
@@ -115,7 +117,12 @@ export class StalledStorage {
     if (guest === undefined || write === undefined) return;
     write.kernel.signal(guest);
     this.#world.marks.hit('hung guest killed');
-    throw new DriverError('timeout', `${guest.guest.name} still exists after SIGKILL`);
+    throw new DriverError(
+      'timeout',
+      `${guest.guest.name} still exists after SIGKILL`,
+      '',
+      because('killed-but-blocked'),
+    );
   }
 
   /** The oracle. It judges each hung guest whose stop is the evidence for a change of owner in this state. */

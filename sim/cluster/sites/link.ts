@@ -2,12 +2,13 @@
 
 import {
   CallRefused,
-  key_refused,
+  keyRefused,
   type LinkConnection,
   type LinkKey,
   type LinkService,
   type SiteLinkDriver,
 } from '../../../src/drivers/site-link/types.ts';
+import { infoOf, withInfo } from '../../../src/errors/error-info.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { SimProcess } from '../host/sim-process.ts';
 import type { VirtualTime } from '../virtual-time.ts';
@@ -77,7 +78,8 @@ export class SiteLink {
       this.#send(from, to, () => {
         serve(to.service).then(
           (result) => this.#send(to, from, () => resolve(result)),
-          (error: Error) => this.#send(to, from, () => reject(new CallRefused(error.message))),
+          (error: Error) =>
+            this.#send(to, from, () => reject(withInfo(new CallRefused(error.message), infoOf(error)))),
         );
       });
     });
@@ -86,7 +88,7 @@ export class SiteLink {
   async #connect(from: End, to: Listener | undefined, key: LinkKey): Promise<LinkConnection> {
     const keys = await this.#roundTrip(from, to, async (service) => service.keys());
     if (!keys.some(({ secret, server }) => secret === key.secret && server === key.server))
-      throw new Error(key_refused);
+      throw keyRefused();
     let is_open = true;
     return {
       call: (name, params) =>

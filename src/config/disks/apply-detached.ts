@@ -7,6 +7,7 @@
  * taken for the new one's.
  */
 
+import { because } from '../../errors/error-info.ts';
 import { unseenNodes } from '../cluster/apply-recover.ts';
 import { detachedTemplate, isShared } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
@@ -83,6 +84,7 @@ function checkCopy(draft: Draft, instance: Instance, copy: string | undefined): 
     refuse(
       'invalid',
       `instance ${name} has mirrored disks and must be stopped first: skein instance shutdown ${name}`,
+      because('instance-running', { instance: name }),
     );
   // Of all its disks, since the choice between its two nodes goes by all. The owner's copies are always in
   // `in_sync`.

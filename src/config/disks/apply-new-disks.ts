@@ -4,6 +4,7 @@
  */
 
 import * as z from 'zod';
+import { because } from '../../errors/error-info.ts';
 import { refuseUnseen } from '../cluster/apply-recover.ts';
 import { isReplicated } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
@@ -46,7 +47,11 @@ export const new_disks_commands = {
       const live =
         command.live && !before.migration && ![before.disk_template, disk_template].some(isReplicated);
       if (owner === undefined && before.admin_state === 'up' && !live)
-        refuse('invalid', `instance ${before.name} must be stopped before its disks are replaced`);
+        refuse(
+          'invalid',
+          `instance ${before.name} must be stopped before its disks are replaced`,
+          because('instance-running', { instance: before.name }),
+        );
       const primary_node = owner?.node ?? before.owner.node;
       const after: Instance = { ...before, disk_template, disks: disks.map(({ uuid }) => uuid) };
       checkNewDisks(draft, { instance: { ...after, primary_node }, disks });

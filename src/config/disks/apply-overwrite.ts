@@ -4,6 +4,7 @@
  */
 
 import * as z from 'zod';
+import { because } from '../../errors/error-info.ts';
 import * as is from '../field-schemas.ts';
 import { outdatedPrimary } from '../ha/good-replica.ts';
 import { checkEpoch } from '../instances/epoch.ts';
@@ -26,7 +27,11 @@ export const overwrite_commands = {
         return;
       }
       if (instance.admin_state === 'up')
-        refuse('invalid', `instance ${instance.name} must be stopped before its disks are overwritten`);
+        refuse(
+          'invalid',
+          `instance ${instance.name} must be stopped before its disks are overwritten`,
+          because('instance-running', { instance: instance.name }),
+        );
       const outdated = outdatedPrimary(draft, instance);
       if (outdated !== null) refuse('denied', outdated);
       keepSoundCopy(draft, instance);

@@ -4,6 +4,7 @@
  */
 
 import * as z from 'zod';
+import { because } from '../../errors/error-info.ts';
 import { forgetBackupStatus } from '../backups/apply-backup.ts';
 import { refuseUnseen } from '../cluster/apply-recover.ts';
 import { hasDisks, isLocal, isShared } from '../disk-templates.ts';
@@ -149,7 +150,11 @@ export const instance_commands = {
       const incomplete = halfWritten(after);
       if (incomplete !== null && after.admin_state === 'up') refuse('invalid', incomplete);
       if (after.admin_state === 'offline' && before.admin_state === 'up') {
-        refuse('invalid', `instance ${before.name} must be stopped before it is marked offline`);
+        refuse(
+          'invalid',
+          `instance ${before.name} must be stopped before it is marked offline`,
+          because('instance-running', { instance: before.name }),
+        );
       }
       draft.put(
         'instances',
@@ -347,6 +352,7 @@ function checkEvidence(
     refuse(
       'invalid',
       `instance ${instance.name} is not HA-managed and may still be running on its unreachable node; the node must be fenced before ${act}`,
+      because('node-not-fenced', { instance: instance.name }),
     );
   }
 }

@@ -5,6 +5,7 @@
  */
 
 import * as z from 'zod';
+import { because } from '../../errors/error-info.ts';
 import { isReplicated } from '../disk-templates.ts';
 import { detachedFrom } from '../disks/apply-detached.ts';
 import { deleteDisk } from '../disks/generations.ts';
@@ -36,7 +37,11 @@ export const retired_commands = {
       const { name, retired } = instance;
       checkEpoch(instance, command.if_epoch);
       if (command.disks.length > 0 && isReplicated(instance.disk_template))
-        refuse('invalid', `instance ${name} has mirrored disks and must be stopped before one is removed`);
+        refuse(
+          'invalid',
+          `instance ${name} has mirrored disks and must be stopped before one is removed`,
+          because('instance-running', { instance: name }),
+        );
       const foreign =
         command.disks.find(({ uuid }) => !instance.disks.includes(uuid))?.uuid ??
         command.nics.find((uuid) => !instance.nics.some((nic) => nic.uuid === uuid));

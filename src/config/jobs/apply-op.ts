@@ -5,6 +5,7 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { recordStart } from '../ha/apply-failovers.ts';
+import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Job, JobOp, OpLogLine } from '../model.ts';
 import { canonical } from '../store/canonical.ts';
@@ -65,7 +66,12 @@ export const op_commands = {
   /** An op that never began may fail or be canceled, but not succeed. */
   'op-end': command({
     level: 1,
-    fields: { ...schemas.opAt, status: z.enum(['success', 'error', 'canceled']), result: schemas.anything },
+    fields: {
+      ...schemas.opAt,
+      status: z.enum(['success', 'error', 'canceled']),
+      result: schemas.anything,
+      error: schemas.errorInfo.optional(),
+    },
     apply(draft, command): void {
       const job = activeJob(draft, command.job);
       const op = opOf(job, command.op);
@@ -77,8 +83,15 @@ export const op_commands = {
           `op ${command.op} of job ${job.id} is ${op.status}: it must be running before it can succeed`,
         );
       }
-      const { status, time } = command;
-      const ended = { ...op, status, result: command.result ?? null, end_timestamp: time };
+      const { status, time, error } = command;
+      if (error) checkLevel('the reason of a failed job', draft.cluster().feature_level);
+      const ended = {
+        ...op,
+        status,
+        result: command.result ?? null,
+        end_timestamp: time,
+        ...(error && { error }),
+      };
       putOp(draft, job, command.op, ended);
       recordStart(draft, job.id, ended, time);
     },

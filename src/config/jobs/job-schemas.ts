@@ -71,3 +71,9 @@ export const newStep = z.strictObject({
   /** What to call on the same node to roll the step back; null if there is nothing to do. */
   undo: z.nullable(z.strictObject({ verb: z.string().min(1).max(limits.id_chars), args: anything })),
 });
+
+/** It does not list the reasons, so that a later release can add one without a feature level. */
+export const errorInfo = z.strictObject({
+  reason: z.string().max(64),
+  fields: z.record(z.string(), z.union([z.string(), z.number(), z.array(z.string()).readonly()])),
+});

@@ -17,6 +17,7 @@
  */
 
 import * as z from 'zod';
+import { because } from '../../errors/error-info.ts';
 import { forgetUnseen, unseenNodes } from '../cluster/apply-recover.ts';
 import * as is from '../field-schemas.ts';
 import { horizonMs } from '../ha/failover-timeout.ts';
@@ -216,6 +217,7 @@ function refuseTaken(draft: Draft, command: NodeJoin, former: Node | null): void
       refuse(
         'exists',
         `node ${command.name} already exists; ${readding(node)}; otherwise use skein join --name OTHER, or ${removing(node)}`,
+        because('node-not-replaceable', { node: node.name }),
       );
     if (node.peer_id === command.peer_id)
       refuse(
@@ -240,6 +242,7 @@ function refuseIfItHasInstances(draft: Draft, node: Node): void {
     refuse(
       'in-use',
       `node ${node.name} cannot rejoin while it is the primary node of instance ${name}; move the instance first: skein instance failover ${name}; or, ${readding(node)}`,
+      because('node-not-replaceable', { node: node.name }),
     );
 }
 

@@ -4,6 +4,7 @@
  * valid for it. It inherits the former node's instances, replicas, snapshots and backup targets.
  */
 
+import { because } from '../../errors/error-info.ts';
 import { endDoubts, promoteMirrors } from '../disks/apply-mirror.ts';
 import { nodesInSync } from '../ha/protected.ts';
 import { giveTo } from '../instances/apply-instance.ts';
@@ -25,6 +26,7 @@ export function needConfirmedOff(node: Node): void {
     refuse(
       'in-use',
       `node ${node.name} is not confirmed to be powered off, so no other host can take its place; if its old system is gone: skein node confirm-off ${node.name}`,
+      because('node-not-replaceable', { node: node.name }),
     );
 }
 

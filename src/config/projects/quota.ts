@@ -3,6 +3,7 @@
  * usage rises.
  */
 
+import { because } from '../../errors/error-info.ts';
 import { isActive } from '../jobs/job-status.ts';
 import { jobKey } from '../keys.ts';
 import { levelHas } from '../levels.ts';
@@ -112,7 +113,11 @@ function refuseExcess(before: Draft, project: Project, asked: Usage, own: QuotaH
     return `${nouns[resource]} (${used[resource]}${unit} used${reserved}, ${asked[resource]}${unit} more requested, limit ${limit}${unit})`;
   });
   if (problems.length > 0)
-    refuse('over-quota', `project ${project.name} would exceed its quota of ${problems.join(' and of ')}`);
+    refuse(
+      'over-quota',
+      `project ${project.name} would exceed its quota of ${problems.join(' and of ')}`,
+      because('quota-exceeded', { project: project.name }),
+    );
 }
 
 function* rises(change: Transition): Iterable<readonly [Project, Usage]> {

@@ -2,6 +2,7 @@
  * How the apply functions say no. Thrown inside `config/` only; `State.apply` turns it into a result, so that
  * it never reaches a caller.
  */
+import { type ErrorInfo, infoOf, withInfo } from '../../errors/error-info.ts';
 
 /** Why a command changed nothing. The codes follow Ganeti's error classes where it has one. */
 export interface Refusal {
@@ -16,6 +17,9 @@ export interface Refusal {
     | 'over-quota'
     | 'no-cluster';
   readonly message: string;
+  /** Only refusals that somebody acts on have a reason and fields. */
+  readonly reason?: ErrorInfo['reason'];
+  readonly fields?: ErrorInfo['fields'];
 }
 
 export class Refused extends Error {
@@ -24,12 +28,13 @@ export class Refused extends Error {
     super(refusal.message);
     this.name = 'Refused';
     this.refusal = refusal;
+    withInfo(this, infoOf(refusal));
   }
 }
 
 /** Refuses the command as a whole: nothing of it takes effect. */
-export function refuse(code: Refusal['code'], message: string): never {
-  throw new Refused({ code, message });
+export function refuse(code: Refusal['code'], message: string, info?: ErrorInfo): never {
+  throw new Refused({ code, message, ...info });
 }
 
 /** A value for an error message: short, on one line. */

@@ -41,7 +41,7 @@ export async function runTransfer(job: TransferJob, task: TransferTask): Promise
   );
   clearTimeout(timer);
   if (last && 'result' in last) return last.result;
-  if (last && 'error' in last) throw new DriverError('failed', last.error);
+  if (last && 'error' in last) throw new DriverError('failed', last.error, '', last.info);
   if (task.signal.aborted) throw new DriverError('failed', 'the transfer was canceled');
   if (stall.signal.aborted)
     throw new DriverError('timeout', `the transfer made no progress for ${task.timeout_s} s`);

@@ -1,15 +1,27 @@
-/**
- * Checks whether a replica that could not be written is worth another attempt. The primary's agent, which can
- * be of another release, matches the text of these errors (src/node/local/mirror/write-problem.ts), so it
- * must not change.
- */
+/** Checks whether a replica that could not be written is worth another attempt. */
+
 import { constants } from 'node:fs';
+import { because } from '../../errors/error-info.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { filesFor } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
 
 /** With less free space, each attempt would stall the guest and copy almost nothing. */
 const least_bytes = 16 * bytes_per_mib;
+
+/** The system's words for each problem, as Node and dd print them. */
+const problems: readonly (readonly [RegExp, string])[] = [
+  [/no space left on/i, 'no-space'],
+  [/read-only/i, 'read-only'],
+  [/(input\/output|i\/o) error/i, 'io-error'],
+];
+
+/** @param cause The error of a system call or of dd. */
+export function unwritable(path: string, cause: Error): DriverError {
+  const [, problem] = problems.find(([words]) => words.test(cause.message.replaceAll(path, ''))) ?? [];
+  const info = because('replica-unwritable', problem === undefined ? {} : { problem });
+  return new DriverError('failed', `"${path}" cannot be written: ${cause.message}`, '', info);
+}
 
 /**
  * @throws DriverError if the file cannot be written, or if less than {@link least_bytes} is free and that is
@@ -18,7 +30,7 @@ const least_bytes = 16 * bytes_per_mib;
 export async function checkFreeSpace(path: string): Promise<void> {
   const { access, stat, statfs } = filesFor(path);
   await access(path, constants.W_OK).catch((error: Error) => {
-    throw new DriverError('failed', `"${path}" cannot be written: ${error.message}`);
+    throw unwritable(path, error);
   });
   const { size, blocks, is_block_device } = await stat(path);
   if (is_block_device) return;
@@ -29,5 +41,6 @@ export async function checkFreeSpace(path: string): Promise<void> {
       'no-space',
       `no room for "${path}": ${Math.floor(free / bytes_per_mib)} MiB are free`,
       'free some space',
+      because('replica-unwritable', { problem: 'no-space' }),
     );
 }

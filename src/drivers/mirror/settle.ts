@@ -2,8 +2,9 @@
  * Prepares a replica for a comparison. Reads must return what is really on the disk, because blocks that
  * compare as equal are not written again.
  */
+
 import { runCommand } from '../process/run-command.ts';
-import { DriverError } from '../types.ts';
+import { unwritable } from './free-space.ts';
 
 const timeout_ms = 60_000;
 
@@ -19,6 +20,6 @@ export const settleCopy = (path: string): Promise<void> => syncReplica(path, 'of
 export async function syncReplica(path: string, ...operands: readonly string[]): Promise<void> {
   const how = ['count=0', 'conv=nocreat,notrunc,fdatasync', ...operands, 'status=none'];
   await runCommand(['dd', 'if=/dev/null', `of=${path}`, ...how], { timeout_ms }).catch((error: Error) => {
-    throw new DriverError('failed', `"${path}" cannot be written: ${error.message}`);
+    throw unwritable(path, error);
   });
 }

@@ -1,7 +1,9 @@
 /** The NBD client for a QEMU on this host, with many requests in flight and with block status. */
 
 import { connect, type Socket } from 'node:net';
+import { constants } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
+import { because } from '../../errors/error-info.ts';
 import { DriverError } from '../types.ts';
 
 /** A range of the disk, in bytes. */
@@ -83,7 +85,8 @@ function problemOf({ command, offset, into, received, errno }: Request): DriverE
   if (errno === undefined && received === (into?.length ?? 0)) return undefined;
   const why = errno === undefined ? 'the answer is incomplete' : getSystemErrorMessage(-errno);
   const code = errno === no_space ? 'no-space' : 'failed';
-  return new DriverError(code, `the disk failed at offset ${offset} (${command}): ${why}`);
+  const info = command === 'read' && errno === constants.errno.EIO ? because('read-error') : undefined;
+  return new DriverError(code, `the disk failed at offset ${offset} (${command}): ${why}`, '', info);
 }
 
 async function inPieces(

@@ -22,6 +22,8 @@ const envelope = z.object({
   id: z.int(),
   call: z.optional(z.string().max(64)),
   error: z.optional(z.string().max(1_000)),
+  /** The reason of the error and its fields. Releases up to 0.2.0 send none, and ignore them. */
+  info: z.optional(z.unknown()),
   value: z.optional(z.unknown()),
   has_bytes: z.boolean(),
 });

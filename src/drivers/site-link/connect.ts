@@ -2,21 +2,24 @@
 
 import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';
+import { infoOf, withInfo } from '../../errors/error-info.ts';
+import { receivedInfo } from '../../errors/received.ts';
 import { parseHostPort } from '../../text/host-port.ts';
 import { encode, max_open_calls, runChannel } from './channel.ts';
 import { credentialsOf, handshake_timeout_ms, tls_settings } from './shared-key.ts';
-import { CallRefused, key_refused, type LinkConnection, type LinkKey } from './types.ts';
+import { CallRefused, keyRefused, type LinkConnection, type LinkKey } from './types.ts';
 
 const max_waiting_calls = 256;
 const max_idle_ticks = 60;
 
-function handshakeProblem({ code = '', message }: NodeJS.ErrnoException): string {
-  if (code === 'ABORT_ERR') return `no answer within ${handshake_timeout_ms / 1000} s`;
-  if (code === 'ECONNREFUSED') return 'the connection was refused';
-  if (code === 'ECONNRESET') return 'the connection was closed';
+function handshakeError(error: NodeJS.ErrnoException): Error {
+  const { code = '' } = error;
+  if (code === 'ABORT_ERR') return new Error(`no answer within ${handshake_timeout_ms / 1000} s`);
+  if (code === 'ECONNREFUSED') return new Error('the connection was refused');
+  if (code === 'ECONNRESET') return new Error('the connection was closed');
   if (code.startsWith('ERR_SSL_'))
-    return code.includes('ALERT') ? key_refused : 'another service uses this port';
-  return message;
+    return code.includes('ALERT') ? keyRefused() : new Error('another service uses this port');
+  return withInfo(new Error(error.message), infoOf(error));
 }
 
 export async function openSocket(address: string, key: LinkKey): Promise<TLSSocket> {
@@ -28,11 +31,11 @@ export async function openSocket(address: string, key: LinkKey): Promise<TLSSock
     await once(socket, 'secureConnect', { signal: AbortSignal.timeout(handshake_timeout_ms) });
     // A server may ignore the key and present a certificate. Only the use of the key counts as a reused
     // session.
-    if (!socket.isSessionReused()) throw new Error(key_refused);
+    if (!socket.isSessionReused()) throw keyRefused();
     return socket;
   } catch (error) {
     socket.destroy();
-    throw new Error(handshakeProblem(error as Error));
+    throw handshakeError(error as Error);
   }
 }
 
@@ -58,12 +61,12 @@ export function callOver(socket: TLSSocket, tick_ms: number): LinkConnection {
   }
 
   runChannel(socket, tick_ms, {
-    message({ id, error, value }) {
+    message({ id, error, info, value }) {
       const call = open.get(id);
       if (call === undefined) throw new Error('received an answer without a call');
       open.delete(id);
       if (error === undefined) call.resolve(value);
-      else call.reject(new CallRefused(error));
+      else call.reject(withInfo(new CallRefused(error), receivedInfo(info, error)));
       sendNext();
     },
     tick() {

@@ -3,6 +3,7 @@
 import { once } from 'node:events';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { infoOf } from '../../errors/error-info.ts';
 import type { HostPort } from '../../text/host-port.ts';
 import { encode, max_open_calls, runChannel } from './channel.ts';
 import { credentialsOf, handshake_timeout_ms, tls_settings } from './shared-key.ts';
@@ -21,7 +22,9 @@ function answerCalls(socket: TLSSocket, key: LinkKey, service: LinkService, tick
       void service
         .answer(key, call, value)
         .then((result) => encode({ id, value: result }))
-        .catch((error: Error) => encode({ id, error: String(error.message).slice(0, 1_000) }))
+        .catch((error: Error) =>
+          encode({ id, error: String(error.message).slice(0, 1_000), info: infoOf(error) }),
+        )
         .then((frame) => socket.write(frame, () => open--));
     },
     tick() {

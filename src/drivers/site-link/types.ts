@@ -1,4 +1,5 @@
 /** The driver interface for the link between two sites: calls over connections that a shared key protects. */
+import { because, withInfo } from '../../errors/error-info.ts';
 
 export interface LinkKey {
   readonly secret: string;
@@ -42,3 +43,4 @@ export interface SiteLinkDriver {
 
 /** The message with which `connect` fails if the other side does not have the key. */
 export const key_refused = 'the key was not accepted';
+export const keyRefused = (): Error => withInfo(new Error(key_refused), because('key-refused'));

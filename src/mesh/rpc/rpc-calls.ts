@@ -4,6 +4,8 @@
  * this host.
  */
 
+import { withInfo } from '../../errors/error-info.ts';
+import { receivedInfo } from '../../errors/received.ts';
 import type { MeshEnv } from '../carrier.ts';
 import { mesh_limits } from '../limits.ts';
 import { type CallOptions, RpcError } from '../mesh-types.ts';
@@ -99,8 +101,9 @@ export class RpcCalls {
     this.#pending.get(id)?.settle(null, result);
   }
 
-  onError(id: number, code: string, message: string, data: unknown): void {
-    this.#pending.get(id)?.settle(new RpcError(code, message, data ?? null), undefined);
+  onError(id: number, code: string, message: string, data: unknown, info?: unknown): void {
+    const error = withInfo(new RpcError(code, message, data ?? null), receivedInfo(info, message));
+    this.#pending.get(id)?.settle(error, undefined);
   }
 
   onNote(id: number, note: unknown): void {

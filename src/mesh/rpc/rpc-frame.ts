@@ -21,6 +21,8 @@ export type RpcFrame =
       readonly code: string;
       readonly message: string;
       readonly data: unknown;
+      /** The reason and its fields. Releases up to 0.2.0 send none, and ignore them. */
+      readonly info?: unknown;
     }
   | { readonly kind: 'note'; readonly id: number; readonly note: unknown }
   | { readonly kind: 'cancel'; readonly id: number }
@@ -76,7 +78,14 @@ export function encodeRpcFrame(frame: RpcFrame): Uint8Array {
     case 'answer':
       return encodeWire([tag.answer, frame.id, frame.result]);
     case 'error':
-      return encodeWire([tag.error, frame.id, frame.code, frame.message, frame.data]);
+      return encodeWire([
+        tag.error,
+        frame.id,
+        frame.code,
+        frame.message,
+        frame.data,
+        ...(frame.info ? [frame.info] : []),
+      ]);
     case 'note':
       return encodeWire([tag.note, frame.id, frame.note]);
     case 'cancel':
@@ -116,7 +125,14 @@ export function decodeRpcFrame(bytes: Uint8Array): RpcFrame {
     case tag.answer:
       return { kind: 'answer', id: number(at, 1), result: at[2] };
     case tag.error:
-      return { kind: 'error', id: number(at, 1), code: text(at, 2), message: text(at, 3), data: at[4] };
+      return {
+        kind: 'error',
+        id: number(at, 1),
+        code: text(at, 2),
+        message: text(at, 3),
+        data: at[4],
+        ...(at.length > 5 && { info: at[5] }),
+      };
     case tag.note:
       return { kind: 'note', id: number(at, 1), note: at[2] };
     case tag.cancel:

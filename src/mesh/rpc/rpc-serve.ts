@@ -4,6 +4,7 @@
  * bounded number running.
  */
 
+import { because, type ErrorInfo, infoOf } from '../../errors/error-info.ts';
 import type { MeshEnv } from '../carrier.ts';
 import { mesh_limits } from '../limits.ts';
 import type { RpcHandler } from '../mesh-types.ts';
@@ -94,7 +95,7 @@ export class RpcServe {
     } catch (error) {
       this.#running.delete(id);
       const { code, data } = codeOf(error);
-      this.#sendError(id, code, errorText(error), data);
+      this.#sendError(id, code, errorText(error), data, infoOf(error));
     }
   }
 
@@ -109,8 +110,14 @@ export class RpcServe {
     }
   }
 
-  #sendError(id: number, code: string, message: string, data: unknown): void {
-    this.#send(id, { kind: 'error', id, code, message, data });
+  #sendError(
+    id: number,
+    code: string,
+    message: string,
+    data: unknown,
+    info: ErrorInfo = because('other'),
+  ): void {
+    this.#send(id, { kind: 'error', id, code, message, data, info });
   }
 
   #send(id: number, frame: RpcFrame): void {

@@ -102,7 +102,7 @@ export class RpcSession {
         this.#calls.onAnswer(frame.id, frame.result);
         return;
       case 'error':
-        this.#calls.onError(frame.id, frame.code, frame.message, frame.data);
+        this.#calls.onError(frame.id, frame.code, frame.message, frame.data, frame.info);
         return;
       case 'note':
         this.#calls.onNote(frame.id, frame.note);

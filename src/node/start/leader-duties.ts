@@ -13,6 +13,7 @@ import type { Evidence } from '../../config/model.ts';
 import { plainData } from '../../config/store/plain-data.ts';
 import { Refused } from '../../config/store/refused.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
+import { infoOf } from '../../errors/error-info.ts';
 import { startArchiver } from '../../ops/engine/archiver.ts';
 import { createJobEngine } from '../../ops/engine/engine.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
@@ -105,7 +106,7 @@ function checkShape(command: Command): void {
   try {
     checkCommand(plainData(command));
   } catch (error) {
-    if (error instanceof Refused) throw new CommandRefused(error.refusal.code, error.message);
+    if (error instanceof Refused) throw new CommandRefused(error.refusal.code, error.message, infoOf(error));
     throw error;
   }
 }

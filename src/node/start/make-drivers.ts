@@ -55,7 +55,12 @@ export interface HostDrivers extends Drivers {
    * A member follows its configuration: it says where disks may be, and, with the lease, what may start.
    * @param mayStart why this `uuid:epoch` may not start here in this moment; null: it may.
    */
-  follow(state: StateView, node_uuid: string, mayStart: (tag: string) => string | null): void;
+  follow(
+    state: StateView,
+    node_uuid: string,
+    mayStart: (tag: string) => string | null,
+    isCatchingUp?: () => boolean,
+  ): void;
   /**
    * Has these hypervisors find out now what they find out once in a boot (KVM's is tried for seconds): no
    * guest waits for it.
@@ -74,6 +79,7 @@ export function createDrivers(
   let node_uuid = '';
   const warm = new Set<string>();
   let refusal: (tag: string) => string | null = () => 'this host is not in a cluster';
+  let isCatchingUp = (): boolean => false;
   const taps = { script: options.vif_script, onWarning: (text: string) => env.log('warn', 'NICs', { text }) };
   const guest_networks = new GuestNetworks({
     run_dir: options.run_dir,
@@ -91,7 +97,11 @@ export function createDrivers(
     run_dir: options.run_dir,
     data_dir: options.data_dir,
     boot_id: keeper.boot_id,
-    keeper: guardedKeeper(keeper, (spec) => refusal(spec.tag)),
+    keeper: guardedKeeper(
+      keeper,
+      (spec) => refusal(spec.tag),
+      () => isCatchingUp(),
+    ),
     network,
     emulation_allowed: options.emulation_allowed === true,
     live_emulated: options.live_emulated === true,
@@ -159,10 +169,11 @@ export function createDrivers(
     commands: createCommandDriver({ restricted_dir: options.restricted_dir }),
     hooks: createHookDriver({ dir: options.hooks_dir, data_dir: ssconfDir(options.run_dir) }),
     keeper,
-    follow(view, node, mayStart) {
+    follow(view, node, mayStart, catchingUp = () => false) {
       state = view;
       node_uuid = node;
       refusal = mayStart;
+      isCatchingUp = catchingUp;
     },
     warmUp(names) {
       for (const name of names) {

@@ -136,6 +136,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const leaseRefusal = (): string | null => lease.mayStart();
   const activity: ShutdownActivity = { running: 0, stopping: 0 };
   const mayStart = (): string | null => lease.mayStart() ?? watchdog.refusal();
+  const isCatchingUp = (): boolean => lease.isCatchingUp();
 
   const ended_guests = createEndedGuests();
   const power_offs = new PowerOffs(ended_guests.poweredOff);
@@ -195,6 +196,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     log_dir: options.log_dir,
     version: deps.version,
     mayStart,
+    isCatchingUp,
     outdated_keeper: keeper.is_outdated === true,
     copies: deps.admission.copies,
     fenceTest: () => keeper.fenceTest(),
@@ -228,10 +230,17 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   // Simulated hosts have no data that could decay.
   const comparisons = host.measures.facts && new ComparisonLoop(mirror_deps, mesh);
   drbd.wake();
-  drivers.follow(state, node_uuid, (tag) => {
-    if (activity.stopping > 0) return 'this host is shutting down';
-    return isAssignedHere(node, tag) ? mayStart() : `${tag} is not assigned to this node in its current boot`;
-  });
+  drivers.follow(
+    state,
+    node_uuid,
+    (tag) => {
+      if (activity.stopping > 0) return 'this host is shutting down';
+      return isAssignedHere(node, tag)
+        ? mayStart()
+        : `${tag} is not assigned to this node in its current boot`;
+    },
+    isCatchingUp,
+  );
   const warmUp = () => drivers.warmUp?.(state.get('cluster', 'cluster')?.enabled_hypervisors ?? []);
   warmUp();
   const steps: StepServer = createStepServer({

@@ -7,6 +7,7 @@ import type { ApplyResult, Command } from '../../config/commands.ts';
 import type { Evidence } from '../../config/model.ts';
 import { encodeCommand } from '../../config/store/codec.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
+import { infoOf } from '../../errors/error-info.ts';
 import { createPlacementQueue, type PlacementEngine } from '../../ops/planning/placement-queue.ts';
 import { type LiveNode, NodeCallError, type OpsPorts } from '../../ops/types.ts';
 import { type VerbName, verbTraits } from '../../ops/verbs/node-verbs.ts';
@@ -30,7 +31,7 @@ export async function proposeCommand(
 ): Promise<{ index: number; value: unknown }> {
   const { index, result } = await replica.propose(encodeCommand(command));
   const applied = result as ApplyResult;
-  if (!applied.ok) throw new CommandRefused(applied.error.code, applied.error.message);
+  if (!applied.ok) throw new CommandRefused(applied.error.code, applied.error.message, infoOf(applied.error));
   return { index, value: applied.value };
 }
 
@@ -106,12 +107,11 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
           signal: AbortSignal.any([signal, found_lost.signal]),
         });
       } catch (error) {
-        const code = (error as { code?: string }).code ?? '';
-        if (code === 'failed') throw new NodeCallError('failed', (error as Error).message);
-        if (code === 'refused') throw new NodeCallError('refused', (error as Error).message);
+        const { code = '', message } = error as Error & { code?: string };
+        if (code === 'failed' || code === 'refused') throw new NodeCallError(code, message, infoOf(error));
         if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
         if (found_lost.signal.aborted) continue;
-        if (!retry_codes.has(code)) throw new NodeCallError('failed', (error as Error).message);
+        if (!retry_codes.has(code)) throw new NodeCallError('failed', message, infoOf(error));
         env.log('debug', 'retrying a node call', { node: node.name, verb, code, attempt });
       } finally {
         unwatch();

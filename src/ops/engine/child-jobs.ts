@@ -4,16 +4,21 @@
  * They take their own locks and are jobs like all others: seen, waited for, canceled. Only an op that counts
  * not against the number of running jobs (`waits_for_jobs`) may wait for them, or it might wait for ever.
  */
+
 import { isFinal } from '../../config/jobs/job-status.ts';
 import { opcodeReasons, type ReasonTrail } from '../../config/jobs/reason-trail.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { JobOp, OpInput } from '../../config/model.ts';
+import { because, type ErrorInfo } from '../../errors/error-info.ts';
+import { opErrorInfo, receivedInfo } from '../../errors/received.ts';
 import type { RunContext } from './op-context.ts';
 
 export interface ChildEnd {
   readonly job: number;
   /** null: it succeeded. Otherwise what became of it, for people. */
   readonly problem: string | null;
+  /** The reason of its error, or `other` if it has none. */
+  readonly info: ErrorInfo;
 }
 
 /** Lines of a trail that are handed down: a thousand jobs with them are one entry of the log. */
@@ -88,15 +93,27 @@ export async function awaitChild(
   enough_ms?: number,
 ): Promise<ChildEnd> {
   if (job === undefined)
-    return { job: 0, problem: 'it was submitted so long ago that its job ID is no longer known' };
+    return {
+      job: 0,
+      problem: 'it was submitted so long ago that its job ID is no longer known',
+      info: because('other'),
+    };
   if (isEnough !== undefined) {
     await ctx.until(() => hasEnded(ctx, job) || isEnough(), enough_ms, `job ${job} to end`);
     if (!(await ctx.learn(`in-time-${name}`, () => hasEnded(ctx, job))))
       await ctx.commit(`cancel-${name}`, [{ type: 'job-cancel', time: ctx.wall(), job, or_ended: true }]);
   }
   await ctx.until(() => hasEnded(ctx, job), undefined, `job ${job} to end`);
-  const problem = await ctx.learn(`end-${name}`, () => problemOf(ctx, job));
-  return { job, problem };
+  const end = await ctx.learn(`end-${name}`, () => endOf(ctx, job));
+  if (end !== null && typeof end !== 'string') return { job, ...end };
+  return { job, problem: end, info: receivedInfo(null, end ?? '') };
+}
+
+/** The step records only the problem, as in released versions, unless the child job has stored a reason. */
+function endOf(ctx: RunContext, job: number): Omit<ChildEnd, 'job'> | string | null {
+  const problem = problemOf(ctx, job);
+  const failed = ctx.state.get('jobs', jobKey(job))?.ops.find(({ error }) => error !== undefined);
+  return failed === undefined ? problem : { problem, info: opErrorInfo(failed) };
 }
 
 /** One that has left the state has, too. */

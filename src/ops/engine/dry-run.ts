@@ -8,7 +8,7 @@ import { jobKey } from '../../config/keys.ts';
 import type { OpContext } from '../types.ts';
 import { verbTraits } from '../verbs/node-verbs.ts';
 import type { RunContext } from './op-context.ts';
-import { CommandRefused, opErrorOfRefusal } from './op-result.ts';
+import { opErrorOfRefusal } from './op-result.ts';
 
 /** Not an error: the op would have begun. */
 export class DryRunEnds extends Error {
@@ -48,8 +48,7 @@ export function dryContext(context: RunContext): RunContext {
         time: context.wall(),
         commands: [...commands, ...extra],
       });
-      if (!foreseen.ok)
-        throw opErrorOfRefusal(new CommandRefused(foreseen.error.code, foreseen.error.message));
+      if (!foreseen.ok) throw opErrorOfRefusal(foreseen.error);
       // A job reserves its quota before it has made all of its checks.
       return commands.length === 1 && commands[0]?.type === 'quota-hold' ? [null] : end();
     },

@@ -2,9 +2,11 @@
  * What must be true before a job may ask for its locks: its opcodes can be read, and what it depends on has
  * ended as it asked for. Pure.
  */
+
 import type { StateView } from '../../config/api.ts';
 import { jobKey, meta_key, stepKey } from '../../config/keys.ts';
 import type { Job, OpInput } from '../../config/model.ts';
+import { infoOf } from '../../errors/error-info.ts';
 import { isPlan } from '../planning/choices.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { verbTraits } from '../verbs/node-verbs.ts';
@@ -61,7 +63,7 @@ export function checkOps(opcodes: ReadonlyMap<string, Opcode<unknown>>, ops: rea
       opcode.parse(input);
     } catch (error) {
       if (!(error instanceof OpError) || which === '') throw error;
-      throw new OpError(error.kind, which + error.message, error.ecode);
+      throw new OpError(error.kind, which + error.message, error.ecode, infoOf(error));
     }
   });
 }

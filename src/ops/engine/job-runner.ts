@@ -27,6 +27,7 @@ import {
   failureOf,
   OpCanceled,
   ReplayMismatch,
+  storedFailure,
 } from './op-result.ts';
 import type { Session } from './session.ts';
 import { rollBack, rollbackInLog } from './undo.ts';
@@ -105,7 +106,8 @@ export function runJob(
         }
         const whole = failureOf(error);
         failure = memberFailure(ports.state, id, whole);
-        if (failure !== whole) ports.log('info', `job ${id} of a project failed: ${String(error)}`);
+        if (failure.result !== whole.result)
+          ports.log('info', `job ${id} of a project failed: ${String(error)}`);
         await session.wait(run.settle());
       } finally {
         current = null;
@@ -169,8 +171,7 @@ export function runJob(
         time,
         job: id,
         op,
-        status: ending.status,
-        result: ending.result,
+        ...(ending.status === 'success' ? ending : storedFailure(ports.state, ending)),
       };
       const last = op + 1 >= found.ops.length;
       if (ending.status !== 'success' || last || cancelRequested()) {

@@ -1,9 +1,17 @@
 import type { StateView } from '../../config/api.ts';
 import type { Step } from '../../config/model.ts';
+import { because, infoOf } from '../../errors/error-info.ts';
+import { receivedInfo } from '../../errors/received.ts';
 import { NodeCallError, OpError, type Progress, type StepKey, type StepOptions } from '../types.ts';
 import { type NodeVerbs, type VerbName, verbTraits } from '../verbs/node-verbs.ts';
 import { toPlain } from './args-hash.ts';
-import { CommandRefused, EngineStopped, opErrorOfRefusal, ReplayMismatch } from './op-result.ts';
+import {
+  CommandRefused,
+  EngineStopped,
+  opErrorOfRefusal,
+  ReplayMismatch,
+  storesReasons,
+} from './op-result.ts';
 import { messageOf, type Session } from './session.ts';
 import { refusable, type StepBegin, type StepJournal } from './step-journal.ts';
 import { stepWait, tellWait } from './waiting.ts';
@@ -14,8 +22,9 @@ import { stepWait, tellWait } from './waiting.ts';
  */
 const refused_retries = 6;
 
-interface FailedResult {
-  readonly error: string;
+/** What a failed step records. It has a reason and fields from feature level 6. */
+function failedResult(state: StateView, error: unknown): { readonly error: string } {
+  return { error: messageOf(error), ...(storesReasons(state) && infoOf(error)) };
 }
 
 async function call(
@@ -76,7 +85,7 @@ export async function runNodeStep<V extends VerbName>(
   } catch (error) {
     if (error instanceof EngineStopped) throw error;
     const lost = error instanceof NodeCallError && error.code === 'node-lost';
-    const failed: FailedResult = { error: messageOf(error) };
+    const failed = failedResult(ports.state, error);
     // In the same turn as the evidence: with a lease from before this entry the node would go on with the
     // step.
     const release = lost ? session.barLease(asked.node) : undefined;
@@ -88,7 +97,7 @@ export async function runNodeStep<V extends VerbName>(
     await journal.end(asked, false, 'done', result, options.commit?.(result) ?? []);
   } catch (error) {
     if (error instanceof EngineStopped) throw error;
-    const failed: FailedResult = { error: messageOf(error) };
+    const failed = failedResult(ports.state, error);
     await journal.end(asked, false, 'failed', failed, []);
     throw error instanceof CommandRefused ? opErrorOfRefusal(error) : error;
   }
@@ -109,12 +118,14 @@ function outcome<V extends VerbName>(
         'OpExecError',
         `${step.name} failed because its node was lost: ${failureText(step)}`,
         'environment_error',
+        because('node-lost'),
       );
     case 'failed':
       throw new OpError(
         'OpExecError',
         `${step.name} failed on ${nodeName(state, step.node)}: ${failureText(step)}`,
         'environment_error',
+        receivedInfo(step.result, failureText(step)),
       );
     case 'open':
     case 'undone':

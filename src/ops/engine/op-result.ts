@@ -2,6 +2,11 @@
  * How an opcode's failure is told and kept: Ganeti's wire form `[class, [message, ecode]]`, and the signals
  * that travel through an opcode's stack without being failures of it.
  */
+
+import type { StateView } from '../../config/api.ts';
+import { cluster_key } from '../../config/keys.ts';
+import { levelHas } from '../../config/levels.ts';
+import { because, type ErrorInfo, fieldsOf, hasReason, infoOf, withInfo } from '../../errors/error-info.ts';
 import { OpError } from '../types.ts';
 
 /** Without a code where Ganeti has none. */
@@ -26,10 +31,11 @@ export class OpCanceled extends Error {
 /** The state machine refused a command: it was applied and changed nothing. */
 export class CommandRefused extends Error {
   readonly code: string;
-  constructor(code: string, message: string) {
+  constructor(code: string, message: string, info?: ErrorInfo) {
     super(message);
     this.name = 'CommandRefused';
     this.code = code;
+    withInfo(this, info);
   }
 }
 
@@ -44,6 +50,8 @@ export class ReplayMismatch extends Error {
 export interface Failure {
   readonly status: 'error' | 'canceled';
   readonly result: ErrorResult | string;
+  /** Undefined for a cancellation, and where the feature level does not store reasons. */
+  readonly error?: ErrorInfo;
 }
 
 export function failureOf(error: unknown): Failure {
@@ -52,10 +60,25 @@ export function failureOf(error: unknown): Failure {
     return {
       status: 'error',
       result: [error.kind, error.ecode === '' ? [error.message] : [error.message, error.ecode]],
+      error: error.ecode === 'insufficient_resources' ? shortageInfo(error) : infoOf(error),
     };
   const message = error instanceof Error ? error.message : String(error);
-  return { status: 'error', result: ['OpExecError', [message, 'internal_error']] };
+  return { status: 'error', result: ['OpExecError', [message, 'internal_error']], error: infoOf(error) };
 }
+
+/** Every shortage but a quota is about the cluster's capacity, whose description members must not see. */
+function shortageInfo(error: OpError): ErrorInfo {
+  if (hasReason(error, 'quota-exceeded')) return infoOf(error);
+  return because('no-capacity', fieldsOf(error, 'no-capacity'));
+}
+
+/** Whether jobs, their steps and the nodes' journals of steps may store the reasons of errors. */
+export const storesReasons = (state: Pick<StateView, 'get'>): boolean =>
+  levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the reason of a failed job');
+
+/** Returns the failure as the cluster's feature level can store it. */
+export const storedFailure = (state: StateView, { error, ...failure }: Failure): Failure =>
+  error && storesReasons(state) ? { ...failure, error } : failure;
 
 const ecode_of_refusal: Readonly<Record<string, OpError['ecode']>> = {
   'not-found': 'unknown_entity',
@@ -70,6 +93,7 @@ const ecode_of_refusal: Readonly<Record<string, OpError['ecode']>> = {
 };
 
 /** A refused configuration change, as the operator sees it. */
-export function opErrorOfRefusal(refused: CommandRefused): OpError {
-  return new OpError('OpPrereqError', refused.message, ecode_of_refusal[refused.code] ?? 'internal_error');
+export function opErrorOfRefusal(refused: Pick<CommandRefused, 'code' | 'message'>): OpError {
+  const ecode = ecode_of_refusal[refused.code] ?? 'internal_error';
+  return new OpError('OpPrereqError', refused.message, ecode, infoOf(refused));
 }

@@ -5,7 +5,9 @@
  * A proposal of unknown outcome ends the session too, because neither doing it again nor going on without it
  * would be safe; what comes after reads the outcome from the state.
  */
+
 import type { Command } from '../../config/commands.ts';
+import { infoOf } from '../../errors/error-info.ts';
 import type { JobProgress, OpsPorts } from '../types.ts';
 import { CommandRefused, EngineStopped } from './op-result.ts';
 
@@ -93,7 +95,7 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
       check();
       if (error instanceof CommandRefused) throw error;
       const { code, outcome } = describe(error);
-      if (isRefusal(error)) throw new CommandRefused(code, messageOf(error));
+      if (isRefusal(error)) throw new CommandRefused(code, messageOf(error), infoOf(error));
       if (code === 'busy' && outcome !== 'unknown') return null;
       // Anything else says nothing certain about the log, unless it says that it was not proposed.
       session.halt(outcome !== 'not-proposed', `${command.type}: ${messageOf(error)}`);
@@ -190,8 +192,9 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
 /** Proposals may answer with the apply result itself or with its value. */
 function refusalIn(value: unknown): CommandRefused | null {
   if (typeof value !== 'object' || value === null || !('ok' in value) || value.ok !== false) return null;
-  const { code, message } = 'error' in value ? describe(value.error) : describe(null);
-  return new CommandRefused(code, message);
+  const error = 'error' in value ? value.error : null;
+  const { code, message } = describe(error);
+  return new CommandRefused(code, message, infoOf(error));
 }
 
 function unwrap(value: unknown): unknown {

@@ -2,8 +2,10 @@
  * Jobs as they are handed in. Ganeti's clients put dependencies, priority and reason into the opcodes; here
  * they are the job's, so they are gathered from wherever they are.
  */
+
 import type { Command } from '../../config/commands.ts';
 import type { OpInput, OpStatus } from '../../config/model.ts';
+import { because } from '../../errors/error-info.ts';
 import { shorten, wrongInput } from '../params.ts';
 
 export type SubmittedJob = Extract<Command, { type: 'job-submit' }>['jobs'][number];
@@ -37,6 +39,7 @@ function dependsOf({ OP_ID, depends }: OpInput): readonly Depends[] {
     }
     throw wrongInput(
       `${OP_ID}: parameter depends has the invalid entry ${shorten(one)}: expected [job id, list of success, error, canceled]`,
+      because('invalid-parameter', { opcode: OP_ID, parameter: 'depends' }),
     );
   });
 }
@@ -50,6 +53,7 @@ function reasonOf({ OP_ID, reason }: OpInput): readonly ReasonLine[] {
       return [source, text, time];
     throw wrongInput(
       `${OP_ID}: parameter reason has the invalid entry ${shorten(line)}: expected [source, text, nanoseconds since 1970]`,
+      because('invalid-parameter', { opcode: OP_ID, parameter: 'reason' }),
     );
   });
 }

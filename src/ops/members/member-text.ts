@@ -3,15 +3,14 @@
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Project } from '../../config/model.ts';
+import { memberMessageFor } from '../../errors/advice.ts';
+import { because, type ErrorInfo } from '../../errors/error-info.ts';
+import { introducesName, introducesUser, withoutClusterDetails } from '../../errors/released-messages.ts';
 import type { Failure } from '../engine/op-result.ts';
 import { findInstance, findNetwork } from '../opcodes/common/lookup.ts';
 import { projectByUuid } from './scope.ts';
 
 const word_pattern = /\w(?:[\w.-]*\w)?/g;
-/** What follows these phrases describes nodes and their guests. */
-const cluster_details = /(survive the failure of [^:]*|may not be in force yet):.*/s;
-const before_name = /\b(instance|network|image|group|rule of|drive of|eject|used by) "?$/;
-const shortages = ['memory', 'disk', 'CPU', 'policy', 'network'];
 
 function isForeign(state: StateView, project: Project | undefined, word: string): boolean {
   const [instance, network] = [findInstance(state, word), findNetwork(state, word)];
@@ -32,28 +31,34 @@ export function memberText(state: StateView, id: number, text: string): string {
   if (job?.project === undefined) return text;
   const project = projectByUuid(state, job.project);
   const typed = new Set(JSON.stringify(job.ops.map(({ input }) => input)).match(word_pattern));
-  return text.replace(cluster_details, '$1').replace(word_pattern, (word: string, at: number) => {
+  return withoutClusterDetails(text).replace(word_pattern, (word: string, at: number) => {
     const before = text.slice(Math.max(0, at - 20), at);
     // An instance may be named like an ordinary word of the message.
-    const may_be_name = !/^([a-z]+|\d+)$/i.test(word) || before_name.test(before);
-    const is_echo = typed.has(word) && !before.endsWith('by instance ');
+    const may_be_name = !/^([a-z]+|\d+)$/i.test(word) || introducesName(before);
+    const is_echo = typed.has(word) && !introducesUser(before);
     return may_be_name && !is_echo && isForeign(state, project, word) ? '(hidden)' : word;
   });
 }
 
-function capacityText(message: string): string {
-  const causes = shortages.filter((cause) => message.includes(cause)).join(', ');
-  return `no node can take this request${causes && ` (${causes})`}; ask for less, or ask a cluster administrator`;
+/** Drops every field with a value that the member's message does not show. */
+function shownFields({ reason, fields }: ErrorInfo, shown: string): ErrorInfo {
+  const words = new Set<string>(shown.match(word_pattern));
+  const isShown = (value: unknown): boolean =>
+    String(value)
+      .match(word_pattern)
+      ?.every((word) => words.has(word)) ?? true;
+  return because(reason, Object.fromEntries(Object.entries(fields).filter(([, value]) => isShown(value))));
 }
 
-/** Returns the same object if there is nothing to hide. */
+/** Returns the failure as a member may see it. Its `result` stays the same object if that hides nothing. */
 export function memberFailure(state: StateView, id: number, failure: Failure): Failure {
-  if (typeof failure.result === 'string' || state.get('jobs', jobKey(id))?.project === undefined)
-    return failure;
-  const [kind, [message, ecode]] = failure.result;
-  const is_capacity = ecode === 'insufficient_resources' && !message.includes('would exceed its quota');
-  const text = is_capacity ? capacityText(message) : memberText(state, id, message);
-  return text === message
-    ? failure
-    : { ...failure, result: [kind, ecode === undefined ? [text] : [text, ecode]] };
+  const { result, error = because('other') } = failure;
+  if (typeof result === 'string' || state.get('jobs', jobKey(id))?.project === undefined) return failure;
+  const [kind, [message, ecode]] = result;
+  const text = memberMessageFor(error) ?? memberText(state, id, message);
+  return {
+    ...failure,
+    result: text === message ? result : [kind, ecode === undefined ? [text] : [text, ecode]],
+    error: shownFields(error, text),
+  };
 }

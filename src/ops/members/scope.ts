@@ -3,6 +3,7 @@
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { OpInput, Project } from '../../config/model.ts';
+import { because } from '../../errors/error-info.ts';
 import { isObject, shorten } from '../params.ts';
 import { OpError } from '../types.ts';
 
@@ -21,7 +22,12 @@ export const reserved = (what: string): OpError =>
 
 /** The one refusal for an object that is missing and for one that belongs to somebody else. */
 export const unavailable = (kind: string, ref: unknown): OpError =>
-  new OpError('OpPrereqError', `your project has no ${kind} ${shorten(ref)}`, 'unknown_entity');
+  new OpError(
+    'OpPrereqError',
+    `your project has no ${kind} ${shorten(ref)}`,
+    'unknown_entity',
+    because('not-found', { kind, ...(typeof ref === 'string' && { name: ref }) }),
+  );
 
 /** For a value that names no object and concerns only the member's own guest. */
 export const harmless: Rule = (value) => value;

@@ -8,7 +8,6 @@ import type { Named } from '../../placement/maintenance/maintenance-plan.ts';
 import type { HowItMoves } from '../../placement/model/cluster.ts';
 import { awaitChild, type ChildEnd, runChild, submitChildren } from '../engine/child-jobs.ts';
 import type { RunContext } from '../engine/op-context.ts';
-import { isRefusal } from '../opcodes/move/target-check.ts';
 import { canMigrate } from './can-migrate.ts';
 
 /** What a move does to an instance as the configuration has it now. */
@@ -72,7 +71,7 @@ export async function beginPlannedMove(
   const [job] = await submitChildren(ctx, name, [op], why);
   return async (isEnough, enough_ms) => {
     const end = await awaitChild(ctx, name, job, isEnough, enough_ms);
-    if (end.problem === null || !isRefusal(end.problem)) return end;
+    if (end.info.reason !== 'node-unsuitable') return end;
     await ctx.log(`${end.problem}; trying another node`, 'warning');
     const { target_node: _name, target_node_uuid: _uuid, ...anywhere } = op;
     return runChild(ctx, `${name}-elsewhere`, anywhere, why, isEnough, enough_ms);

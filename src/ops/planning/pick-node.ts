@@ -11,12 +11,14 @@ import {
   type AdmitAsk,
   type AllocateAsk,
   explainRefusals,
+  type NodeRefusal,
   type PlacementAnswer,
   type WantedInstance,
 } from '../../placement/placement-ask.ts';
 import { describeLoss, readLoss } from '../../placement/redundancy/loss.ts';
 import type { Loss } from '../../placement/redundancy/redundancy-model.ts';
 import type { RunContext } from '../engine/op-context.ts';
+import { projectOfJob } from '../members/scope.ts';
 import { keepReserve } from '../opcodes/burnin/reserve.ts';
 import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
 import type { PassedOver } from '../opcodes/move/target-check.ts';
@@ -26,6 +28,7 @@ import { OpError } from '../types.ts';
 import { awaitNodeReports, needHeard } from './await-node-reports.ts';
 import { asksByBallooning, firstAnswer } from './balloon-asks.ts';
 import { countedMemory, leastMemory } from './ballooning.ts';
+import { noCapacity, noNodeFits } from './no-capacity.ts';
 import { wantedInstance } from './placement-view.ts';
 import { type PolicySubject, violationsIn } from './policy-check.ts';
 import type { SizedDisk } from './pool-space.ts';
@@ -80,12 +83,13 @@ export async function pickNode(
   const cluster = clusterOf(ctx.state);
   const mirrored = isReplicated(wanted.instance.disk_template);
   const kept = wanted.starts ? await nodesKeptForStandbys(ctx, wanted.instance, rowOf(cluster, wanted)) : [];
+  const against_policy = subject === null ? [] : againstPolicy(ctx, cluster, subject);
   const ask: AllocateAsk = {
     type: 'allocate',
     instance: rowOf(cluster, wanted),
     node_count: mirrored ? 2 : 1,
     group,
-    exclude: [...(subject === null ? [] : againstPolicy(ctx, cluster, subject)), ...passed, ...kept],
+    exclude: [...against_policy, ...passed, ...kept],
     ...admissionOf(cluster),
     // Done above, in words that say by how much.
     check_policy: false,
@@ -107,7 +111,7 @@ export async function pickNode(
   if (answer.nodes === null && locked.length > 0) {
     const unlocked = await firstAnswer(asks, (one) => ctx.ports.placement.choose(one, () => null));
     // Throws where waiting would not help either.
-    picked(ctx, unlocked);
+    picked(ctx, unlocked, against_policy);
     throw new OpError(
       'OpPrereqError',
       `all suitable nodes are locked by other jobs; try again later (capacity is available on ${unlocked.nodes?.map(({ name }) => name).join(' and ')})`,
@@ -123,7 +127,10 @@ export async function pickNode(
       first.node,
     );
   const second = mirrored ? answer.nodes?.[1] : undefined;
-  return { ...picked(ctx, answer), second: second === undefined ? null : needNode(ctx.state, second.node) };
+  return {
+    ...picked(ctx, answer, against_policy),
+    second: second === undefined ? null : needNode(ctx.state, second.node),
+  };
 }
 
 /**
@@ -201,11 +208,7 @@ export async function admitStart(ctx: RunContext, instance: Instance, is_new_loa
   if (answer.unsafe !== null) throw admissionRefusal(rule.loss, answer.unsafe);
   if (instance.burnin && is_new_load) await keepReserve(ctx, instance, instance.owner.node);
   if (answer.refused.length === 0) return;
-  throw new OpError(
-    'OpPrereqError',
-    `instance ${instance.name} does not fit on its current node: ${explainRefusals(answer.refused)}`,
-    'insufficient_resources',
-  );
+  throw noNodeFits(`instance ${instance.name} does not fit on its current node`, answer.refused);
 }
 
 /**
@@ -320,31 +323,32 @@ function moveChoice({ job, op }: RunContext, { uuid }: Instance, node: string, p
   return { kind: 'move', job, op, node, instance: uuid, ...(passed.length > 0 && { again: true }) };
 }
 
-function picked(ctx: RunContext, answer: PlacementAnswer): Picked {
+/** @param against_policy The nodes that were excluded beforehand because of their group's policy. */
+function picked(ctx: RunContext, answer: PlacementAnswer, against_policy: PassedOver = []): Picked {
   const warning = warningOf(ctx, answer);
   const [first] = answer.nodes ?? [];
   if (first !== undefined) return { node: needNode(ctx.state, first.node), warning };
-  throw new OpError(
-    'OpPrereqError',
-    `no suitable node: ${explainRefusals(answer.refused)}`,
-    'insufficient_resources',
+  const excluded = new Set(against_policy.map(([node]) => node));
+  const refused = answer.refused.map(
+    (one): NodeRefusal =>
+      one.code === 'excluded' && excluded.has(one.node) ? { ...one, code: 'policy' } : one,
   );
+  throw noNodeFits('no suitable node', refused);
 }
 
 /** @throws OpError where what the answer warns of is not to be */
-export function warningOf({ state }: RunContext, { nodes, unsafe }: PlacementAnswer): string {
+export function warningOf(ctx: RunContext, { nodes, unsafe }: PlacementAnswer): string {
   if (unsafe === null) return '';
-  const { loss } = admissionOf(clusterOf(state));
-  if (nodes !== null)
-    return `the cluster can no longer survive the failure of ${describeLoss(loss)}: ${unsafe}`;
-  throw admissionRefusal(loss, unsafe);
+  const { loss } = admissionOf(clusterOf(ctx.state));
+  if (nodes === null) throw admissionRefusal(loss, unsafe);
+  const warning = `the cluster can no longer survive the failure of ${describeLoss(loss)}`;
+  // The details describe nodes and the guests of other projects.
+  return projectOfJob(ctx) ? warning : `${warning}: ${unsafe}`;
 }
 
 export function admissionRefusal(loss: Loss, unsafe: string): OpError {
-  return new OpError(
-    'OpPrereqError',
+  return noCapacity(
     `the cluster could no longer survive the failure of ${describeLoss(loss)}: ${unsafe} (refused because the cluster has --admission refuse)`,
-    'insufficient_resources',
   );
 }
 

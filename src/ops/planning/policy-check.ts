@@ -14,6 +14,7 @@ import { hasDisks } from '../../config/disk-templates.ts';
 import { dataDisks } from '../../config/disks/state-disks.ts';
 import type { Cluster, Instance, InstanceSpec, IPolicy, NodeGroup, SpecRange } from '../../config/model.ts';
 import { fillBeParams } from '../../config/params.ts';
+import { because } from '../../errors/error-info.ts';
 import { limitBroken } from '../../placement/model/policy.ts';
 import { OpError } from '../types.ts';
 
@@ -114,7 +115,12 @@ export function obeyPolicy(name: string, violations: readonly string[], ignore: 
   if (violations.length === 0) return null;
   const what = `instance ${name} violates policy: ${violations.join('; ')}`;
   if (ignore) return `${what}; ignored as requested`;
-  throw new OpError('OpPrereqError', `${what} (use --ignore-ipolicy to override)`, 'wrong_input');
+  throw new OpError(
+    'OpPrereqError',
+    `${what} (use --ignore-ipolicy to override)`,
+    'wrong_input',
+    because('policy-violated'),
+  );
 }
 
 /** For a change of policies: what is to be said of the instances that keep to them no more, or null. */

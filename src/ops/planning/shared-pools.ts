@@ -7,7 +7,8 @@ import type { StateView } from '../../config/api.ts';
 import { poolOf } from '../../config/disk-templates.ts';
 import type { Disk } from '../../config/model.ts';
 import type { PlacementAsk } from '../../placement/placement-ask.ts';
-import { type LiveNode, OpError } from '../types.ts';
+import type { LiveNode } from '../types.ts';
+import { noCapacity } from './no-capacity.ts';
 
 /**
  * A node that has not measured the pool yet is not excluded. It checks the space when it creates the disks.
@@ -46,5 +47,5 @@ export function checkSharedPool(
   if (pool?.parameter === undefined || space === undefined || space.problem !== undefined) return;
   if ((params?.[pool.parameter] ?? space.location) !== space.location || space.free_mib >= more_mib) return;
   const text = `${pool.label} ${space.location} has ${space.free_mib} MiB free, but ${more_mib} MiB are needed`;
-  throw new OpError('OpPrereqError', text, 'insufficient_resources');
+  throw noCapacity(text, 'disk');
 }

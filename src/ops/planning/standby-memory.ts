@@ -5,8 +5,8 @@ import { isRemoved } from '../../config/sites/life.ts';
 import type { WantedInstance } from '../../placement/placement-ask.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import type { ChosenInstance } from '../placement-types.ts';
-import { OpError } from '../types.ts';
 import { leastMemory } from './ballooning.ts';
+import { noCapacity } from './no-capacity.ts';
 
 /** A standby that is larger than its node could not start anyway. */
 function standbyMemory({ state, ports }: RunContext, node: string): number {
@@ -41,10 +41,9 @@ async function takesStandbyMemory(ctx: RunContext, row: WantedInstance, node: st
 /** @throws OpError */
 export async function keepStandbyMemory(ctx: RunContext, row: WantedInstance, node: string): Promise<void> {
   if (applies(ctx) && (await takesStandbyMemory(ctx, row, node)))
-    throw new OpError(
-      'OpPrereqError',
+    throw noCapacity(
       `instance ${row.name} would take memory that the standby instances on its node need`,
-      'insufficient_resources',
+      'memory',
     );
 }
 

@@ -4,6 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { because, withInfo } from '../../../errors/error-info.ts';
 import {
   type BlockChecksum,
   readRecords,
@@ -74,8 +75,10 @@ export class ChecksumWriter {
 
 /** The file is untrusted, so what this yields counts only if it ends without an error. */
 export async function* readChecksums({ from, file }: ChecksumSource): AsyncGenerator<BlockChecksum[]> {
-  const damaged = new Error(`the checksum file ${file.name} is damaged`);
-  const source = await openSource(from);
+  const damaged = withInfo(new Error(`the checksum file ${file.name} is damaged`), because('bad-checksums'));
+  const source = await openSource(from).catch((error: NodeJS.ErrnoException) => {
+    throw error.code === 'ENOENT' ? withInfo(error, because('bad-checksums')) : error;
+  });
   const hash = createHash('sha256');
   let left_bytes = file.size_bytes;
   async function read(most_bytes: number): Promise<Buffer> {

@@ -1,5 +1,6 @@
 /** Finds the clusters in which a disk differs from an earlier copy, of which only the checksums are known. */
 
+import { because, withInfo } from '../../../errors/error-info.ts';
 import { type BlockChecksum, sumOf, zero_sum } from '../../nbd/block-checksums.ts';
 import type { DiskReader } from '../../nbd/disk-reader.ts';
 import { type ClusterMap, cluster_bytes, cluster_states } from './cluster-map.ts';
@@ -43,7 +44,11 @@ export async function keepDifferences(
   for await (const checksums of earlier) {
     alive();
     for (const { cluster, sum } of checksums) {
-      if (cluster >= map.clusters) throw new Error('the checksums are of a larger disk; make a full backup');
+      if (cluster >= map.clusters)
+        throw withInfo(
+          new Error('the checksums are of a larger disk; make a full backup'),
+          because('bad-checksums'),
+        );
       if (isSeen(cluster)) continue;
       seen[cluster >>> 3]! |= 1 << (cluster & 7);
       if (map.get(cluster) === cluster_states.data) await begin({ cluster, sum });

@@ -1,5 +1,6 @@
 /** Counts the bytes in which a part of a disk differs from the checksums of a chain. */
 
+import { hasReason } from '../../../errors/error-info.ts';
 import type { BlockChecksum } from '../../nbd/block-checksums.ts';
 import { type DiskExport, DiskReader } from '../../nbd/disk-reader.ts';
 import type { Extent } from '../../nbd/nbd-connection.ts';
@@ -31,8 +32,7 @@ export async function differences(job: DifferencesJob, alive: () => void): Promi
     return (map.clusters - map.count(cluster_states.absent)) * cluster_bytes;
   } catch (error) {
     // A bad sector is damage too, and writing it again usually cures it.
-    if (/^the disk failed at offset \d+ \(read\): i\/o error/.test((error as Error).message))
-      return cluster_bytes;
+    if (hasReason(error, 'read-error')) return cluster_bytes;
     throw error;
   } finally {
     disk.close();

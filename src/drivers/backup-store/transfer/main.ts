@@ -6,6 +6,7 @@
 
 import { writeSync } from 'node:fs';
 import { json } from 'node:stream/consumers';
+import { type ErrorInfo, infoOf } from '../../../errors/error-info.ts';
 import type { Assembly } from '../types.ts';
 import { assemble } from './assemble.ts';
 import { type ChecksumSource, checkChecksums } from './checksum-file.ts';
@@ -27,7 +28,7 @@ export type TransferJob =
 export type TransferLine =
   | { readonly progress: readonly [done_bytes: number, total_bytes: number] }
   | { readonly result: unknown }
-  | { readonly error: string };
+  | { readonly error: string; readonly info: ErrorInfo };
 
 const report_interval_ms = 200;
 let reported_ms = 0;
@@ -54,7 +55,7 @@ try {
   print({ result: await run(job) });
   process.exit(0);
 } catch (error) {
-  print({ error: (error as Error).message });
+  print({ error: (error as Error).message, info: infoOf(error) });
   // The whole process group: rclone would take the end of its input for the end of the file.
   process.kill(0, 'SIGKILL');
 }

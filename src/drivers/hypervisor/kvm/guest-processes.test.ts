@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { type TestContext, test } from 'node:test';
+import { because, withInfo } from '../../../errors/error-info.ts';
 import type { ProcessKeeper } from '../../process/types.ts';
 import { GuestProcesses } from './guest-processes.ts';
 
@@ -12,7 +13,11 @@ function killSlowly(t: TestContext, program: string, argument: string): Promise<
   const keeper = {
     list: async () => [{ name: 'guest/web1', pid: child.pid }],
     kill: () =>
-      ++waits > 1 ? Promise.resolve() : Promise.reject(new Error('it still exists 10 s after SIGKILL')),
+      ++waits > 1
+        ? Promise.resolve()
+        : Promise.reject(
+            withInfo(new Error('it still exists 10 s after SIGKILL'), because('killed-but-blocked')),
+          ),
   };
   return new GuestProcesses('/nonexistent', keeper as unknown as ProcessKeeper).kill('web1');
 }

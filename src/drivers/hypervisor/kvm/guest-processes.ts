@@ -3,6 +3,7 @@
  * only tells what it was started with. Operations on one guest take turns, because its monitor serves one
  * client at a time.
  */
+import { hasReason } from '../../../errors/error-info.ts';
 import { isBlocked } from '../../process/is-blocked.ts';
 import { createTurns, type Turns } from '../../process/turns.ts';
 import type { KeptProcess, ProcessKeeper, ProcessSpec } from '../../process/types.ts';
@@ -79,7 +80,7 @@ export class GuestProcesses {
       try {
         return await this.#keeper.kill(`${name_prefix}${name}`, kill_timeout_ms);
       } catch (error) {
-        if (waits >= most_kill_waits || !(error as Error).message.includes('after SIGKILL')) throw error;
+        if (waits >= most_kill_waits || !hasReason(error, 'killed-but-blocked')) throw error;
         pid ??= (await this.find(name))?.pid;
         if (pid === undefined) return;
         if (await isBlocked(pid)) throw error;

@@ -4,6 +4,7 @@
  */
 
 import { changesUser, isConfined, isSandboxed } from '../../../config/hypervisors/kvm-values.ts';
+import { infoOf } from '../../../errors/error-info.ts';
 import { siteVariables } from '../../outbound/site-settings.ts';
 import { default_path } from '../../process/program-path.ts';
 import { continueProcess } from '../../process/stopped-process.ts';
@@ -157,7 +158,7 @@ export class GuestStarter {
       await this.#rollBack(guest, files, error);
       const known = error instanceof DriverError ? error : new DriverError('failed', String(error));
       const hint = /Failed to get .*lock/.test(known.message) ? image_lock_hint : known.hint;
-      throw new DriverError(known.code, `cannot start ${guest.name}: ${known.message}`, hint);
+      throw new DriverError(known.code, `cannot start ${guest.name}: ${known.message}`, hint, infoOf(error));
     } finally {
       this.#starting.delete(guest.name);
       cpus.unclaim(guest.name);

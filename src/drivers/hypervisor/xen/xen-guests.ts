@@ -1,9 +1,11 @@
 /** Starts, lists and stops the guests of one Xen hypervisor. The keeper's list decides which exist. */
+
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { infoOf } from '../../../errors/error-info.ts';
 import { default_path } from '../../process/program-path.ts';
 import { outputTail } from '../../process/run-command.ts';
 import { createTurns } from '../../process/turns.ts';
@@ -129,7 +131,12 @@ export class XenGuests {
       } catch (error) {
         // An earlier start may have succeeded, and its guest may be in use.
         if (process === undefined) await this.#kill(name);
-        throw new DriverError('failed', `cannot start ${name}: ${(error as Error).message}`);
+        throw new DriverError(
+          'failed',
+          `cannot start ${name}: ${(error as Error).message}`,
+          '',
+          infoOf(error),
+        );
       } finally {
         await this.host.refresh();
       }

@@ -3,9 +3,11 @@
  * Its processes die with it (parent-death signal), which is the safe direction. It must never report a
  * process as gone while anything of its group lives.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { because } from '../../../errors/error-info.ts';
 import { DriverError } from '../../types.ts';
 import { logTail } from '../log-tail.ts';
 import { findProgram, requireProgram } from '../program-path.ts';
@@ -134,6 +136,7 @@ export function createLocalProcessKeeper(): LocalProcessKeeper {
           'timeout',
           `${name} (process ${entry.pid}) is still there ${timeout_ms} ms after SIGKILL`,
           'it may wait for a disk that does not answer',
+          because('killed-but-blocked'),
         );
       }
       await pause(poll_ms);

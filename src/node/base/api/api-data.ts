@@ -6,6 +6,7 @@
 import { cluster_parameters } from '../../../config/cluster/cluster-parameters.ts';
 import type { Job } from '../../../config/model.ts';
 import type { HostCheckSettings } from '../../../drivers/host/host-check.ts';
+import type { ErrorInfo } from '../../../errors/error-info.ts';
 import type { MemberStanding } from '../../cluster/voters/standing.ts';
 
 export { type PresetName, preset_names } from '../../../config/access/realm-presets.ts';
@@ -28,6 +29,9 @@ export interface ApiError {
   readonly message: string;
   /** The command to try. */
   readonly next: string;
+  /** Releases up to 0.2.0 send neither the reason nor its fields. */
+  readonly reason?: ErrorInfo['reason'];
+  readonly fields?: ErrorInfo['fields'];
 }
 
 /** What `cluster init` uses unless it is told otherwise. */

@@ -2,9 +2,11 @@
  * The local API: JSON lines over a unix socket of mode 0600. It parses, bounds and answers; what methods mean
  * is in api-methods.ts. A client that sends garbage loses its connection and nothing else.
  */
+
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
+import { because, type ErrorInfo, hasReason, infoOf, withInfo } from '../../../errors/error-info.ts';
 import { type FlowStream, pipeStreams } from '../../../mesh/flow.ts';
 import { socketStream } from '../../../mesh/socket-stream.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -33,11 +35,12 @@ export class ApiFailure extends Error {
   readonly code: ApiError['code'];
   /** The command to try, or ''. */
   readonly next: string;
-  constructor(code: ApiError['code'], message: string, next = '') {
+  constructor(code: ApiError['code'], message: string, next = '', info?: ErrorInfo) {
     super(message);
     this.name = 'ApiFailure';
     this.code = code;
     this.next = next;
+    withInfo(this, info);
   }
 }
 
@@ -60,6 +63,12 @@ export interface ApiServer {
 
 /** What a client is told of an error, whoever threw it. */
 export function toApiError(error: unknown): ApiError {
+  const described = describeError(error);
+  const is_implied = described.code === 'no-quorum' && hasReason(error, 'other');
+  return { ...described, ...(is_implied ? because('no-quorum') : infoOf(error)) };
+}
+
+function describeError(error: unknown): ApiError {
   if (error instanceof ApiFailure) return { code: error.code, message: error.message, next: error.next };
   if (!(error instanceof Error)) return { code: 'internal', message: String(error), next: '' };
   const { code, message } = error as Error & { code?: string };
@@ -140,8 +149,8 @@ function serveConnection(
   const send = (value: unknown) => {
     if (mode !== 'raw') writer.send(value);
   };
-  const refuse = (id: number | string | null, message: string) =>
-    send({ id, error: { code: 'invalid', message, next: '' } satisfies ApiError });
+  const refuse = (id: number | string | null, message: string, info: ErrorInfo = because('other')) =>
+    send({ id, error: { code: 'invalid', message, next: '', ...info } satisfies ApiError });
 
   /** The answer so far still leaves; nothing more is taken. */
   function hangUp(message: string): void {
@@ -153,7 +162,12 @@ function serveConnection(
 
   async function serve(request: Request): Promise<void> {
     const handler = methods.get(request.method);
-    if (!handler) return refuse(request.id, `unknown method ${JSON.stringify(request.method.slice(0, 64))}`);
+    if (!handler)
+      return refuse(
+        request.id,
+        `unknown method ${JSON.stringify(request.method.slice(0, 64))}`,
+        because('unknown-method'),
+      );
     if (calls.has(request.id)) return refuse(request.id, `id ${JSON.stringify(request.id)} is in use`);
     if (calls.size >= max_calls_per_connection)
       return refuse(request.id, `more than ${max_calls_per_connection} calls at a time`);

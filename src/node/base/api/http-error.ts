@@ -1,4 +1,5 @@
 /** What a request is refused with: Ganeti's three keys, and its words (Python's) for each status. */
+import { because, type ErrorInfo, infoOf, withInfo } from '../../../errors/error-info.ts';
 import { redactUrls } from '../../../text/redact.ts';
 
 const explanations: Readonly<Record<number, string>> = {
@@ -23,6 +24,7 @@ interface Extras {
   readonly user?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Readonly<Record<string, unknown>>;
+  readonly info?: ErrorInfo;
 }
 
 export class HttpError extends Error {
@@ -33,6 +35,7 @@ export class HttpError extends Error {
     this.name = 'HttpError';
     this.status = status;
     this.extras = extras;
+    withInfo(this, extras.info);
   }
 }
 
@@ -56,6 +59,11 @@ export function errorBody({ status, message, extras }: HttpError) {
     explain: explanations[status] ?? '',
     ...extras.body,
   };
+}
+
+/** The body on Skein's own routes, which adds the reason and its fields. A 404 says no more there either. */
+export function errorBodyWithReason(error: HttpError): object {
+  return { ...errorBody(error), ...(error.status === 404 ? because('not-found') : infoOf(error)) };
 }
 
 /** A value as an error message quotes it. */

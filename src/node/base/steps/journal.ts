@@ -4,12 +4,13 @@
  * the act is done again, which is safe because every verb is idempotent. Keys go when their job has ended in
  * the applied state.
  */
+import type { ErrorInfo } from '../../../errors/error-info.ts';
 import type { StepKey } from '../../../ops/types.ts';
 import type { Records } from '../host/host.ts';
 
 export type Outcome =
   | { readonly ok: true; readonly value: unknown }
-  | { readonly ok: false; readonly message: string };
+  | { readonly ok: false; readonly message: string; readonly info?: ErrorInfo };
 
 /** How what a step makes would be taken back, in which generation of the cluster. */
 export interface Undo {

@@ -19,9 +19,6 @@ import type { Measures } from '../host/host.ts';
 import type { VolumeGuard } from '../host/volume-guard.ts';
 import type { AskNode } from '../peer-calls.ts';
 
-/** An answer of `mayStart` that begins with this text ends by itself, so a step waits instead of failing. */
-export const catching_up = 'this node is still catching up with the Raft log';
-
 export interface ActionWorld {
   readonly env: Env;
   readonly state: StateView;
@@ -40,6 +37,10 @@ export interface ActionWorld {
    * grant).
    */
   mayStart(): string | null;
+  /**
+   * Whether `mayStart` refuses only until this node has applied more of the Raft log. A step waits for that.
+   */
+  isCatchingUp(): boolean;
   /** Has the watchdog reset this host; rejects when it does not. */
   fenceTest(): Promise<void>;
   /** Leaves the mesh for this long and returns null, or returns why that could end the quorum. */

@@ -7,6 +7,7 @@
  * and to leave out records from the middle. Must never be used by two processes at once (the store's own lock
  * sees to it).
  */
+
 import { createHash } from 'node:crypto';
 import { access, mkdir, open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,6 +20,7 @@ import { canonical } from '../../../config/store/canonical.ts';
 import { table_names } from '../../../config/tables.ts';
 import type { Configuration } from '../../../consensus/types.ts';
 import { withReserve } from '../../../drivers/process/data-reserve.ts';
+import { because, withInfo } from '../../../errors/error-info.ts';
 
 export const image_version = 1;
 
@@ -41,6 +43,10 @@ export class ImageError extends Error {
     this.name = 'ImageError';
   }
 }
+
+/** Only this reason lets the agent set the image and the Raft log aside. */
+export const damagedImage = (message: string, cause?: unknown): ImageError =>
+  withInfo(new ImageError(message, cause), because('state-damaged'));
 
 /** Where a machine keeps its state. The one here is on disk; a simulation brings its own. */
 export interface Image {
@@ -175,7 +181,7 @@ async function readAll(dir: string, db: Level<string, Uint8Array>, used: boolean
   }
   if (bytes === undefined) {
     if (used || objects.length > 0) {
-      throw new ImageError(`the state image in ${dir} has lost its meta record: it is damaged`);
+      throw damagedImage(`the state image in ${dir} has lost its meta record: it is damaged`);
     }
     return null;
   }
@@ -185,7 +191,7 @@ async function readAll(dir: string, db: Level<string, Uint8Array>, used: boolean
 function readObject(dir: string, key: string, value: Uint8Array): Change {
   const [table, ...rest] = key.slice(object_prefix.length).split('/');
   if (!table_names.includes(table as TableName)) {
-    throw new ImageError(
+    throw damagedImage(
       `the state image in ${dir} has the unknown record ${JSON.stringify(key)}: it is damaged`,
     );
   }
@@ -196,7 +202,7 @@ function readObject(dir: string, key: string, value: Uint8Array): Change {
       value: packr.unpack(value) as Tables[TableName],
     };
   } catch (error) {
-    throw new ImageError(
+    throw damagedImage(
       `the state image in ${dir} is damaged: record ${JSON.stringify(key)} cannot be read (${reasonOf(error)})`,
       error,
     );
@@ -208,14 +214,14 @@ function readMeta(dir: string, bytes: Uint8Array): ImageMeta {
   try {
     found = packr.unpack(bytes);
   } catch (error) {
-    throw new ImageError(
+    throw damagedImage(
       `the state image in ${dir} is damaged: its meta record cannot be read (${reasonOf(error)})`,
       error,
     );
   }
   const [meta, sum] = Array.isArray(found) ? (found as [ImageMeta, unknown]) : [null, null];
   if (meta === null || checksum(meta) !== sum) {
-    throw new ImageError(`the state image in ${dir} is damaged: its meta record fails its checksum`);
+    throw damagedImage(`the state image in ${dir} is damaged: its meta record fails its checksum`);
   }
   if (meta.version !== image_version) {
     throw new ImageError(`the state image in ${dir} has version ${meta.version}: expected ${image_version}`);

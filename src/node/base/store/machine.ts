@@ -19,7 +19,7 @@ import type {
   StateMachine,
 } from '../../../consensus/types.ts';
 import { sleep } from '../../../runtime/sleep.ts';
-import { type Image, ImageError, type ImageMeta, image_version } from './image.ts';
+import { damagedImage, type Image, type ImageError, type ImageMeta, image_version } from './image.ts';
 import { readSnapshot, writeSnapshot } from './snapshot-stream.ts';
 
 export type MachineEnv = Pick<ReplicaEnv, 'log' | 'fatal'> & {
@@ -221,7 +221,7 @@ class ImageMachine implements Machine {
 
   #load(meta: ImageMeta, objects: readonly Change[]): void {
     const damaged = (why: string, cause?: unknown): ImageError =>
-      new ImageError(`the state image is damaged: ${why}`, cause);
+      damagedImage(`the state image is damaged: ${why}`, cause);
     try {
       this.state.load(meta.index, objects);
     } catch (error) {

@@ -4,6 +4,7 @@
  * good before anything else is touched; nothing damaged is dropped or written over. And the words for people:
  * what is wrong, what it means, what to do.
  */
+
 import {
   type CoreStatus,
   type Damage,
@@ -17,6 +18,7 @@ import {
   setLogAside,
 } from '../../../consensus/index.ts';
 import type { LogDisk, SnapshotSpool } from '../../../consensus/types.ts';
+import { hasReason } from '../../../errors/error-info.ts';
 import type { Host } from '../host/host.ts';
 import { ImageError } from './image.ts';
 import { type Machine, type MachineEnv, openMachine } from './machine.ts';
@@ -89,7 +91,7 @@ async function openImageOrNew(deps: StoresDeps, disk: LogDisk): Promise<Machine>
 /** Not every image that cannot be opened is damaged: it may be locked, or the disk full. */
 function isDamaged(error: unknown): error is ImageError {
   if (!(error instanceof ImageError)) return false;
-  if (error.message.includes('damaged')) return true;
+  if (hasReason(error, 'state-damaged')) return true;
   for (let at: unknown = error.cause; at instanceof Error; at = at.cause) {
     if ('code' in at && at.code === 'LEVEL_CORRUPTION') return true;
   }

@@ -4,6 +4,8 @@ import type { StateView } from '../../../config/api.ts';
 import { isPauseOp } from '../../../config/ha/watcher-pause.ts';
 import { meta_key } from '../../../config/keys.ts';
 import type { OpInput } from '../../../config/model.ts';
+import { because, fieldsOf, infoOf } from '../../../errors/error-info.ts';
+import { withOpcodePrefix } from '../../../errors/released-messages.ts';
 import { fullNames } from '../../../ops/engine/full-names.ts';
 import { gatherJob, type SubmittedJob } from '../../../ops/engine/submission.ts';
 import { opcodes } from '../../../ops/opcodes/registry.ts';
@@ -102,8 +104,8 @@ function checkOpcode(op: OpInput): void {
     opcodes.get(op.OP_ID)?.parse(op);
   } catch (error) {
     const { message } = error as Error;
-    const text = message.startsWith(`${op.OP_ID}:`) ? message : `${op.OP_ID}: ${message}`;
-    throw Object.assign(new Error(text), { code: 'invalid' });
+    const info = because('invalid-parameter', { ...fieldsOf(error, 'invalid-parameter'), opcode: op.OP_ID });
+    throw Object.assign(new Error(withOpcodePrefix(op.OP_ID, message)), { code: 'invalid' }, info);
   }
 }
 
@@ -113,6 +115,6 @@ function readJob(job: SubmittedJob): SubmittedJob {
   try {
     return gatherJob(job);
   } catch (error) {
-    throw Object.assign(new Error((error as Error).message), { code: 'invalid' });
+    throw Object.assign(new Error((error as Error).message), { code: 'invalid' }, infoOf(error));
   }
 }

@@ -9,6 +9,7 @@
 
 import type { ProcessKeeper, ProcessSpec } from '../../../drivers/process/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
+import { because } from '../../../errors/error-info.ts';
 
 /**
  * @param refusal returns why the process must not start now, or null. The reasons include a late lease, a
@@ -18,12 +19,14 @@ import { DriverError } from '../../../drivers/types.ts';
 export function guardedKeeper(
   keeper: ProcessKeeper,
   refusal: (spec: ProcessSpec) => string | null,
+  isCatchingUp: () => boolean = () => false,
 ): ProcessKeeper {
   return {
     spawn: (spec) => {
       const reason = refusal(spec);
       if (reason === null) return keeper.spawn(spec);
-      return Promise.reject(new DriverError('failed', `cannot start ${spec.name}: ${reason}`));
+      const info = isCatchingUp() ? because('catching-up') : undefined;
+      return Promise.reject(new DriverError('failed', `cannot start ${spec.name}: ${reason}`, '', info));
     },
     kill: (name, timeout_ms) => keeper.kill(name, timeout_ms),
     ...(keeper.hold && { hold: keeper.hold.bind(keeper) }),

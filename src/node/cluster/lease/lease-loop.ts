@@ -47,6 +47,8 @@ export interface LeaseLoop {
   stage(): LeaseStage;
   /** Returns null if a guest may start now, and otherwise the reason why not. */
   mayStart(): string | null;
+  /** Whether the lease is valid, but this node has not yet applied the Raft log up to the lease's index. */
+  isCatchingUp(): boolean;
   left_ms(): number;
   /**
    * The time until guests must next be paused or killed if the lease is not renewed, or null if no such stage
@@ -232,6 +234,11 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   return {
     stage,
     mayStart: () => lease.mayStart(env.now_ms(), deps.applied()),
+    isCatchingUp() {
+      const now_ms = env.now_ms();
+      const isRefusedAt = (applied: number): boolean => lease.mayStart(now_ms, applied) !== null;
+      return isRefusedAt(deps.applied()) && !isRefusedAt(Number.POSITIVE_INFINITY);
+    },
     left_ms: () => Math.max(0, lease.state().deadline_ms - env.now_ms()),
     nextFence_ms() {
       const now_ms = env.now_ms();

@@ -8,7 +8,6 @@
  */
 
 import type { HaParams } from '../../../config/model.ts';
-import { catching_up } from '../../base/steps/types.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, LeaseState } from '../ha/ha-types.ts';
 
 /**
@@ -95,7 +94,8 @@ export function startRefusal(now_ms: number, lease: LeaseState, applied: number)
   if (lease.deadline_ms === 0) return 'this node has no lease yet';
   const stage = stageOf(now_ms, lease);
   if (stage !== 'ok') return `this node's lease was not renewed in time (${stage})`;
-  if (applied < lease.index) return `${catching_up} (at entry ${applied}, needs ${lease.index})`;
+  if (applied < lease.index)
+    return `this node is still catching up with the Raft log (at entry ${applied}, needs ${lease.index})`;
   return null;
 }
 

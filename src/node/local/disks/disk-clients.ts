@@ -7,6 +7,7 @@ import { templateOf } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
 import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
+import { startRefused } from '../../base/steps/start-refused.ts';
 import { type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { heldDisks } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
@@ -74,7 +75,7 @@ export async function evictClients(
     if (now.node !== world.node_uuid || now.epoch !== owner.epoch)
       throw new Error('it was moved in the meantime');
     const refusal = world.mayStart();
-    if (refusal !== null) throw new Error(refusal);
+    if (refusal !== null) throw startRefused(world, refusal);
   }
   const disks = withClients(world, heldDisks(world.state, instance));
   await Promise.all(disks.map(({ clients, spec }) => clients.evict(spec, confirm))).catch((error: Error) => {

@@ -1,6 +1,7 @@
 /** Carries out the steps that decide.ts chooses. */
 
 import type { Instance } from '../../../config/model.ts';
+import { hasReason } from '../../../errors/error-info.ts';
 import { within } from '../../../runtime/within.ts';
 import type { LinkOptions, Step } from './decide.ts';
 import type { ReplicaDeps } from './deps.ts';
@@ -91,10 +92,10 @@ async function killGuest({ env, drivers }: ReplicaDeps, instance: Instance): Pro
   const guest = guests.find(({ uuid }) => uuid === instance.uuid);
   // A held (frozen) guest need not be killed, because it is thawed only on the node that owns the instance.
   if (driver === undefined || guest === undefined || guest.held) return;
-  // The process cannot exit before its frozen writes end. The keeper's "after SIGKILL" error is therefore
-  // expected, and means that the guest runs no more code.
+  // The process cannot exit before its frozen writes end, so this error is expected. It means that the guest
+  // runs no more code.
   const killed = driver.stop(guest.name, 0).catch((error: Error) => {
-    if (!error.message.includes('after SIGKILL')) throw error;
+    if (!hasReason(error, 'killed-but-blocked')) throw error;
   });
   await within(env.after, killed, kill_timeout_ms, `killing the guest of ${instance.name}`);
 }

@@ -9,6 +9,7 @@ import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { featureOf, mirrorJobs, unsupportedText } from '../../../drivers/hypervisor/features.ts';
 import { clusterOf, groupOfNode } from '../../../ops/opcodes/common/lookup.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
+import { startRefused } from '../../base/steps/start-refused.ts';
 import type { Actions } from '../../base/steps/types.ts';
 import { clientRecorder, placedDisks } from '../disks/disk-clients.ts';
 import { prepareMirrors } from '../mirror/prepare.ts';
@@ -41,7 +42,8 @@ export const plugDevices: Actions['instance.plug'] = async (world, { instance: u
   const check = () => {
     const refusal =
       ours(world, uuid, epoch) === null ? 'this node is no longer its primary node' : world.mayStart();
-    if (refusal !== null) throw new Error(`cannot add a disk to ${instance.name} on this node: ${refusal}`);
+    if (refusal !== null)
+      throw startRefused(world, `cannot add a disk to ${instance.name} on this node: ${refusal}`);
   };
   const mirrors = mirrored
     ? await prepareMirrors(world, uuid, check, false, (disk) => disks.includes(disk))

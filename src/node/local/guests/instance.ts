@@ -28,6 +28,7 @@ import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
 import { isSecretName } from '../../../text/redact.ts';
 import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
+import { startRefused } from '../../base/steps/start-refused.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { clientRecorder, evictClients, hasClients, placedDisks } from '../disks/disk-clients.ts';
 import { ownerFence } from '../disks/provider-disks.ts';
@@ -85,7 +86,7 @@ function mayStart(world: ActionWorld, instance: Instance): void {
   const obstacle = inactiveReason(world.state, instance) ?? halfWritten(instance);
   if (obstacle !== null) throw new Error(obstacle);
   const refusal = world.mayStart() ?? waitForSite(world.state, instance);
-  if (refusal) throw new Error(`cannot start ${instance.name} on this node now: ${refusal}`);
+  if (refusal) throw startRefused(world, `cannot start ${instance.name} on this node now: ${refusal}`);
 }
 
 /** null: it is here already, and its disks are in use. */

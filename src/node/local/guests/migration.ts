@@ -18,6 +18,7 @@ import { isRunningAs } from '../../../ops/opcodes/instance/retired-devices.ts';
 import { exclusiveOn } from '../../../ops/planning/exclusive.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
+import { startRefused } from '../../base/steps/start-refused.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { sendChanges } from '../backups/migrate-changes.ts';
 import { clientRecorder, hasClients } from '../disks/disk-clients.ts';
@@ -264,7 +265,7 @@ export const stayInstance: Actions['instance.stay'] = async (world, { instance: 
     if (!now) return null;
     const reason = now.migration === undefined ? world.mayStart() : 'its migration has not finished';
     if (reason === null) break;
-    if (waited_ms >= stay_timeout_ms) throw new Error(`${instance.name} remains paused: ${reason}`);
+    if (waited_ms >= stay_timeout_ms) throw startRefused(world, `${instance.name} remains paused: ${reason}`);
     await sleep(world.env, stay_poll_ms);
   }
   if (await lives()) await driver.resume(instance.name);
@@ -320,7 +321,7 @@ export const arriveInstance: Actions['instance.arrive'] = async (world, { instan
   const check = () => {
     checkOwner(world, instanceOf(world, uuid), epoch);
     const refusal = world.mayStart();
-    if (refusal) throw new Error(`cannot resume ${instance.name} on this node now: ${refusal}`);
+    if (refusal) throw startRefused(world, `cannot resume ${instance.name} on this node now: ${refusal}`);
   };
   check();
   const driver = hypervisorOf(world.drivers, instance.hypervisor);

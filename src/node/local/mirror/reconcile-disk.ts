@@ -55,7 +55,7 @@ export function reconcileDisk(
       noteProblem(
         mirrored,
         memory,
-        is_missing ? 'the replica is missing' : followProblem(error.message),
+        is_missing ? 'the replica is missing' : followProblem(error),
         env.now_ms(),
       );
       noteSetback(deps, target, error.message.slice(0, 200));

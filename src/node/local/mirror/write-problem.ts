@@ -1,4 +1,5 @@
 /** Pure functions that extract from error messages why a secondary replica could not be written. */
+import { fieldsOf } from '../../../errors/error-info.ts';
 
 /**
  * The keys are the error numbers of the NBD protocol, into which the secondary's host translates its own
@@ -19,12 +20,13 @@ export function writeProblem(reason: string): string {
   return code === undefined ? '' : (errors.get(Number(code)) ?? `error ${code}`);
 }
 
+const errors_by_problem: Readonly<Record<string, number>> = { 'read-only': 1, 'io-error': 5, 'no-space': 28 };
+
 /**
  * Returns the storage error for which the secondary node refused to accept writes, or '' for any other
- * failure. The messages come from free-space.ts and settle.ts of the mirror driver.
+ * failure.
  */
-export function followProblem(message: string): string {
-  if (/no room for "|cannot be written: .*no space left/is.test(message)) return errors.get(28)!;
-  if (/cannot be written: .*read-only/is.test(message)) return errors.get(1)!;
-  return /cannot be written: .*(input\/output|i\/o) error/is.test(message) ? errors.get(5)! : '';
+export function followProblem(error: Error): string {
+  const problem = fieldsOf(error, 'replica-unwritable')?.problem ?? '';
+  return errors.get(errors_by_problem[problem] ?? 0) ?? '';
 }

@@ -4,6 +4,8 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';
 import { isDamaged } from '../../../config/sites/comparison.ts';
+import { withInfo } from '../../../errors/error-info.ts';
+import { releasedInfo } from '../../../errors/released-messages.ts';
 import { part_mib } from '../../../ops/opcodes/site/verify/compare-disks.ts';
 import { verifyOp } from '../../../ops/opcodes/site/verify/replica-verify.ts';
 import { createFakeWorld, type FakeWorld, type Hooks } from '../../../ops/testing/fake-world.ts';
@@ -219,7 +221,12 @@ test('a switch to a site that cannot compare warns, and one that has waited long
     takeHandovers(w);
   };
   const old = world(t, prepare, {
-    sites: { verify: () => Promise.reject(new Error('there is no call "verify"')) },
+    sites: {
+      verify: () =>
+        Promise.reject(
+          withInfo(new Error('there is no call "verify"'), releasedInfo('there is no call "verify"')),
+        ),
+    },
   });
   let pending = 70;
   const slow = world(t, prepare, {

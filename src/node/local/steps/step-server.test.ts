@@ -11,10 +11,11 @@ import { createTestEnv, settled, type TestEnv } from '../../../runtime/testing/e
 import type { StepCall } from '../../base/peer-calls.ts';
 import { openJournal } from '../../base/steps/journal.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
-import { catching_up } from '../../base/steps/types.ts';
 import { real_actions } from '../../start/actions.ts';
 import { recordsIn } from '../../start/real-host.ts';
 import { createStepServer, type StepServer } from './step-server.ts';
+
+const catching_up = 'this node is behind';
 
 interface OpenStep {
   node: string;
@@ -127,6 +128,7 @@ async function createRig(t: TestContext): Promise<Rig> {
     log_dir: dir,
     version: '0',
     mayStart: () => rig.lease,
+    isCatchingUp: () => rig.lease === catching_up,
     generations: { advance: async () => undefined },
     hash: () => ({ index: 0, hash: '' }),
   } as unknown as ActionWorld;
@@ -265,7 +267,7 @@ test('the lease gone: programs that write are ended; leaving: everything is, and
 
 test('a step waits for a node that is behind the log', async (t) => {
   const rig = await createRig(t);
-  rig.lease = `${catching_up} (at entry 10, needs 12)`;
+  rig.lease = catching_up;
   const served = rig.server.serve(create, quiet);
   await settled();
   await rig.env.advance(5_000);

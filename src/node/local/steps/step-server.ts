@@ -14,7 +14,11 @@
  */
 
 import { cluster_key, stepKey } from '../../../config/keys.ts';
+import { isDiskFull } from '../../../drivers/process/data-reserve.ts';
 import { DriverError } from '../../../drivers/types.ts';
+import { because, hasReason, infoOf, withInfo } from '../../../errors/error-info.ts';
+import { receivedInfo } from '../../../errors/received.ts';
+import { storesReasons } from '../../../ops/engine/op-result.ts';
 import type { Progress, StepKey } from '../../../ops/types.ts';
 import { verbTraits } from '../../../ops/verbs/node-verbs.ts';
 import { sleep } from '../../../runtime/sleep.ts';
@@ -22,7 +26,6 @@ import type { StepCall } from '../../base/peer-calls.ts';
 import type { Journal, Outcome, Undo } from '../../base/steps/journal.ts';
 import { type ActProgress, createRunningActs } from '../../base/steps/running-acts.ts';
 import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types.ts';
-import { catching_up } from '../../base/steps/types.ts';
 
 /** Thrown when there is nothing to do for this call; `code` travels to the caller. */
 export class StepRefused extends Error {
@@ -67,7 +70,7 @@ const catch_up_poll_ms = 100;
 
 /** Resolves when this node's replica has caught up with its lease, or at the deadline. */
 async function untilCurrent(world: ActionWorld, deadline_ms: number, signal?: AbortSignal): Promise<void> {
-  while (world.mayStart()?.startsWith(catching_up) && world.env.now_ms() < deadline_ms && !signal?.aborted)
+  while (world.isCatchingUp() && world.env.now_ms() < deadline_ms && !signal?.aborted)
     await sleep(world.env, catch_up_poll_ms);
 }
 
@@ -84,7 +87,7 @@ async function actWhenCurrent(
     try {
       return await action(world, call.args, ctx);
     } catch (error) {
-      if (!verbTraits(call.verb).repeatable || !String(error).includes(catching_up)) throw error;
+      if (!verbTraits(call.verb).repeatable || !hasReason(error, 'catching-up')) throw error;
       await sleep(world.env, catch_up_poll_ms);
       await untilCurrent(world, deadline_ms, ctx.signal);
       if (ctx.signal.aborted || world.env.now_ms() >= deadline_ms) throw error;
@@ -97,8 +100,8 @@ export function createStepServer(deps: StepServerDeps): StepServer {
   const acts = createRunningActs(world.env.after);
   let closed: string | null = null;
 
-  /** Why this call has nothing to do here; null: it has. */
-  function refusal(call: StepCall): string | null {
+  /** Returns why the call is outdated or is not for this node, or null. */
+  function staleness(call: StepCall): string | null {
     if (closed !== null) return closed;
     if (call.term < deps.term())
       return `the call is from a former leader (term ${call.term}; the current term is ${deps.term()})`;
@@ -111,14 +114,17 @@ export function createStepServer(deps: StepServerDeps): StepServer {
     const verb = call.key.undo ? recorded.undo?.verb : recorded.verb;
     if (verb !== call.verb)
       return `step ${op}/${step} of job ${job} is ${verb}, but the call is for ${call.verb}`;
-    if (!verbTraits(call.verb).lease || acts.has(call.key)) return null;
-    const no_lease = world.mayStart();
-    return no_lease === null ? null : `${call.verb} needs a lease: ${no_lease}`;
+    return null;
   }
 
+  /** A call that only joins a running action needs no lease of its own. */
+  const needsLease = ({ verb, key }: StepCall): boolean => Boolean(verbTraits(verb).lease) && !acts.has(key);
+
   function check(call: StepCall): void {
-    const reason = refusal(call);
-    if (reason !== null) throw new StepRefused(reason);
+    const stale = staleness(call);
+    if (stale !== null) throw new StepRefused(stale);
+    const no_lease = needsLease(call) ? world.mayStart() : null;
+    if (no_lease !== null) throw new StepRefused(`${call.verb} needs a lease: ${no_lease}`);
   }
 
   /** Kept with the key: when the job has ended the log has it no more. */
@@ -139,7 +145,10 @@ export function createStepServer(deps: StepServerDeps): StepServer {
       const hint = error instanceof DriverError && error.hint !== '' ? ` (${error.hint})` : '';
       if (ctx.signal.aborted && error === ctx.signal.reason) return { ok: false, message: String(error) };
       const why = ctx.signal.aborted ? `${String(ctx.signal.reason)}: ` : '';
-      return { ok: false, message: `${why}${(error as Error).message}${hint}` };
+      const message = `${why}${(error as Error).message}${hint}`;
+      if (!storesReasons(world.state)) return { ok: false, message };
+      const is_full = hasReason(error, 'other') && isDiskFull(error);
+      return { ok: false, message, info: is_full ? because('no-space') : infoOf(error) };
     } finally {
       deps.acted();
     }
@@ -159,7 +168,7 @@ export function createStepServer(deps: StepServerDeps): StepServer {
   return {
     async serve(call, onProgress) {
       await deps.waitApplied(call.index, catch_up_timeout_ms);
-      if (refusal(call)?.includes(catching_up))
+      if (staleness(call) === null && needsLease(call) && world.isCatchingUp())
         await untilCurrent(world, world.env.now_ms() + catch_up_timeout_ms);
       check(call);
       if (call.key.undo) {
@@ -170,7 +179,8 @@ export function createStepServer(deps: StepServerDeps): StepServer {
       const outcome = await acts.join(call.key, call.verb, onProgress, (ctx) =>
         journal.once(call.key, call.verb, () => act(call, ctx), undoOf(call.key)),
       );
-      if (!outcome.ok) throw new StepFailed(outcome.message);
+      if (!outcome.ok)
+        throw withInfo(new StepFailed(outcome.message), receivedInfo(outcome.info, outcome.message));
       return outcome.value;
     },
     running: acts.progress,

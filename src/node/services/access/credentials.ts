@@ -1,6 +1,8 @@
 /** Checks a name, a password and a TOTP code, within the limits on failed attempts. */
+
 import { isUnusedStep } from '../../../config/access/totp-steps.ts';
 import type { LoginProof, User } from '../../../config/access/user-schemas.ts';
+import { because } from '../../../errors/error-info.ts';
 import { HttpError } from '../../base/api/http-error.ts';
 import type { AccountDeps, Reading } from './account-deps.ts';
 import { matchesPassword, no_password } from './passwords.ts';
@@ -79,7 +81,11 @@ export async function verify(
   if (!needs_code) return note('undecided').then(() => verified);
   // Only the Raft log can tell that no other node has accepted the same code.
   if (stale_ms !== null)
-    return undecided(new HttpError(503, 'The cluster has no leader, so a one-time code cannot be checked'));
+    return undecided(
+      new HttpError(503, 'The cluster has no leader, so a one-time code cannot be checked', {
+        info: because('no-quorum'),
+      }),
+    );
   if (code === '') return undecided(codeNeeded('Enter the code from your authenticator app'));
   const totp_step = stepOfCode(deps.unseal(user.totp.secret), code, deps.env.wall_s());
   if (totp_step === null || !isUnusedStep(user.totp, totp_step)) {

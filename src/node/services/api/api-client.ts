@@ -3,7 +3,10 @@
  * nothing but node:net, since its load time is part of every command. A request that may have reached the
  * agent without an answer ends with `unknown-outcome`, never with a guess.
  */
+
 import { connect, type Socket } from 'node:net';
+import { type ErrorInfo, withInfo } from '../../../errors/error-info.ts';
+import { receivedInfo } from '../../../errors/received.ts';
 import type { ByteStream } from '../../../mesh/mesh-types.ts';
 import { checkRequestJson, checkSize } from '../../../text/decode.ts';
 import { input_limits } from '../../../text/input-limits.ts';
@@ -17,13 +20,18 @@ const max_line_bytes = 256 * 1024 * 1024;
 export class ApiCallError extends Error {
   readonly code: ApiError['code'];
   readonly next: string;
-  constructor(code: ApiError['code'], message: string, next: string) {
+  constructor(code: ApiError['code'], message: string, next: string, info?: ErrorInfo) {
     super(message);
     this.name = 'ApiCallError';
     this.code = code;
     this.next = next;
+    withInfo(this, info);
   }
 }
+
+/** Converts the error in an agent's answer. */
+export const callErrorOf = (error: ApiError): ApiCallError =>
+  new ApiCallError(error.code, error.message, error.next ?? '', receivedInfo(error, error.message));
 
 export interface CallOptions {
   /** Until the final answer; null for streams that end when they end. Default 60,000. */
@@ -140,8 +148,7 @@ function createClient(socket: Socket, socket_path: string): ApiClient {
     settle(line.id ?? 0);
     notice = line.notice ?? '';
     if (line.error) {
-      const { code, message, next } = line.error;
-      call.reject(new ApiCallError(code, message, next ?? ''));
+      call.reject(callErrorOf(line.error));
       return;
     }
     if (call.raw && isAttached(line.result)) {

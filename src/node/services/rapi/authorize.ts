@@ -1,12 +1,14 @@
 /**
  * Who a request is from: the bearer of a token, the owner of a session, a user of the users file, or nobody.
  */
+
 import type { IncomingMessage } from 'node:http';
 import { isDeepStrictEqual } from 'node:util';
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { ApiToken } from '../../../config/model.ts';
 import type { Roles } from '../../../config/projects/roles.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { Bearer } from '../../base/api/bearer.ts';
 import { HttpError } from '../../base/api/http-error.ts';
@@ -63,7 +65,9 @@ function believe<T>({ stale_ms }: Reading, find: () => T): T {
     return find();
   } catch (error) {
     if (stale_ms === null) throw error;
-    throw new HttpError(503, 'The cluster has no leader, and this node cannot confirm the credentials');
+    throw new HttpError(503, 'The cluster has no leader, and this node cannot confirm the credentials', {
+      info: because('no-quorum'),
+    });
   }
 }
 

@@ -6,6 +6,7 @@
 import type { DrbdSetting } from '../../../config/disk-templates.ts';
 import { mayUseAlias, withOwnTemplates } from '../../../config/disks/template-aliases.ts';
 import type { OpInput, OpStatus } from '../../../config/model.ts';
+import { fieldsOf, infoOf } from '../../../errors/error-info.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { ApiError } from '../../base/api/api-data.ts';
 import { type ApiContext, ApiFailure, type ApiHandler, toApiError } from '../../base/api/api-server.ts';
@@ -73,13 +74,16 @@ export function toHttpError(error: unknown): HttpError {
   if (error instanceof HttpError) return error;
   if (error instanceof Overloaded)
     return new HttpError(error.is_own ? 429 : 503, error.message, { headers: retry_soon });
-  const { code, message } = toApiError(error);
+  const described = toApiError(error);
+  const { code, message } = described;
   // What nobody foresaw may say anything, such as paths of this host: its log has it.
   const unforeseen = code === 'internal' && !(error instanceof ApiFailure);
   if (unforeseen) return new HttpError(status_of[code], 'Internal error: see the agent log on the node');
   // Clients know Ganeti's first words for an opcode that it does not take.
-  const of_opcode = code === 'invalid' && /^OP_\w+: /.test(message);
-  return new HttpError(status_of[code], of_opcode ? `Invalid body parameters: ${message}` : message);
+  const of_opcode = fieldsOf(error, 'invalid-parameter')?.opcode !== undefined;
+  return new HttpError(status_of[code], of_opcode ? `Invalid body parameters: ${message}` : message, {
+    info: infoOf(described),
+  });
 }
 
 export function createClusterApi(

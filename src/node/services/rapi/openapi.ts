@@ -1,5 +1,6 @@
 /** The table of resources as an OpenAPI document. */
 
+import { type ReasonRow, reasons } from '../../../errors/reasons.ts';
 import { mapPaced } from '../../base/api/paced.ts';
 import type { Pace } from '../../base/api/request-scheduler.ts';
 import { realm } from '../access/users.ts';
@@ -111,9 +112,40 @@ export function describeApi(resources: readonly Resource[], version: string) {
         Error: {
           type: 'object',
           required: ['code', 'message', 'explain'],
-          properties: { code: { type: 'integer' }, message: { type: 'string' }, explain: { type: 'string' } },
+          properties: {
+            code: { type: 'integer' },
+            message: { type: 'string' },
+            explain: { type: 'string' },
+            reason: { $ref: '#/components/schemas/ErrorReason' },
+            fields: {
+              type: 'object',
+              description: 'Details whose names and types depend on the reason. Any of them can be missing.',
+            },
+          },
+          anyOf: Object.entries<ReasonRow>(reasons).map(reasonSchema),
+        },
+        ErrorReason: {
+          type: 'string',
+          description:
+            'Why the request failed. Only the routes below /skein/ send it. Later releases add reasons.',
+          enum: Object.keys(reasons),
         },
       },
+    },
+  };
+}
+
+/** Describes the fields that go with one reason. */
+function reasonSchema([reason, { meaning, fields = {} }]: readonly [string, ReasonRow]): object {
+  const properties = Object.entries(fields).map(([name, type]) => [
+    name,
+    type === 'strings' ? { type: 'array', items: { type: 'string' } } : { type },
+  ]);
+  return {
+    description: meaning,
+    properties: {
+      reason: { const: reason },
+      fields: { type: 'object', properties: Object.fromEntries(properties) },
     },
   };
 }

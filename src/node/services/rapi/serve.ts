@@ -8,7 +8,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Env } from '../../../runtime/env.ts';
 import { checkRequestJson, checkSize, decodeStream, parseJson, TextError } from '../../../text/decode.ts';
 import { input_limits } from '../../../text/input-limits.ts';
-import { errorBody, HttpError } from '../../base/api/http-error.ts';
+import { errorBody, errorBodyWithReason, HttpError } from '../../base/api/http-error.ts';
 import type { RequestCaller, RequestScheduler, ScheduledRequest } from '../../base/api/request-scheduler.ts';
 import { bearerOf } from '../access/tokens.ts';
 import { realm } from '../access/users.ts';
@@ -176,7 +176,8 @@ export async function serve(
     const discard = streamed || (refusal.status === 413 && 'content-length' in message.headers);
     if (streamed) message.resume();
     if (!message.complete && !discard) headers['connection'] = 'close';
-    await sendJson(response, refusal.status, errorBody(refusal), headers);
+    const body = message.url?.startsWith('/skein/') ? errorBodyWithReason(refusal) : errorBody(refusal);
+    await sendJson(response, refusal.status, body, headers);
   } finally {
     scheduled?.close();
   }

@@ -16,7 +16,6 @@ import { howItMoves, moveOp } from '../../planning/move-op.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf, needGroup, needInstance, needNode } from '../common/lookup.ts';
-import { isRefusal } from '../move/target-check.ts';
 
 export const balance_id = 'OP_BALANCE_RUN';
 
@@ -101,9 +100,9 @@ export const balanceRun: Opcode<BalanceParams> = {
           'wrong_state',
         );
       await ctx.log(`moves ${next.text}`);
-      const { job, problem } = await runChild(ctx, `move-${turn}`, next.op, `balancing ${ctx.job}`);
+      const { job, problem, info } = await runChild(ctx, `move-${turn}`, next.op, `balancing ${ctx.job}`);
       const target = String(next.op['target_node_uuid']);
-      if (problem !== null && isRefusal(problem) && !given.skein_moves && !left_out.includes(target)) {
+      if (info.reason === 'node-unsuitable' && !given.skein_moves && !left_out.includes(target)) {
         await ctx.log(`${problem}; balancing the other nodes`, 'warning');
         left_out.push(target);
       } else if (problem !== null)

@@ -4,6 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Command, TagKind } from '../../../config/commands.ts';
 import type { LockRequest, OpInput } from '../../../config/model.ts';
 import { checkTag } from '../../../config/validate.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, nullable, oneOf, optional, parser, text, wrongInput } from '../../params.ts';
 import { admitChange } from '../../planning/admit-change.ts';
@@ -68,6 +69,7 @@ function find(
           'OpPrereqError',
           `there is no node group ${JSON.stringify(name)}`,
           'unknown_entity',
+          because('not-found', { kind: 'group', name: name }),
         );
       return group;
     }

@@ -17,6 +17,7 @@ import type {
 } from '../../../config/model.ts';
 import { snapshotsOf } from '../../../config/snapshots/snapshots.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
+import { because } from '../../../errors/error-info.ts';
 import { shellWord } from '../../../text/escape.ts';
 import { name, nullable, optional, shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
@@ -33,7 +34,12 @@ export function refOf(kind: string, given_name: string | null, uuid: string | nu
 }
 
 function unknown(kind: string, ref: string): OpError {
-  return new OpError('OpPrereqError', `there is no ${kind} ${shorten(ref)}`, 'unknown_entity');
+  return new OpError(
+    'OpPrereqError',
+    `there is no ${kind} ${shorten(ref)}`,
+    'unknown_entity',
+    because('not-found', { kind, name: ref }),
+  );
 }
 
 export function clusterOf(state: StateView): Cluster {

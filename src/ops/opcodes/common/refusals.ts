@@ -3,12 +3,12 @@
 import type { Command } from '../../../config/commands.ts';
 import { Refused, refuseRangeError } from '../../../config/store/refused.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import { CommandRefused, opErrorOfRefusal } from '../../engine/op-result.ts';
+import { opErrorOfRefusal } from '../../engine/op-result.ts';
 
 /** @throws OpError if the state would refuse the command now */
 export function refuseEarly({ state }: RunContext, command: Command): void {
   const foreseen = state.foresee(command);
-  if (!foreseen.ok) throw opErrorOfRefusal(new CommandRefused(foreseen.error.code, foreseen.error.message));
+  if (!foreseen.ok) throw opErrorOfRefusal(foreseen.error);
 }
 
 /** Runs a check or a parser of `config`. @throws OpError in place of its refusal or `RangeError` */
@@ -17,6 +17,6 @@ export function asOpError<T>(check: () => T): T {
     return refuseRangeError(check);
   } catch (error) {
     if (!(error instanceof Refused)) throw error;
-    throw opErrorOfRefusal(new CommandRefused(error.refusal.code, error.message));
+    throw opErrorOfRefusal(error.refusal);
   }
 }

@@ -9,9 +9,9 @@ import type { StateView } from '../../../config/api.ts';
 import { hasDisks, isLocal, isReplicated, templatesWhere } from '../../../config/disk-templates.ts';
 import { openChoice, soundNodeIn } from '../../../config/ha/good-replica.ts';
 import type { Instance, LockRequest, Node, Params } from '../../../config/model.ts';
-import { explainRefusals } from '../../../placement/placement-ask.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
+import { noNodeFits } from '../../planning/no-capacity.ts';
 import {
   admissionOf,
   admitReservation,
@@ -215,11 +215,7 @@ async function admit(
       () => null,
     );
   if (answer.refused.some(({ node }) => node === second?.uuid))
-    throw new OpError(
-      'OpPrereqError',
-      `no node can hold the secondary replica of instance ${changed.name}: ${explainRefusals(answer.refused)}`,
-      'insufficient_resources',
-    );
+    throw noNodeFits(`no node can hold the secondary replica of instance ${changed.name}`, answer.refused);
   // That it has no room where it is now is for its next start to say.
   return answer.refused.length > 0 ? '' : warningOf(ctx, answer);
 }

@@ -15,6 +15,7 @@ import {
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
+import { noCapacity } from '../../planning/no-capacity.ts';
 import { admitReservation } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { checkSharedPool } from '../../planning/shared-pools.ts';
@@ -172,10 +173,9 @@ function checkFreeSpace({ state, ports }: RunContext, nodes: readonly string[], 
   for (const uuid of nodes) {
     const free_mib = ports.live(uuid)?.free_disk_mib;
     if (free_mib === undefined || free_mib >= more_mib) continue;
-    throw new OpError(
-      'OpPrereqError',
+    throw noCapacity(
       `node ${state.get('nodes', uuid)?.name ?? uuid} has ${free_mib} MiB free for disks, but ${more_mib} MiB are needed`,
-      'insufficient_resources',
+      'disk',
     );
   }
 }
@@ -195,9 +195,8 @@ async function checkSharedRoom(
     { tolerate_lost: true },
   );
   if (room === null || room.free >= more_mib) return;
-  throw new OpError(
-    'OpPrereqError',
+  throw noCapacity(
     `${directory} has ${room.free} MiB free for disks, but ${more_mib} MiB are needed`,
-    'insufficient_resources',
+    'disk',
   );
 }

@@ -1,5 +1,6 @@
 /** Guards the changes after which only one node has an instance's disks in sync. */
 
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
@@ -15,5 +16,6 @@ export async function needLastReplica(ctx: RunContext, { name }: InstanceFacts, 
     'OpPrereqError',
     `instance ${name} was not changed: the change would leave only one replica in sync, and its node was lost (${needNode(ctx.state, node).name}); try again after a failover, or when the node is back`,
     'wrong_state',
+    because('node-lost'),
   );
 }

@@ -5,6 +5,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { isLocal, isReplicated, isShared } from '../../../config/disk-templates.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, type InstanceFacts } from '../common/lookup.ts';
@@ -16,6 +17,7 @@ const mustStop = ({ name }: InstanceFacts, why: string): OpError =>
     'OpPrereqError',
     `instance ${name} is running and must be stopped before its disks are converted: ${why}`,
     'wrong_state',
+    because('instance-running', { instance: name }),
   );
 
 /** Refuses what the configuration alone rules out. */

@@ -4,6 +4,7 @@ import { templateOf, usesBlockDevices, volumeTemplate } from '../../../config/di
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import type { Disk } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { noCapacity } from '../../planning/no-capacity.ts';
 import { OpError } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
@@ -54,10 +55,9 @@ export async function fitGrownDisk(
     const answer = await ctx.step(`fit-${at}`, node, 'disk.fit', { disks: [disk] }, options);
     if (answer === null) continue;
     if ('problem' in answer)
-      throw new OpError(
-        'OpPrereqError',
+      throw noCapacity(
         `disk ${index} of instance ${instance_name} cannot grow on node ${needNode(ctx.state, node).name}: ${answer.problem}`,
-        'insufficient_resources',
+        'disk',
       );
     size = Math.max(size, ...answer.sizes_mib);
   }

@@ -11,6 +11,7 @@ import { networkOfNic } from '../../../config/firewall/policy.ts';
 import type { Instance, Network, Nic } from '../../../config/model.ts';
 import { sameData } from '../../../config/store/canonical.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { projectOfJob } from '../../members/scope.ts';
 import { some } from '../cluster/defaults-check.ts';
 import { isLost, needNode } from '../common/lookup.ts';
 
@@ -68,9 +69,8 @@ export async function awaitEnforcement(ctx: RunContext, { enforcers }: Enforcers
   const problems = await ctx.learn('enforced', async () =>
     some((await Promise.all(enforcers.map(ctx.filterProblems))).flat()),
   );
-  if (problems !== '')
-    await ctx.log(
-      `the change is saved, but may not be in force yet: ${problems}; see skein firewall status`,
-      'warning',
-    );
+  if (problems === '') return;
+  // The details describe nodes and the guests of other projects.
+  const details = projectOfJob(ctx) ? '' : `: ${problems}; see skein firewall status`;
+  await ctx.log(`the change is saved, but may not be in force yet${details}`, 'warning');
 }

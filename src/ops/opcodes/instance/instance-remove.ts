@@ -6,6 +6,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { isLocal } from '../../../config/disk-templates.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
+import { because } from '../../../errors/error-info.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
@@ -73,6 +74,7 @@ export const instanceRemove: Opcode<RemoveParams> = {
           'OpExecError',
           `${text}; ${replicaAdvice(ctx.state, facts)}to remove instance ${facts.name} from the configuration anyway: skein instance remove --ignore-failures ${facts.name}`,
           'environment_error',
+          because('node-lost'),
         );
       }
       await ctx.log(text, 'warning');
@@ -193,6 +195,7 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts, skip_lo
       'OpExecError',
       `the replicas of instance ${name} on ${names.join(' and ')} ${outcome}`,
       'environment_error',
+      skip_lost ? undefined : because('replicas-not-removed', { instance: name }),
     );
   });
   await announceRemoval(ctx, facts.disks, dead ?? []);

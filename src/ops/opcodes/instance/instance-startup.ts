@@ -6,6 +6,7 @@ import { halfWritten } from '../../../config/disks/overwrite.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { Params } from '../../../config/model.ts';
 import { fillBeParams } from '../../../config/params.ts';
+import { because } from '../../../errors/error-info.ts';
 import { parentSource } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
@@ -94,6 +95,7 @@ export const instanceStartup: Opcode<StartupParams> = {
           'OpPrereqError',
           `node ${node.name} of instance ${found.name} is ${node.health}: ${node.health_reason}`,
           'wrong_state',
+          because('node-down', { node: node.name }),
         );
       }
       const incomplete = halfWritten(needInstance(ctx.state, found.uuid));

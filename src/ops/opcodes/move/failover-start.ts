@@ -11,6 +11,7 @@
 import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
 import { isProtected, nodesInSync } from '../../../config/ha/protected.ts';
 import type { Owner } from '../../../config/model.ts';
+import { infoOf } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { replanStep } from '../../planning/choices.ts';
 import { nodesTaken } from '../../planning/opportunistic.ts';
@@ -18,6 +19,7 @@ import { pickTarget } from '../../planning/pick-node.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
 import {
+  cannotTake,
   most_targets,
   type Needs,
   needsOn,
@@ -77,10 +79,7 @@ export async function startSomewhere(ctx: RunContext, arrival: Arrival): Promise
       const problems = await problemsOn(ctx, `check-${passed.length}`, next.target.uuid, next.needs);
       if (problems.length === 0) return next.target;
       passed.push([next.target.uuid, `cannot take it: ${problems.join('; ')}`]);
-      await ctx.log(
-        `node ${next.target.name} cannot take instance ${facts.name}: ${problems.join('; ')}`,
-        'warning',
-      );
+      await ctx.log(cannotTake(next.target.name, facts.name, problems).message, 'warning');
     }
     return null;
   }
@@ -97,7 +96,7 @@ export async function startSomewhere(ctx: RunContext, arrival: Arrival): Promise
     if (next === null || moved === null || moved instanceof OpError) {
       const why = [...failures, ...(moved instanceof OpError ? [moved.message] : [])].join('; ');
       const text = `instance ${facts.name} was moved to node ${target.name}, but did not start there: ${why}`;
-      throw new OpError(started.kind, text, started.ecode);
+      throw new OpError(started.kind, text, started.ecode, infoOf(started));
     }
     await ctx.log(
       `${started.message}; moving instance ${facts.name} to node ${next.name} (epoch ${moved})`,

@@ -7,12 +7,12 @@ import { isLocal, isReplicated, usesDiskGate } from '../../../config/disk-templa
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import type { Instance, Node, NodeGroup, OpInput } from '../../../config/model.ts';
 import type { HowItMoves } from '../../../placement/model/cluster.ts';
-import { explainRefusals } from '../../../placement/placement-ask.ts';
 import { submitChildren } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, targetGroupsEnv } from '../../hooks/declare-hooks.ts';
 import { flag, listOf, name, nullable, optional, parser, wrongInput } from '../../params.ts';
 import { anyMoveOp, howItMoves, moveOp } from '../../planning/move-op.ts';
+import { noNodeFits } from '../../planning/no-capacity.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
 import { wantedInstance } from '../../planning/placement-view.ts';
 import { summary } from '../../summary.ts';
@@ -181,11 +181,7 @@ export async function chooseNodes(
   const [first, second] = (answer.nodes ?? []).map(({ node }) => needNode(state, node));
   if (first !== undefined && (second !== undefined || node_count === 1))
     return second === undefined ? [first] : [first, second];
-  throw new OpError(
-    'OpPrereqError',
-    `no suitable node: ${explainRefusals(answer.refused)}`,
-    'insufficient_resources',
-  );
+  throw noNodeFits('no suitable node', answer.refused);
 }
 
 /**

@@ -10,6 +10,7 @@
 
 import { isLocal } from '../../../config/disk-templates.ts';
 import type { Migration, Owner } from '../../../config/model.ts';
+import { infoOf } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv, targetName } from '../../hooks/declare-hooks.ts';
 import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
@@ -226,6 +227,6 @@ async function startThere(ctx: RunContext, { facts, target }: Plan, epoch: numbe
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
     const text = `instance ${facts.name} was moved to node ${target.name}, but did not start there: ${error.message}`;
-    return new OpError(error.kind, text, error.ecode);
+    return new OpError(error.kind, text, error.ecode, infoOf(error));
   }
 }

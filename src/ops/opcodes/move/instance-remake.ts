@@ -34,6 +34,7 @@ import { startGuest } from '../instance/instance-steps.ts';
 import { onlyAtCreation, osRefused } from '../instance/os-check.ts';
 import { osImageIn, writeOsImage } from '../instance/os-image.ts';
 import { commitOnLoss } from './instance-failover.ts';
+import { cannotTake } from './target-check.ts';
 
 const parse = parser({ ...instance_ref, skein_repair: { ...optional(flag, true), unused: true } });
 
@@ -180,10 +181,5 @@ async function checkTarget(ctx: RunContext, { facts, target, os, ...needs }: New
   });
   if (os_problem) throw osRefused(target.name, os_problem);
   if (os_untrusted) throw onlyAtCreation(os);
-  if (problems.length === 0) return;
-  throw new OpError(
-    'OpPrereqError',
-    `node ${target.name} cannot take instance ${facts.name}: ${problems.join('; ')}`,
-    'environment_error',
-  );
+  if (problems.length > 0) throw cannotTake(target.name, facts.name, problems);
 }

@@ -6,6 +6,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { essentialLink } from '../../../config/firewall/nic-link.ts';
 import { fillHvParams } from '../../../config/params.ts';
+import { because, infoOf } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { leastMemory } from '../../planning/ballooning.ts';
 import { replanStep } from '../../planning/choices.ts';
@@ -102,15 +103,17 @@ export function asProblem(error: unknown): readonly string[] {
 
 export function cannotTake(node: string, instance: string, problems: readonly string[]): OpError {
   const text = `node ${node} cannot take instance ${instance}: ${problems.join('; ')}`;
-  return new OpError('OpPrereqError', text, 'environment_error');
+  return new OpError(
+    'OpPrereqError',
+    text,
+    'environment_error',
+    because('node-unsuitable', { node, instance }),
+  );
 }
 
 /** The last refusal, and what placement said when it was asked for another node. */
 export const noOtherNode = (refusal: OpError, { message }: OpError): OpError =>
-  new OpError(refusal.kind, `${refusal.message}; ${message}`, refusal.ecode);
-
-/** Whether a job's error is one of {@link cannotTake}: its guest was not touched. */
-export const isRefusal = (error: string): boolean => /^node \S+ cannot take instance /.test(error);
+  new OpError(refusal.kind, `${refusal.message}; ${message}`, refusal.ecode, infoOf(refusal));
 
 /** For a guest that is to be stopped and started where it is. @throws OpError if it would not start again */
 export async function checkRestart(ctx: RunContext, facts: InstanceFacts): Promise<void> {

@@ -8,6 +8,7 @@ import { isDamaged } from '../../../config/sites/comparison.ts';
 import { remembersRemovals } from '../../../config/sites/removals.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
 import { lastName, replicaName, spareName } from '../../../config/sites/standby-name.ts';
+import { infoOf } from '../../../errors/error-info.ts';
 import { lockedInstances } from '../../engine/guest-effects.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { commitIfAny, mayTakeStep } from '../../engine/optional-steps.ts';
@@ -91,7 +92,7 @@ async function verifyPoint(ctx: RunContext, uuid: string, id: string): Promise<v
   await ctx.step('verify', node, 'backup.verify', { ...backup, record: false }).catch((error: unknown) => {
     if (!(error instanceof OpError) || !isDamaged(ctx.state.get('site_replicas', uuid))) throw error;
     const text = `the standby's disks are damaged, and ${cannotRepair(id)}, so a new transfer is needed`;
-    throw new OpError(error.kind, `${text}: ${error.message}`, error.ecode);
+    throw new OpError(error.kind, `${text}: ${error.message}`, error.ecode, infoOf(error));
   });
 }
 

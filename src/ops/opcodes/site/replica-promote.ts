@@ -6,6 +6,7 @@
 import type { StateView } from '../../../config/api.ts';
 import type { RecoveryPoint, SiteReplica } from '../../../config/sites/replica.ts';
 import { hasOwnDisks } from '../../../config/sites/roles.ts';
+import { infoOf } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, number, optional, parser, shorten } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -72,6 +73,7 @@ function withAlternative(state: StateView, given: Given, wanted: string, error: 
     error.kind,
     `${error.message}; to use the point that its disks already have, run ${command}`,
     error.ecode,
+    infoOf(error),
   );
 }
 

@@ -3,7 +3,9 @@
  * (docs/internals/fencing.md, "A killed process that cannot exit"). All of it is observed, so a new agent
  * finds it again.
  */
+
 import { readFile } from 'node:fs/promises';
+import { because } from '../../../../errors/error-info.ts';
 import { steadyMs } from '../../../process/steady-clock.ts';
 import { isStuck, readThread, readThreads } from '../../../process/threads.ts';
 import type { KeptProcess, ProcessKeeper } from '../../../process/types.ts';
@@ -128,6 +130,7 @@ export class HangWatch {
         'timeout',
         `${guest.name} still exists after SIGKILL, because the storage of this node does not answer`,
         `to start it on its secondary node: skein instance failover ${guest.name}`,
+        because('killed-but-blocked'),
       );
     }
   }

@@ -10,6 +10,7 @@ import type { BackupTarget } from '../../../../config/backups/backups.ts';
 import { runOfName } from '../../../../config/burnin/names.ts';
 import { cluster_key } from '../../../../config/keys.ts';
 import type { PathDrivers } from '../../../../drivers/paths/types.ts';
+import { hasReason } from '../../../../errors/error-info.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
 import { marker_name, ownerFileName } from '../../backups/marker.ts';
 import { openStore, type StoreWorld } from '../../backups/stores.ts';
@@ -94,13 +95,13 @@ async function checkShared({ state, node_uuid, measures, ask }: World, target: B
     throw new Error(`${target.location} is not shared with ${peers.map(({ name }) => name).join(' and ')}`);
 }
 
-function unusable(world: World, target: BackupTarget, { message }: Error): HostProblem {
+function unusable(world: World, target: BackupTarget, error: Error): HostProblem {
   return {
     id: `backup-target/${target.name}`,
     kind: 'path-failing',
     severity: isScheduled(world, target) ? 'critical' : 'warning',
-    text: `cannot use the backup target ${target.name}: ${message.replace(/\.$/, '')}`,
-    remedy: /needs? the program/.test(message)
+    text: `cannot use the backup target ${target.name}: ${error.message.replace(/\.$/, '')}`,
+    remedy: hasReason(error, 'missing-program')
       ? 'Install that program on this node.'
       : target.s3
         ? "Check the service, the firewall on the way to it, and the target's keys."

@@ -5,6 +5,7 @@
 import type { StateView } from '../../../../config/api.ts';
 import { mayCompare } from '../../../../config/sites/comparison.ts';
 import type { StandbyCheck, StandbyQuestion } from '../../../../config/sites/standby-check.ts';
+import { hasReason } from '../../../../errors/error-info.ts';
 import type { SitePorts } from '../../../../ops/types.ts';
 import type { Env } from '../../../../runtime/env.ts';
 import { sleep } from '../../../../runtime/sleep.ts';
@@ -53,7 +54,7 @@ export function checkPorts(
         async (max_age_ms) =>
           (await deps.ask(site, 'check', { instances, max_age_ms, verifies: mayCompare(deps.state) }, signal))
             .checks,
-      ).catch((error: Error) => (error.message.includes('there is no call') ? null : Promise.reject(error))),
+      ).catch((error: Error) => (hasReason(error, 'unknown-method') ? null : Promise.reject(error))),
     async warnings(site) {
       const { standbys } = await deps.ask(site, 'status', {}, signal);
       return new Map(standbys.map(({ instance, warnings }) => [instance, warnings]));

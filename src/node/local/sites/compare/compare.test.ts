@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { projectAdd, require_login } from '../../../../config/testing/projects.ts';
+import { withInfo } from '../../../../errors/error-info.ts';
+import { releasedInfo } from '../../../../errors/released-messages.ts';
 import { createFakeWorld, type FakeWorld } from '../../../../ops/testing/fake-world.ts';
 import { lead, runOp } from '../../../../ops/testing/harness.ts';
 import { addProd } from '../../../../ops/testing/standby-scenarios.ts';
@@ -135,7 +137,13 @@ test('the other site learns no values, and cannot add a parameter to an opcode',
 
 test('a site of an earlier release is named as such', async (t) => {
   const { state } = world(t);
-  const ask = () => Promise.reject(new Error('site prod answered: there is no call "compare"'));
+  const ask = () =>
+    Promise.reject(
+      withInfo(
+        new Error('site prod answered: there is no call "compare"'),
+        releasedInfo('there is no call "compare"'),
+      ),
+    );
   const { error } = await compareWith(
     { state, sites: { ask } } as unknown as SiteWorld,
     state.get('sites', 'prod')!,

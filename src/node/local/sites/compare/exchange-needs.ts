@@ -1,6 +1,7 @@
 /** Both ends of the call `compare`. Neither changes anything. */
 
 import type { Site } from '../../../../config/sites/site.ts';
+import { hasReason } from '../../../../errors/error-info.ts';
 import type { SiteHandler, SiteWorld } from '../types.ts';
 import type { SiteComparison } from './compare-types.ts';
 import { differencesFrom } from './differences.ts';
@@ -28,7 +29,7 @@ export async function compareWith(
     return { name, error: null, here: differencesFrom(state, site, needs), there: differences };
   } catch (failure) {
     const { message } = failure as Error;
-    const error = message.includes('there is no call "compare"')
+    const error = hasReason(failure, 'unknown-method')
       ? `site ${name} runs an earlier release, which cannot compare settings; upgrade all of its nodes`
       : message;
     return { name, error, here: [], there: [] };

@@ -3,6 +3,7 @@
 import type { StateView } from '../../../../config/api.ts';
 import { isPaired, type Site } from '../../../../config/sites/site.ts';
 import { CallRefused, type SiteLinkDriver } from '../../../../drivers/site-link/types.ts';
+import { infoOf, withInfo } from '../../../../errors/error-info.ts';
 import type { Env } from '../../../../runtime/env.ts';
 import { sleep } from '../../../../runtime/sleep.ts';
 import { oneLine } from '../../../../text/escape.ts';
@@ -56,9 +57,8 @@ function usableSite(state: StateView, name: string): Site {
 /** The message may come from the other site. */
 export function linkError(site: string, error: Error): Error {
   const text = oneLine(error.message).slice(0, 800);
-  return error instanceof CallRefused
-    ? new CallRefused(`site ${site} answered: ${text}`)
-    : new Error(`cannot reach site ${site}: ${text}`);
+  if (!(error instanceof CallRefused)) return new Error(`cannot reach site ${site}: ${text}`);
+  return withInfo(new CallRefused(`site ${site} answered: ${text}`), infoOf(error));
 }
 
 function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {

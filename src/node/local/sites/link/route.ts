@@ -6,6 +6,7 @@ import {
   type LinkKey,
   type SiteLinkDriver,
 } from '../../../../drivers/site-link/types.ts';
+import { type ErrorInfo, hasReason, infoOf, withInfo } from '../../../../errors/error-info.ts';
 import type { Env } from '../../../../runtime/env.ts';
 import { within } from '../../../../runtime/within.ts';
 
@@ -35,6 +36,7 @@ function dial({ env, driver, key, addresses }: RouteDeps): Promise<Dialed> {
     if (addresses.length === 0) throw new Error('it has no address');
     const left = [...addresses];
     const problems: string[] = [];
+    let key_refusal: ErrorInfo | undefined;
     let has_winner = false;
     let cancel: () => void = () => undefined;
     function tryNext(): void {
@@ -51,8 +53,10 @@ function dial({ env, driver, key, addresses }: RouteDeps): Promise<Dialed> {
         },
         (error: Error) => {
           problems.push(`${address}: ${error.message}`);
+          if (hasReason(error, 'key-refused')) key_refusal = infoOf(error);
           tryNext();
-          if (problems.length === addresses.length) reject(new Error(problems.sort().join('; ')));
+          if (problems.length === addresses.length)
+            reject(withInfo(new Error(problems.sort().join('; ')), key_refusal));
         },
       );
     }

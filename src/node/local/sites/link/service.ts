@@ -4,6 +4,7 @@ import type * as z from 'zod';
 import { cluster_key } from '../../../../config/keys.ts';
 import { isPaired, type Site } from '../../../../config/sites/site.ts';
 import type { LinkKey, LinkService } from '../../../../drivers/site-link/types.ts';
+import { because, withInfo } from '../../../../errors/error-info.ts';
 import { parseRequest } from '../../../base/api/parse-request.ts';
 import { acceptPairing, pairParams } from '../pairing/handshake.ts';
 import { type SiteCall, site_calls } from '../protocol.ts';
@@ -57,7 +58,8 @@ export function createLinkService(world: SiteWorld, handlers: Partial<SiteHandle
       throw new Error('a token allows only pairing');
     }
     if (site.paused) throw new Error('the link is paused there');
-    if (!isSiteCall(name) || !handlers[name]) throw new Error(`there is no call ${JSON.stringify(name)}`);
+    if (!isSiteCall(name) || !handlers[name])
+      throw withInfo(new Error(`there is no call ${JSON.stringify(name)}`), because('unknown-method'));
     return handlers[name](world, site, checked<unknown>(site_calls[name].params, name, params) as never);
   }
 

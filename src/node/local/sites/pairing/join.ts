@@ -5,7 +5,8 @@
  */
 
 import type { Command } from '../../../../config/commands.ts';
-import { CallRefused, key_refused } from '../../../../drivers/site-link/types.ts';
+import { CallRefused } from '../../../../drivers/site-link/types.ts';
+import { hasReason, infoOf } from '../../../../errors/error-info.ts';
 import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
 import { propose } from '../../../base/api/member-calls.ts';
@@ -73,11 +74,12 @@ async function tryCall(
 }
 
 function failureOf(site: string, error: Error): ApiFailure {
-  if (error.message.includes(key_refused))
+  if (hasReason(error, 'key-refused'))
     return new ApiFailure(
       'refused',
       `site ${site} does not accept the token; it may have been used or replaced`,
       new_token,
+      infoOf(error),
     );
   const next =
     error instanceof CallRefused

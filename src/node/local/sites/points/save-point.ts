@@ -7,6 +7,7 @@ import { cluster_key } from '../../../../config/keys.ts';
 import { guestSettings } from '../../../../config/sites/guest-settings.ts';
 import type { DiskSource, Layer } from '../../../../drivers/backup-store/types.ts';
 import type { Tracking } from '../../../../drivers/hypervisor/capture-types.ts';
+import { hasReason } from '../../../../errors/error-info.ts';
 import { bytes_per_mib } from '../../../../text/quantities.ts';
 import { type ActionWorld, instanceOf } from '../../../base/steps/types.ts';
 import { changesOf } from '../../backups/changes.ts';
@@ -29,8 +30,7 @@ export interface PointRequest {
 }
 
 /** The base is then of no use, and a new attempt must do without it. */
-export const hasBadChecksums = (error: Error): boolean =>
-  /checksum file \S+ is damaged|ENOENT.*\.sums|checksums are of a larger disk/.test(error.message);
+export const hasBadChecksums = (error: Error): boolean => hasReason(error, 'bad-checksums');
 
 /** Resolves to the new file of each disk. */
 export type SaveDisks = (disks: readonly DiskSource[]) => Promise<readonly Layer[]>;

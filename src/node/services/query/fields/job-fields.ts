@@ -10,6 +10,7 @@ import {
 import { withoutSecrets } from '../../../../config/jobs/secrets.ts';
 import { jobKey } from '../../../../config/keys.ts';
 import type { Job, JobOp, OpInput } from '../../../../config/model.ts';
+import { opErrorInfo } from '../../../../errors/received.ts';
 import { projectByUuid } from '../../../../ops/members/scope.ts';
 import { redactUrls } from '../../../../text/redact.ts';
 import { subjectOf } from '../../../base/api/job-subjects.ts';
@@ -87,6 +88,13 @@ export const job_fields: readonly Field<JobRow>[] = [
     'other',
     'List of opcodes results',
     ofOps(({ result }) => redactUrls(result)),
+  ),
+  field(
+    'operror',
+    'OpCode_error',
+    'other',
+    'For each opcode, the reason and the fields of its error, or null',
+    ofOps((op) => (op.status === 'error' ? opErrorInfo(op) : null)),
   ),
   field(
     'opstatus',

@@ -1,7 +1,9 @@
 /** `POST /skein/v1/calls/METHOD`: the local API for the remote command line, under the caller's rights. */
+
 import type { ServerResponse } from 'node:http';
 import { namesAllowed } from '../../../../config/access/api-token.ts';
 import type { StateView } from '../../../../config/api.ts';
+import { because, infoOf } from '../../../../errors/error-info.ts';
 import { redactUrls } from '../../../../text/redact.ts';
 import type { ApiError } from '../../../base/api/api-data.ts';
 import { toApiError } from '../../../base/api/api-server.ts';
@@ -69,11 +71,16 @@ async function call(
 
 function describeError(error: unknown, { access, path }: RapiRequest): ApiError {
   if (error instanceof HttpError)
-    return { code: codes_by_status[error.status] ?? 'refused', message: error.message, next: '' };
+    return {
+      code: codes_by_status[error.status] ?? 'refused',
+      message: error.message,
+      next: '',
+      ...infoOf(error),
+    };
   const described = toApiError(error);
   if (described.code !== 'internal') return described;
   access.sessions?.deps.env.log('warn', 'API call failed', { ...path, error: (error as Error).stack });
-  return { ...described, message: toHttpError(error).message };
+  return { ...described, message: toHttpError(error).message, ...because('other') };
 }
 
 async function respond(request: RapiRequest, cluster: ClusterApi, response: ServerResponse): Promise<void> {

@@ -1,9 +1,11 @@
 import { templateOf } from '../../../../config/disk-templates.ts';
+import { hasReason } from '../../../../errors/error-info.ts';
 import { isDryRun } from '../../../engine/dry-run.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../../hooks/early-addresses.ts';
 import { wrongInput } from '../../../params.ts';
 import { replanStep } from '../../../planning/choices.ts';
+import { noCapacity } from '../../../planning/no-capacity.ts';
 import { OpError } from '../../../types.ts';
 import type { FoundBackup } from '../../backup/instance-import.ts';
 import { needNode } from '../../common/lookup.ts';
@@ -12,13 +14,7 @@ import { placed } from '../../disk/new-disks.ts';
 import { fitNewDisks } from '../../disk/whole-volumes.ts';
 import { withNetworkDefault, withoutNewerParams } from '../../image/cloud-init-params.ts';
 import { checkDiskImage, checkMedia } from '../../image/image-use.ts';
-import {
-  cannotTake,
-  isRefusal,
-  most_targets,
-  noOtherNode,
-  type PassedOver,
-} from '../../move/target-check.ts';
+import { cannotTake, most_targets, noOtherNode, type PassedOver } from '../../move/target-check.ts';
 import { planCommit } from '../instance-commit.ts';
 import { neededOs, osRefused } from '../os-check.ts';
 import { osImageIn } from '../os-image.ts';
@@ -109,7 +105,7 @@ export async function planAndCheck(
         if (given.disk_template !== null) continue;
       }
       const may_choose = given.pnode === null && !given.commit && passed.length + 1 < most_targets;
-      if (!may_choose || !(error instanceof OpError) || !isRefusal(error.message)) throw error;
+      if (!may_choose || !(error instanceof OpError) || !hasReason(error, 'node-unsuitable')) throw error;
       refusal = error;
       passed = [...passed, [node, 'cannot take it']];
     }
@@ -156,10 +152,9 @@ async function checkNode(ctx: RunContext, plan: CheckedPlan, given: CreateParams
     await ctx.log(`the instance cannot start on its node: ${first.problems.join('; ')}`, 'warning');
   const by_helper = os_untrusted === true && runsScripts(plan, given) && !given.forthcoming;
   if ((given.start || by_helper) && free_memory_mib < memory_mib) {
-    throw new OpError(
-      'OpPrereqError',
+    throw noCapacity(
       `node ${node_name} has ${free_memory_mib} MiB of memory free; instance ${instance.name} needs ${memory_mib} MiB`,
-      'insufficient_resources',
+      'memory',
     );
   }
   return by_helper;

@@ -11,6 +11,7 @@ import type { Cluster, Disk, Instance, Params } from '../../../../config/model.t
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
 import { firstEpoch } from '../../../../config/sites/removals.ts';
 import type { NicLink } from '../../../../drivers/network/types.ts';
+import { because } from '../../../../errors/error-info.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { wrongInput } from '../../../params.ts';
 import { leastMemory } from '../../../planning/ballooning.ts';
@@ -101,6 +102,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
       'OpPrereqError',
       `there is no node group ${JSON.stringify(given.group_name)}`,
       'unknown_entity',
+      because('not-found', { kind: 'group', name: String(given.group_name) }),
     );
   const tags = [...new Set(given.tags)].sort();
   const wrong_rule = newRuleProblem(state, { kind: 'instance', uuid: given.name, add: tags, remove: [] });

@@ -5,8 +5,10 @@
  */
 
 import type { OpInput } from '../../../../config/model.ts';
+import { infoOf } from '../../../../errors/error-info.ts';
 import { submitChildren } from '../../../engine/child-jobs.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
+import { opErrorOfRefusal } from '../../../engine/op-result.ts';
 import { projectOfJob } from '../../../members/scope.ts';
 import { flag, nullable, optional, parser, wrongInput } from '../../../params.ts';
 import { plan_step } from '../../../planning/choices.ts';
@@ -55,7 +57,7 @@ function readInstance(given: Readonly<Record<string, unknown>>, index: number): 
     return { op, given: instanceCreate.parse(op) };
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
-    throw new OpError(error.kind, `instance ${index}: ${error.message}`, error.ecode);
+    throw new OpError(error.kind, `instance ${index}: ${error.message}`, error.ecode, infoOf(error));
   }
 }
 
@@ -76,8 +78,7 @@ function checkTotalQuota({ state }: RunContext, plans: readonly Plan[]): void {
     );
   if (commands.length === 0) return;
   const foreseen = state.foresee({ type: 'batch', time: 0, commands });
-  if (!foreseen.ok && foreseen.error.code === 'over-quota')
-    throw new OpError('OpPrereqError', foreseen.error.message, 'insufficient_resources');
+  if (!foreseen.ok && foreseen.error.code === 'over-quota') throw opErrorOfRefusal(foreseen.error);
 }
 
 /** Adds the plan that it makes to `plans`. */
@@ -104,7 +105,7 @@ async function place(
     // The warning would show the capacity of nodes to a project's members.
     if (error.ecode === 'insufficient_resources' && given.group_name !== null && !projectOfJob(ctx))
       return { problem };
-    throw new OpError(error.kind, problem, error.ecode);
+    throw new OpError(error.kind, problem, error.ecode, infoOf(error));
   }
 }
 

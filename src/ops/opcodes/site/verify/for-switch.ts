@@ -1,6 +1,7 @@
 /** Has the other site compare its standbys, while their originals are still running. */
 
 import { mayCompare } from '../../../../config/sites/comparison.ts';
+import { hasReason } from '../../../../errors/error-info.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { OpCanceled } from '../../../engine/op-result.ts';
 import { mayTakeStep } from '../../../engine/optional-steps.ts';
@@ -38,7 +39,7 @@ async function poll(
     if (!(answer instanceof Error)) {
       if (answer === null || since === null || answer.pending === 0) return answer;
       answered_ms = ctx.now_ms();
-    } else if (answer.message.includes('there is no call')) return null;
+    } else if (hasReason(answer, 'unknown-method')) return null;
     else if (ctx.now_ms() - answered_ms > max_silence_ms)
       throw wrongState(`a switch needs an answer from site ${site}: ${answer.message}`);
     await ctx.pause(Math.min(2_000, 200 + (ctx.now_ms() - began_ms) / 20));

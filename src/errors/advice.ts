@@ -1,0 +1,16 @@
+/** Looks up what follows from the reason of an error, in the table of reasons.ts. */
+import type { Runbook } from '../text/runbooks.ts';
+import type { ErrorInfo } from './error-info.ts';
+import { type ReasonRow, reasons } from './reasons.ts';
+
+/** The web interface may stay open during an upgrade, and then gets reasons that it does not know. */
+const rowOf = ({ reason }: ErrorInfo): ReasonRow => reasons[reason] ?? reasons.other;
+
+/** Returns what to try next, or undefined if the reason does not say. */
+export const hintFor = (info: ErrorInfo): string | undefined => rowOf(info).hint?.(info.fields);
+
+export const runbookFor = (info: ErrorInfo): Runbook | undefined => rowOf(info).runbook;
+
+/** Returns the text that a project's member gets, or undefined if the message may be shown. */
+export const memberMessageFor = (info: ErrorInfo): string | undefined =>
+  rowOf(info).forMembers?.(info.fields);

@@ -1,0 +1,52 @@
+/**
+ * Attaches a reason and its fields (reasons.ts) to an error, and reads them. They are the two properties
+ * `reason` and `fields` of any error, of whatever class, and of the plain objects in which errors travel.
+ */
+import { redactUrls } from '../text/redact.ts';
+import type { Reason, ReasonFields } from './reasons.ts';
+
+export type ErrorInfo<R extends Reason = Reason> = {
+  [Each in R]: { readonly reason: Each; readonly fields: ReasonFields<Each> };
+}[R];
+
+/** Jobs store fields, and many of them repeat what a user has typed. */
+export const max_field_chars = 255;
+
+/** The codes of the system, the drivers and the Raft log that say as much as a reason. */
+const reasons_by_code: ReadonlyMap<unknown, Reason> = new Map<unknown, Reason>([
+  ['ENOSPC', 'no-space'],
+  ['EDQUOT', 'no-space'],
+  ['no-space', 'no-space'],
+  ['missing-program', 'missing-program'],
+  ['no-quorum', 'no-quorum'],
+]);
+
+/** Returns a reason with its fields. Like messages, the fields have no passwords of URLs. */
+export function because<R extends Reason>(reason: R, fields?: ReasonFields<R>): ErrorInfo<R> {
+  const cleaned = Object.entries(fields ?? {}).map(([name, value]) => [
+    name,
+    typeof value === 'string' ? redactUrls(value).slice(0, max_field_chars).toWellFormed() : value,
+  ]);
+  return { reason, fields: Object.fromEntries(cleaned) } as ErrorInfo<R>;
+}
+
+/** Returns the same error, which now has the reason. An undefined `info` changes nothing. */
+export const withInfo = <E extends object>(error: E, info: ErrorInfo | undefined): E =>
+  Object.assign(error, info);
+
+/** Returns the reason and the fields of anything that was thrown. The reason is `other` if it has none. */
+export function infoOf(error: unknown): ErrorInfo {
+  const { reason, fields, code } = Object(error) as Record<string, unknown>;
+  // OpenSSL's errors have a `reason` too, but no fields.
+  if (typeof reason === 'string' && fields instanceof Object && reason !== 'other')
+    return { reason, fields } as ErrorInfo;
+  return because(reasons_by_code.get(code) ?? 'other');
+}
+
+export const hasReason = (error: unknown, reason: Reason): boolean => infoOf(error).reason === reason;
+
+/** Returns the fields if the error has this reason, and otherwise undefined. */
+export function fieldsOf<R extends Reason>(error: unknown, reason: R): ReasonFields<R> | undefined {
+  const info = infoOf(error);
+  return info.reason === reason ? (info.fields as ReasonFields<R>) : undefined;
+}

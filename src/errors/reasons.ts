@@ -1,0 +1,137 @@
+/**
+ * The stable reasons of errors, and everything that follows from one: its typed fields, its hint, its runbook
+ * and its text for the members of a project. Programs decide by the reason, so messages can be reworded.
+ *
+ * Reasons and their fields are part of the API and are stored in jobs. Never rename or remove one. A field
+ * may only repeat what the message says, because whoever may read the message gets the fields too.
+ */
+import type { Runbook } from '../text/runbooks.ts';
+
+interface FieldTypes {
+  string: string;
+  number: number;
+  strings: readonly string[];
+}
+export type FieldType = keyof FieldTypes;
+
+/**
+ * Any field can be missing: a released peer sends none, and some are hidden from the members of a project.
+ */
+type FieldsOf<Types extends Record<string, FieldType>> = {
+  readonly [K in keyof Types]?: FieldTypes[Types[K]];
+};
+
+export interface ReasonRow<Types extends Record<string, FieldType> = Record<string, FieldType>> {
+  /** One or two sentences for the reference and the OpenAPI description. */
+  readonly meaning: string;
+  readonly fields?: Types;
+  readonly runbook?: Runbook;
+  /** Returns what to try next, or '' if the message says everything. Undefined leaves that to the caller. */
+  hint?(fields: FieldsOf<Types>): string | undefined;
+  /** Returns the text that replaces the message in the job of a project's member. */
+  forMembers?(fields: FieldsOf<Types>): string;
+}
+
+const row = <const Types extends Record<string, FieldType> = Record<never, never>>(
+  given: ReasonRow<Types>,
+): ReasonRow<Types> => given;
+
+const policy_hint = 'skein group info to see the instance policy, or --ignore-ipolicy';
+const listed_kinds: readonly string[] = ['instance', 'group', 'node', 'network', 'OS'];
+
+export const reasons = {
+  other: row({ meaning: 'The error has no specific reason. Use its code or its class.' }),
+
+  // Requests
+  'invalid-parameter': row({
+    meaning: 'A parameter is unknown, is missing or has an invalid value.',
+    fields: { opcode: 'string', parameter: 'string', expected: 'string' },
+  }),
+  'not-found': row({
+    meaning: 'An object does not exist, or the caller may not see it.',
+    fields: { kind: 'string', name: 'string' },
+    hint: ({ kind = '' }) => (listed_kinds.includes(kind) ? `skein ${kind.toLowerCase()} list` : undefined),
+  }),
+  'unknown-method': row({ meaning: 'The node or the other site runs a release that lacks this call.' }),
+  'no-quorum': row({ meaning: 'The cluster has no leader.', runbook: 'quorum-lost' }),
+
+  // Placement and limits
+  'no-capacity': row({
+    meaning:
+      'No node has the resources, or the cluster would lose its redundancy. The shortages are `memory`, `disk`, `CPU`, `policy` and `network`.',
+    fields: { shortages: 'strings' },
+    hint: ({ shortages = [] }) => (shortages.includes('policy') ? policy_hint : undefined),
+    forMembers: ({ shortages = [] }) =>
+      `no node can take this request${shortages.length > 0 ? ` (${shortages.join(', ')})` : ''}; ask for less, or ask a cluster administrator`,
+  }),
+  'policy-violated': row({
+    meaning: 'The instance would violate its instance policy.',
+    hint: () => policy_hint,
+  }),
+  'quota-exceeded': row({
+    meaning: 'The project would exceed a quota.',
+    fields: { project: 'string' },
+    hint: ({ project }) => project && `skein project info ${project}`,
+  }),
+  'node-unsuitable': row({
+    meaning:
+      'A node failed the checks for an instance, whose guest was not touched. Another node may pass them.',
+    fields: { node: 'string', instance: 'string' },
+  }),
+
+  // Nodes
+  'node-down': row({
+    meaning: 'The job needs a node that was already down.',
+    fields: { node: 'string' },
+    runbook: 'host-died',
+  }),
+  'node-lost': row({
+    meaning: 'A node failed while the job needed it. The same job may succeed after the failover.',
+    runbook: 'host-died',
+  }),
+  'node-not-fenced': row({
+    meaning: 'The instance may still be running on its unreachable node.',
+    fields: { instance: 'string' },
+    hint: () => 'wait for the node, or have an administrator run skein node confirm-off',
+  }),
+  'node-not-replaceable': row({
+    meaning: 'A host cannot take the place of a node until that node is confirmed to be powered off.',
+    fields: { node: 'string' },
+    runbook: 'replace-host',
+  }),
+  'catching-up': row({ meaning: 'The node has not yet applied the latest changes. This ends by itself.' }),
+  'missing-program': row({ meaning: 'A program is not installed on the node.' }),
+  'state-damaged': row({ meaning: "The node's stored copy of the cluster state is damaged." }),
+
+  // Guests
+  'instance-running': row({
+    meaning: 'The instance must be stopped first.',
+    fields: { instance: 'string' },
+    hint: ({ instance }) => instance && `skein instance stop ${instance}`,
+  }),
+  'killed-but-blocked': row({
+    meaning:
+      'A process was killed and runs no more code, but it still exists, usually because its I/O hangs.',
+  }),
+
+  // Storage
+  'no-space': row({ meaning: 'A file system or a storage pool is full.', runbook: 'disk-full' }),
+  'read-error': row({ meaning: 'A disk returned an I/O error for a read.' }),
+  'replica-unwritable': row({
+    meaning:
+      'A replica cannot be written. The problem is `no-space`, `read-only` or `io-error`, if it is known.',
+    fields: { problem: 'string' },
+  }),
+  'replicas-not-removed': row({
+    meaning: 'The guest was stopped, but a node that has one of its replicas is unreachable.',
+    fields: { instance: 'string' },
+  }),
+  'bad-checksums': row({ meaning: 'The checksum file of a recovery point is missing, damaged or outdated.' }),
+
+  // Sites
+  'key-refused': row({ meaning: 'The other site does not accept the key or the token of the link.' }),
+};
+
+export type Reason = keyof typeof reasons;
+export type ReasonFields<R extends Reason> =
+  (typeof reasons)[R] extends ReasonRow<infer T> ? FieldsOf<T> : never;

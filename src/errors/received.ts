@@ -1,0 +1,42 @@
+/** Reads the reason of an error that came from another process, another host or a stored job. */
+import { because, type ErrorInfo } from './error-info.ts';
+import { type FieldType, type Reason, type ReasonRow, reasons } from './reasons.ts';
+import { releasedInfo } from './released-messages.ts';
+
+const max_list_items = 32;
+
+function hasType(value: unknown, type: FieldType): boolean {
+  if (type !== 'strings') return typeof value === type;
+  return (
+    Array.isArray(value) && value.length <= max_list_items && value.every((one) => typeof one === 'string')
+  );
+}
+
+/**
+ * This release always sends a reason, so the message counts only if `sent` has none. A reason of a later
+ * release becomes `other`, and fields that do not fit the table are dropped, because another site is
+ * untrusted.
+ * @param sent The object that has the properties `reason` and `fields`, if the sender knows them.
+ */
+export function receivedInfo(sent: unknown, message: string): ErrorInfo {
+  const { reason, fields } = Object(sent) as Record<string, unknown>;
+  if (typeof reason !== 'string') return releasedInfo(message);
+  if (!Object.hasOwn(reasons, reason)) return because('other');
+  const row: ReasonRow = reasons[reason as Reason];
+  const given = Object(fields) as Record<string, unknown>;
+  const known = Object.entries(row.fields ?? {}).filter(([name, type]) => hasType(given[name], type));
+  return because(reason as Reason, Object.fromEntries(known.map(([name]) => [name, given[name]])));
+}
+
+/** Returns the reason of a failed opcode. Jobs store it in `error` from feature level 6. */
+export function opErrorInfo({
+  result,
+  error,
+}: {
+  readonly result: unknown;
+  readonly error?: unknown;
+}): ErrorInfo {
+  // Ganeti's form of an error is [class, [message, code]].
+  const [message = '', code]: readonly unknown[] = Array.isArray(result) ? [result[1]].flat() : [];
+  return error === undefined ? releasedInfo(String(message), code) : receivedInfo(error, '');
+}
