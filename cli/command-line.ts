@@ -360,8 +360,8 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
         const result = await action(session, ...(args as unknown as A));
         status = typeof result === 'number' ? result : exit_status.ok;
       } catch (error) {
-        if (error instanceof ApiCallError) session.troubles.push({ kind: error.code, info: infoOf(error) });
-        else if (error instanceof CliError) session.troubles.push({ info: infoOf(error) });
+        if (error instanceof ApiCallError) session.troubles.push({ kind: error.code, ...infoOf(error) });
+        else if (error instanceof CliError) session.troubles.push(infoOf(error));
         throw error;
       } finally {
         // Scripts compare the output of Ganeti's programs, so those print no links.

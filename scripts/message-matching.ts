@@ -14,6 +14,7 @@ const foreign_text: Readonly<Record<string, string>> = {
   'cli/lab/each.ts': '/proc/stat',
   'cli/lab/network.ts': 'ip and nft',
   'cli/options/user-data-check.ts': "cloud-init's formats",
+  'cli/ovf/package-files.ts': 'the error codes of tar and zlib',
   'cli/runtime/suggestions.ts': 'commander',
   'src/ganeti/document.ts': 'zod',
   'src/keeper/watchdog-device.ts': "the kernel's name of a watchdog",
@@ -21,6 +22,7 @@ const foreign_text: Readonly<Record<string, string>> = {
   'src/mesh/libp2p-carrier.ts': 'libp2p',
   'src/node/local/guests/ended-guests.ts': 'QEMU',
   'src/node/services/monitor/mond/drbd-report.ts': '/proc/drbd',
+  'src/node/services/rapi/request-audit.ts': 'the Authorization header',
   'src/text/file-format.ts': 'the signatures of file formats',
 };
 

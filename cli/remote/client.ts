@@ -6,6 +6,8 @@ import { randomUUID } from 'node:crypto';
 import { Agent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sendRequest } from '../../src/drivers/outbound/request.ts';
+import { type ErrorInfo, withInfo } from '../../src/errors/error-info.ts';
+import { receivedInfo } from '../../src/errors/received.ts';
 import { decodeStream } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
 import { credentialHeaders, originsOf, type RemoteSettings, trustOf } from './settings.ts';
@@ -17,8 +19,9 @@ export class RemoteError extends Error {
    * been made.
    */
   readonly status: number | null;
-  constructor(message: string, status: number | null) {
+  constructor(message: string, status: number | null, info?: ErrorInfo) {
     super(message);
+    withInfo(this, info);
     this.name = 'RemoteError';
     this.status = status;
   }
@@ -67,7 +70,7 @@ function readAnswer(status: number, text: string): Attempt {
   if (may_pass) return { failure, may_pass };
   // The API repeats Ganeti's text for this status, which does not mention the token.
   if (status === 401) throw new RemoteError('the token is missing, wrong, expired or revoked', status);
-  throw new RemoteError(failure, status);
+  throw new RemoteError(failure, status, receivedInfo(value, failure));
 }
 
 async function attempt(

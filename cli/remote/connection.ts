@@ -1,7 +1,9 @@
 /** The nodes of a remote cluster, and requests to the first of them that can answer. */
+
 import type { IncomingMessage } from 'node:http';
 import { Agent } from 'node:https';
 import { sendRequest } from '../../src/drivers/outbound/request.ts';
+import { receivedInfo } from '../../src/errors/received.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { decodeStream } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
@@ -37,6 +39,7 @@ export class Refusal extends ApiCallError {
       status === 400 ? 'invalid' : status === 502 || status === 503 ? 'no-quorum' : 'refused',
       message,
       next,
+      receivedInfo(body, String(body['message'])),
     );
     this.status = status;
     this.body = body;

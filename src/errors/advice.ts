@@ -1,15 +1,23 @@
 /** Looks up what follows from the reason of an error, in the table of reasons.ts. */
 import type { Runbook } from '../text/runbooks.ts';
 import type { ErrorInfo } from './error-info.ts';
-import { type ReasonRow, reasons } from './reasons.ts';
+import { type Reason, type ReasonRow, reasons } from './reasons.ts';
 
 /** The web interface may stay open during an upgrade, and then gets reasons that it does not know. */
-const rowOf = ({ reason }: ErrorInfo): ReasonRow => reasons[reason] ?? reasons.other;
+const rowOf = ({ reason }: { readonly reason: Reason }): ReasonRow => reasons[reason] ?? reasons.other;
 
 /** Returns what to try next, or undefined if the reason does not say. */
 export const hintFor = (info: ErrorInfo): string | undefined => rowOf(info).hint?.(info.fields);
 
-export const runbookFor = (info: ErrorInfo): Runbook | undefined => rowOf(info).runbook;
+type Caused = { readonly reason: Reason; readonly fields?: object };
+
+/** Returns the first of an error's causes that has a runbook, or else its own reason. */
+export function causeOf({ reason, fields }: Caused): Reason {
+  const { causes = [] } = (fields ?? {}) as { readonly causes?: readonly Reason[] };
+  return causes.find((cause) => rowOf({ reason: cause }).runbook) ?? reason;
+}
+
+export const runbookFor = (error: Caused): Runbook | undefined => rowOf({ reason: causeOf(error) }).runbook;
 
 /** Returns the text that a project's member gets, or undefined if the message may be shown. */
 export const memberMessageFor = (info: ErrorInfo): string | undefined =>

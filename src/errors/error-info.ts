@@ -50,3 +50,15 @@ export function fieldsOf<R extends Reason>(error: unknown, reason: R): ReasonFie
   const info = infoOf(error);
   return info.reason === reason ? (info.fields as ReasonFields<R>) : undefined;
 }
+
+/** A line of a report, such as that of `instance why`. A plain string has no reason. */
+export type Remark = string | { readonly text: string; readonly reason: Reason };
+
+export const remarkText = (remark: Remark): string => (typeof remark === 'string' ? remark : remark.text);
+
+export const remarkReason = (remark: Remark): Reason =>
+  typeof remark === 'string' ? 'other' : remark.reason;
+
+/** Returns the distinct reasons of a report, without `other`. */
+export const reasonsOf = (remarks: readonly Remark[]): readonly Reason[] =>
+  [...new Set(remarks.map(remarkReason))].filter((reason) => reason !== 'other');

@@ -73,10 +73,11 @@ export const reasons = {
     fields: { project: 'string' },
     hint: ({ project }) => project && `skein project info ${project}`,
   }),
+  'project-refuses': row({ meaning: 'A project does not exist, or its settings do not allow the request.' }),
   'node-unsuitable': row({
     meaning:
-      'A node failed the checks for an instance, whose guest was not touched. Another node may pass them.',
-    fields: { node: 'string', instance: 'string' },
+      'A node failed the checks for an instance, whose guest was not touched. Another node may pass them. The causes are the reasons of the failed checks.',
+    fields: { node: 'string', instance: 'string', causes: 'strings' },
   }),
 
   // Nodes
@@ -99,6 +100,12 @@ export const reasons = {
     fields: { node: 'string' },
     runbook: 'replace-host',
   }),
+  'node-copied': row({
+    meaning: 'A host has the data directory of a node that is, or was, on another machine.',
+    runbook: 'copied-host',
+  }),
+  'address-missing': row({ meaning: 'A host lacks an IP address of its node.', runbook: 'change-address' }),
+  'agent-socket-denied': row({ meaning: "The user may not open the agent's socket." }),
   'catching-up': row({ meaning: 'The node has not yet applied the latest changes. This ends by itself.' }),
   'missing-program': row({ meaning: 'A program is not installed on the node.' }),
   'state-damaged': row({ meaning: "The node's stored copy of the cluster state is damaged." }),
@@ -109,6 +116,10 @@ export const reasons = {
     fields: { instance: 'string' },
     hint: ({ instance }) => instance && `skein instance stop ${instance}`,
   }),
+  'instance-down': row({
+    meaning: 'An instance should be running, but is not.',
+    runbook: 'guest-does-not-start',
+  }),
   'killed-but-blocked': row({
     meaning:
       'A process was killed and runs no more code, but it still exists, usually because its I/O hangs.',
@@ -116,6 +127,22 @@ export const reasons = {
 
   // Storage
   'no-space': row({ meaning: 'A file system or a storage pool is full.', runbook: 'disk-full' }),
+  'pool-nearly-full': row({
+    meaning: 'A thin pool is at least this many percent full.',
+    fields: { percent: 'number' },
+    runbook: 'disk-full',
+  }),
+  'share-hangs': row({ meaning: 'The shared storage directory does not answer.', runbook: 'share-hangs' }),
+  'storage-unavailable': row({ meaning: 'A node cannot use the storage of a disk template.' }),
+  'replica-out-of-sync': row({
+    meaning: 'The replicas of a disk are out of sync, or one of them has failed.',
+    runbook: 'mirror-out-of-sync',
+  }),
+  'replica-outdated': row({ meaning: 'A replica is outdated or missing.', runbook: 'outdated-replica' }),
+  'replica-kept': row({
+    meaning: 'A replica that lacks the latest writes could replace a primary replica that is lost.',
+    runbook: 'kept-replica',
+  }),
   'read-error': row({ meaning: 'A disk returned an I/O error for a read.' }),
   'replica-unwritable': row({
     meaning:
@@ -127,6 +154,16 @@ export const reasons = {
     fields: { instance: 'string' },
   }),
   'bad-checksums': row({ meaning: 'The checksum file of a recovery point is missing, damaged or outdated.' }),
+
+  // Verification
+  'problems-found': row({
+    meaning:
+      'A verification has run to its end, and has found problems. The causes are the reasons that they have.',
+    fields: { causes: 'strings' },
+  }),
+
+  // Access
+  'wrong-password': row({ meaning: 'The user name or the password is wrong.' }),
 
   // Sites
   'key-refused': row({ meaning: 'The other site does not accept the key or the token of the link.' }),

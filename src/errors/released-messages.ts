@@ -5,7 +5,7 @@
  *
  * Those releases also match the messages of this one. released-messages.test.ts pins their wording.
  */
-import { because, type ErrorInfo } from './error-info.ts';
+import { because, type ErrorInfo, reasonsOf } from './error-info.ts';
 import type { Reason } from './reasons.ts';
 
 /** The first match counts, so causes come before their effects. Named groups become fields. */
@@ -16,7 +16,11 @@ const patterns: readonly (readonly [RegExp, Reason, fields?: object])[] = [
   [/^(?<opcode>OP_\w+): /, 'invalid-parameter'],
   [/^unknown method|there is no call/, 'unknown-method'],
   [/after SIGKILL/, 'killed-but-blocked'],
-  [/no leader answered|no quorum confirmed|cluster has no leader/, 'no-quorum'],
+  [/no leader answered|no quorum confirmed|cluster has no leader|there is no leader:/, 'no-quorum'],
+  [/has a copy of the data directory of node|was on another machine/, 'node-copied'],
+  [/(primary|secondary) IP \S+ is not an address of this host/, 'address-missing'],
+  [/if the primary replica is lost for good/, 'replica-kept'],
+  [/shared storage directory \S+ does not answer/, 'share-hangs'],
   [/no other host can take its place|to give this host the place and the disks of/, 'node-not-replaceable'],
   [/its node was lost|is down, so nothing was removed/, 'node-lost'],
   [/^node (?<node>\S+) of instance \S+ is (lost|fenced):/, 'node-down'],
@@ -25,10 +29,21 @@ const patterns: readonly (readonly [RegExp, Reason, fields?: object])[] = [
   [/no room for "|cannot be written: .*no space left/is, 'replica-unwritable', { problem: 'no-space' }],
   [/cannot be written: .*read-only/is, 'replica-unwritable', { problem: 'read-only' }],
   [/cannot be written: .*(input\/output|i\/o) error/is, 'replica-unwritable', { problem: 'io-error' }],
-  [/not enough space|no space left on device/i, 'no-space'],
+  [/not enough space|no space left on device|there is no free space for/i, 'no-space'],
+  [/data directory is full|guests are paused when it is full|\d % full/, 'no-space'],
+  [/has the current data of|is known to be current|has a replica that cannot be used/, 'replica-outdated'],
+  [/(is|are) ((still )?out of|not in) sync|out-of-sync secondary replica/, 'replica-out-of-sync'],
+  [
+    /has a stalled resync|the replicas of (instance )?\S+ differ|had an I\/O error on the replica/,
+    'replica-out-of-sync',
+  ],
+  [/\bis (suspect|lost|fenced)([:;]|$)|sure that the node is powered off/, 'node-down'],
+  [/should be running on node/, 'instance-down'],
+  [/^disk template \S+: /, 'storage-unavailable'],
   [/ violates policy: /, 'policy-violated'],
   [/^instance (?<instance>\S+) .*must be stopped/, 'instance-running'],
   [/^(there is|your project has) no (?<kind>[\w ]+) "(?<name>[^"\\]*)"/, 'not-found'],
+  [/\bproject\b/, 'project-refuses'],
 ];
 
 const shortages = ['memory', 'disk', 'CPU', 'policy', 'network'];
@@ -43,8 +58,32 @@ export function releasedInfo(message: string, code?: unknown): ErrorInfo {
     return because('no-capacity', { shortages: shortages.filter((cause) => message.includes(cause)) });
   if (found === undefined) return because('other');
   const [pattern, reason, fields] = found;
-  return because(reason, { ...pattern.exec(message)?.groups, ...fields });
+  const details = message.slice(message.indexOf(': ') + 2).split('; ');
+  const causes = reason === 'node-unsuitable' && { causes: releasedReasons(details) };
+  return because(reason, { ...pattern.exec(message)?.groups, ...fields, ...causes });
 }
+
+/** Returns the distinct reasons of the lines of a report that has none, without `other`. */
+export const releasedReasons = (lines: readonly string[]): readonly Reason[] =>
+  reasonsOf(lines.map((text) => ({ text, reason: releasedInfo(text).reason })));
+
+/** For a storage problem that a released node has reported. */
+export function releasedStorageInfo(text: string): ErrorInfo {
+  const percent = Number(/(\d+) % full/.exec(text)?.[1] ?? 0);
+  return percent > 0 ? because('pool-nearly-full', { percent }) : releasedInfo(text);
+}
+
+/** For a problem of a released agent or a stored alert. Only these two kinds need more than their kind. */
+export function releasedProblemReason(kind: string, text: string): Reason {
+  if (kind === 'instance-down') return /Its node \S+ is down/.test(text) ? 'node-down' : 'other';
+  return kind === 'storage-failing' ? releasedInfo(text).reason : 'other';
+}
+
+/** For what a released leader says about a waiting job. */
+export const releasedWait = (why: string): { blockers: readonly number[]; is_queued: boolean } => ({
+  blockers: [...why.matchAll(/\(job (\d+)\)/g)].map(([, job]) => Number(job)),
+  is_queued: /job slot|rate limit/.test(why),
+});
 
 /** Whether a message already names a command to run, so that a general hint would only distract. */
 export const namesCommand = (message: string): boolean =>
@@ -69,3 +108,94 @@ export const introducesUser = (before: string): boolean => before.endsWith('by i
 /** Puts the opcode's ID before an error of its parameters. Some of those messages already begin with it. */
 export const withOpcodePrefix = (op_id: string, message: string): string =>
   message.startsWith(`${op_id}:`) ? message : `${op_id}: ${message}`;
+
+/** Whether a violation of an instance policy is about the number of NICs. */
+export const namesNicCount = (message: string): boolean => /nic.count/i.test(message);
+
+/** Whether a warning of a job that creates several instances says that one of them was left out. */
+export const isInstanceLeftOut = (warning: string): boolean => /^instance \S+: /.test(warning);
+
+/**
+ * Returns the NBD error number in the disk gate's reason for ending a connection. A gate keeps running during
+ * an upgrade, and its native part reports only this text.
+ */
+export const nbdErrorIn = (reason: string): string | undefined =>
+  /the export answered error (\d+)/.exec(reason)?.[1];
+
+// Stored records that have only a text. Their wording must not change, because every node stores the same
+// text.
+
+/** Whether a standby's warning says that one of its NICs is left out. */
+export const isAboutLeftOutNic = (warning: string): boolean => /^NIC \S+ is left out/.test(warning);
+
+/** Whether a standby's warning says that it lacks its name or one of its addresses. */
+export const isAboutLostClaim = (warning: string): boolean =>
+  /^it cannot (keep the|be renamed)/.test(warning);
+
+/** Whether a standby's last error says that this recovery point could not repair its disks. */
+export const saysCannotRepair = (error: string, point: string): boolean =>
+  error.includes(`recovery point ${point} cannot repair them`);
+
+/** Whether the reason of a repair job says that this node has rebooted. */
+export const saysRebooted = (reason: string, node: string): boolean =>
+  reason.startsWith(`${node} has rebooted`);
+
+const nodes_in_evidence = [
+  /\b(?:on|from) node ([^\s,;]+)/,
+  /^node (\S+) is in boot /,
+  /^(\S+) (?:is down:|has rebooted|not heard for|was seen with boot) /,
+  / (?:confirmed|reports|said|says) that (\S+) (?:is powered off|is off|has no power)/,
+  /^the keeper of (\S+) has (?:stopped|ended) /,
+];
+
+/** Returns the name of the former owner in the evidence for a change of owner. */
+export const nodeInEvidence = (text: string): string | undefined =>
+  nodes_in_evidence.map((pattern) => pattern.exec(text)?.[1]).find(Boolean);
+
+// Released wording that scripts depend on, and that is replaced where people read it. These decide nothing.
+
+/** Returns the text of evidence in the standard terms. */
+export const evidenceText = (text: string): string =>
+  text.replace(/(; job \d+) vouched for the copy on /, '$1 accepted the replica on ');
+
+/** Applies `term` to the kind of evidence that an event, an error or a line of `instance why` names. */
+export const withEvidenceTerm = (text: string, term: (kind: string) => string): string =>
+  text.replace(/(?<=^assigned to \S+, epoch \d+ \(|\(the evidence ")\w+|^released(?=: the keeper)/, term);
+
+/** Removes the opcode from an error, because a person has not typed it. */
+export const withoutOpcode = (message: string): string =>
+  message
+    .replace(/^(?:Invalid body parameters: )?OP_\w+: (invalid \w+)?/, (_, invalid = '') =>
+      invalid.replaceAll('_', ' '),
+    )
+    .replace(/^OP_\w+(?= cannot resume: )/, 'the job')
+    .replace('(its health is member)', '(it counts as healthy)');
+
+/** Returns the query field `mirror` in the standard terms. */
+export const mirrorText = (field: string): string =>
+  field.replace(/^behind/, 'out of sync').replace('second copy', 'secondary replica');
+
+/** Returns the query field `watchdog` in the standard terms. */
+export const watchdogText = (field: string): string => field.replace(/^time only/, 'lease timeout only');
+
+/** Returns the text of a node's event without the words that its title already has. */
+export const nodeEventDetail = (text: string): string => text.replace(/^reachable again; /, '');
+
+/**
+ * `instance why` has one line for a replica that is out of sync, and another for its cause. This joins them.
+ */
+export function withReplicaCauses(lines: readonly string[]): readonly string[] {
+  const cause = /has an out-of-sync secondary replica of (disk\/\d+)(, because .*): (it resyncs .*)/s;
+  const joined = new Map(lines.map((line) => [line, line]));
+  for (const line of lines) {
+    const [, name, reason, remedy] = cause.exec(line) ?? [];
+    const effect = name && lines.find((other) => other.startsWith(`${name} is out of sync on `));
+    if (!effect) continue;
+    joined.delete(line);
+    joined.set(effect, `${effect.replace(':', () => `${reason}:`)}; ${remedy}`);
+  }
+  return [...joined.values()];
+}
+
+/** Whether a note of an import says that a whole object is left out, and not only one of its settings. */
+export const isLeftOutNote = (text: string): boolean => text.startsWith('not imported');

@@ -269,6 +269,8 @@ export interface LiveNode extends DiskSpace {
   readonly ailing?: string;
   /** Storage directories that hang or fail, a sentence each. Absent: none. */
   readonly storage_problems?: readonly string[];
+  /** The reason of each storage problem. Releases up to 0.2.0 do not report them. */
+  readonly storage_reasons?: readonly ErrorInfo[];
   /** Filters and network services that fail, or were just repaired. Absent: none. */
   readonly network_problems?: readonly string[];
   /** The NICs of its running guests that it cannot restore. Absent: none. */
@@ -287,6 +289,14 @@ export interface LiveNode extends DiskSpace {
   /** Its wall clock when it sent its last renewal. Earlier releases do not report it. */
   readonly wall_s?: number;
   readonly age_ms: number;
+}
+
+/** What a waiting job waits for. */
+export interface JobWait {
+  /** The IDs of the jobs that have its locks. */
+  readonly blockers: readonly number[];
+  /** Whether it only waits for a free job slot or for a rate limit. */
+  readonly is_queued: boolean;
 }
 
 export interface Progress {
@@ -476,6 +486,7 @@ export interface JobEngine {
   onProgress(handler: (p: JobProgress) => void): () => void;
   /** What a waiting job waits for, in words; null when it does not wait. */
   why(job: number): string | null;
+  wait(job: number): JobWait;
   /** What a job that runs last told of itself, beside its steps; null: nothing. */
   doing(job: number): string | null;
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { because } from '../errors/error-info.ts';
+import { releasedInfo } from '../errors/released-messages.ts';
 import { failedOp, type Runbook, runbookOf } from './runbooks.ts';
 
 test('a cause chooses the runbook before its effect does, and similar words choose none', () => {
@@ -19,7 +20,11 @@ test('a cause chooses the runbook before its effect does, and similar words choo
     ['a-kind-of-a-later-release', '', null],
   ];
   for (const [kind, text, runbook] of table)
-    assert.equal(runbookOf({ kind, text }), runbook, `${kind} ${text}`);
+    assert.equal(
+      runbookOf({ kind, text, ...(!kind.includes('-') && releasedInfo(text)) }),
+      runbook,
+      `${kind} ${text}`,
+    );
 });
 
 test('a start with a mistyped name has no runbook', () => {

@@ -3,6 +3,7 @@
  * metrics keep the internal names, because scripts and other releases depend on them. An unknown name is
  * shown as it is.
  */
+import { evidenceText, withEvidenceTerm, withoutOpcode } from '../errors/released-messages.ts';
 
 const conditions: Readonly<Record<string, string>> = {
   member: 'healthy',
@@ -48,13 +49,11 @@ export const evidenceTerm = (kind: string): string => evidence_kinds[kind] ?? ki
 export const conditionText = (text: string): string =>
   text.replace(/^(member|ailing|heard)(?=:|$)/, conditionTerm);
 
-/** For the stored text of evidence. */
-export const evidenceText = (text: string): string =>
-  text.replace(/(; job \d+) vouched for the copy on /, '$1 accepted the replica on ');
+export { evidenceText };
 
 export function eventText({ kind, text }: { readonly kind: string; readonly text: string }): string {
   if (kind === 'node') return conditionText(text);
-  return evidenceText(text.replace(/(?<=^assigned to \S+, epoch \d+ \()\w+/, evidenceTerm));
+  return evidenceText(withEvidenceTerm(text, evidenceTerm));
 }
 
 /**
@@ -62,11 +61,5 @@ export function eventText({ kind, text }: { readonly kind: string; readonly text
  * neither.
  */
 export function failureText(message: string): string {
-  return message
-    .replace(/^(?:Invalid body parameters: )?OP_\w+: (invalid \w+)?/, (_, invalid = '') =>
-      invalid.replaceAll('_', ' '),
-    )
-    .replace(/^OP_\w+(?= cannot resume: )/, 'the job')
-    .replace(/(?<=\(the evidence ")\w+/, evidenceTerm)
-    .replace('(its health is member)', '(it counts as healthy)');
+  return withEvidenceTerm(withoutOpcode(message), evidenceTerm);
 }

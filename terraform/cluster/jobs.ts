@@ -2,6 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OpInput } from '../../src/config/model.ts';
+import { type ErrorInfo, hasReason, withInfo } from '../../src/errors/error-info.ts';
+import { opErrorInfo } from '../../src/errors/received.ts';
 import type { Context, Session } from './session.ts';
 
 /** The job has ended, and has failed. After any other error, it may still be running. */
@@ -10,8 +12,9 @@ export class JobFailed extends Error {
   readonly code: string;
   /** The index of the opcode that failed. Those before it have taken effect. */
   readonly op: number;
-  constructor(message: string, code: string, op: number) {
+  constructor(message: string, code: string, op: number, info?: ErrorInfo) {
     super(message);
+    withInfo(this, info);
     this.code = code;
     this.op = op;
   }
@@ -26,6 +29,8 @@ interface Job {
   readonly status: string;
   readonly opstatus: readonly string[];
   readonly opresult: readonly unknown[];
+  /** Releases up to 0.2.0 lack it. */
+  readonly operror?: readonly unknown[];
   readonly oplog: readonly (readonly [serial: number, time: unknown, type: string, message: unknown])[][];
 }
 
@@ -33,13 +38,14 @@ interface Job {
 const dry_run_timeout_ms = 30_000;
 const failover_pause_ms = 3_000;
 
-function outcomeOf(id: number, { status, opstatus, opresult, oplog }: Job): Outcome {
+function outcomeOf(id: number, { status, opstatus, opresult, operror, oplog }: Job): Outcome {
   const warnings = oplog.flat().flatMap(([, , type, text]) => (type === 'warning' ? [String(text)] : []));
   if (status === 'success') return { warnings, failure: null };
   const op = opstatus.findIndex((each) => each !== 'success');
   const details = status === 'error' ? [opresult[op]].flat(2).slice(1) : [];
   const [message = `the job has ended with the status ${status}`, code = status] = details;
-  return { warnings, failure: new JobFailed(`${message} (job ${id})`, String(code), op) };
+  const info = opErrorInfo({ result: opresult[op], error: operror?.[op] });
+  return { warnings, failure: new JobFailed(`${message} (job ${id})`, String(code), op, info) };
 }
 
 /** Resolves with null if the job has not ended in time. */
@@ -99,9 +105,7 @@ export async function dryRun(context: Context, ops: readonly OpInput[]): Promise
   });
 }
 
-/** These failures have no error class of their own. */
-const hasLostNode = (error: unknown): boolean =>
-  error instanceof JobFailed && /its node was lost|is down, so nothing was removed/.test(error.message);
+const hasLostNode = (error: unknown): boolean => hasReason(error, 'node-lost');
 
 /**
  * A job survives the leader, but fails if the host on which it works dies. Another host can then do the work.

@@ -1,5 +1,6 @@
 /** What the resources that a project can own have in common. */
 
+import { fieldsOf, hasReason } from '../../src/errors/error-info.ts';
 import { hasRole, type Session } from '../cluster/session.ts';
 import { type Attribute, text, type Values } from '../model/attributes.ts';
 
@@ -22,6 +23,15 @@ export function refuseLostProject(session: Session, { name, project }: Values, c
     );
 }
 
-/** Whether a dry run may have failed only because the same apply has yet to create or change the project. */
+/**
+ * Whether a dry run may have failed only because the same apply has yet to create or change the project.
+ * Capacity counts too, because the project's node groups limit it.
+ */
 export const awaitsProject = ({ pending }: Session, { project }: Values, error: unknown): boolean =>
-  pending.has(`skein_project/${project}`) && error instanceof Error && /\bproject\b/.test(error.message);
+  pending.has(`skein_project/${project}`) && (isAboutProject(error) || hasReason(error, 'no-capacity'));
+
+/** Whether the project's existence or its settings have caused the error. */
+export const isAboutProject = (error: unknown): boolean =>
+  hasReason(error, 'project-refuses') ||
+  hasReason(error, 'quota-exceeded') ||
+  fieldsOf(error, 'not-found')?.kind === 'project';

@@ -1,4 +1,5 @@
 import { os_image_param } from '../../src/config/instances/os-parameters.ts';
+import type { Reason } from '../../src/errors/reasons.ts';
 import { evidenceText } from '../../src/text/terms.ts';
 import { get, path } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
@@ -17,6 +18,7 @@ import { whyParagraphs } from './why-text.ts';
 
 interface Why {
   readonly lines: readonly string[];
+  readonly reasons?: readonly Reason[];
   readonly log: readonly {
     readonly time: number;
     readonly epoch: number;
@@ -110,7 +112,7 @@ function Placement({ instance: { uuid, pnode, status } }: { readonly instance: I
   return (
     <Card title={status === 'running' ? `Why it runs on ${pnode}` : `Why it is on ${pnode}`}>
       <Loaded resource={why}>
-        {({ lines: [, ...reasons], log }) => (
+        {({ lines: [, ...lines], reasons = [], log }) => (
           <>
             <ul class="reasons">
               {log
@@ -124,10 +126,12 @@ function Placement({ instance: { uuid, pnode, status } }: { readonly instance: I
                   </li>
                 ))}
             </ul>
-            {whyParagraphs(reasons).map((line) => (
+            {whyParagraphs(lines).map((line) => (
               <p key={line}>{line}</p>
             ))}
-            <RunbookLink text={reasons.join('; ')} />
+            {reasons.map((reason) => (
+              <RunbookLink key={reason} reason={reason} />
+            ))}
           </>
         )}
       </Loaded>

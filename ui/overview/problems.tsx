@@ -61,7 +61,7 @@ function ProblemItem({ problem }: { readonly problem: GroupedProblem }) {
             <code>{command}</code> <CopyButton text={command} />
           </div>
         )}
-        <RunbookLink kind={kind} text={text} />
+        <RunbookLink kind={kind} reason={problem.reason} text={text} />
         <Effects problem={problem} />
       </div>
       <div class="problem-side">

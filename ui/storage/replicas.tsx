@@ -1,4 +1,5 @@
 /** The mirrored instances whose secondary replica is missing or out of sync. */
+import { mirrorText } from '../../src/errors/released-messages.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
@@ -20,7 +21,7 @@ interface Row {
 }
 
 const stateText = (mirror: string): string =>
-  mirror.replace('no second copy', 'No secondary replica').replace('behind on', 'Out of sync on');
+  mirrorText(mirror).replace(/^(no|out) /, (word) => word.charAt(0).toUpperCase() + word.slice(1));
 
 const columns: readonly Column<Row>[] = [
   { title: 'Instance', cell: ({ name }) => <InstanceLink name={name} />, sort: ({ name }) => name },

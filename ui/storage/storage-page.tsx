@@ -116,7 +116,7 @@ export function StoragePage() {
                 <Notice key={poolKey(pool)} tone="bad">
                   {pool.location}
                   {pool.node && ` on ${pool.node}`} is failing: {pool.problem}
-                  <RunbookLink text={pool.problem ?? ''} />
+                  <RunbookLink kind="storage-failing" text={pool.problem ?? ''} />
                 </Notice>
               ))}
             <Replicas />

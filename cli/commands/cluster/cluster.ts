@@ -1,5 +1,9 @@
 /** `skein cluster`: create, inspect, change, verify and destroy a cluster. */
-import type { Job, OpInput } from '../../../src/config/model.ts';
+
+import type { Job, JobOp, OpInput } from '../../../src/config/model.ts';
+import { fieldsOf } from '../../../src/errors/error-info.ts';
+import type { Reason } from '../../../src/errors/reasons.ts';
+import { releasedReasons } from '../../../src/errors/released-messages.ts';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
 import { collect } from '../../options/collect.ts';
 import {
@@ -76,14 +80,16 @@ function verifyOp(options: VerifyOptions): OpInput {
 }
 
 /**
- * Prints what a verification found: a list of [etype, ecode, kind, name, text], alone or beside a verdict.
+ * Prints what a verification found. Its result is a list of [etype, ecode, kind, name, text], alone or beside
+ * a verdict.
  */
 function printFindings(
   session: Session,
-  result: unknown,
+  op: JobOp | undefined,
   codes: boolean,
   notices: readonly string[],
 ): ExitStatus {
+  const result = op?.result;
   const record = typeof result === 'object' && result !== null ? (result as Record<string, unknown>) : {};
   const lists = [result, ...Object.values(record)];
   const findings = lists.find(
@@ -101,8 +107,11 @@ function printFindings(
       const [type, code, kind, name, text] = finding;
       const lead = finding === cause ? `${type}:` : '  -';
       session.print(codes ? [type, code, kind, name, text].join(':') : `${lead} ${kind} ${name}: ${text}`);
-      if (!codes) session.troubles.push({ text: String(text) });
     }
+  const reasons =
+    (fieldsOf(op?.error, 'problems-found')?.causes as readonly Reason[] | undefined) ??
+    releasedReasons(sorted.map(([, , , , text]) => String(text)));
+  if (!codes) session.troubles.push(...reasons.map((reason) => ({ reason })));
   for (const notice of notices) session.terminal.err(`${notice}\n`);
   const verdict = Object.values(record).find((value) => typeof value === 'boolean');
   const failed =
@@ -123,7 +132,7 @@ async function verify(session: Session, options: VerifyOptions): Promise<ExitSta
   let found: ExitStatus = exit_status.ok;
   const print = (job: Job): void => {
     const notices = options.verbose ? [] : noticesOf(job);
-    found = printFindings(session, job.ops[0]?.result, options.errorCodes === true, notices);
+    found = printFindings(session, job.ops[0], options.errorCodes === true, notices);
   };
   // The job's log repeats the findings, so it is shown only on request.
   const status = await submitJobs(session, [[verifyOp(options)]], options, {

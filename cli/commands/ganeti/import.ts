@@ -1,5 +1,7 @@
 /** `skein import ganeti`: what a Ganeti cluster would be here, and its entering, job by job. */
+
 import { isTakenInPlace } from '../../../src/config/disk-templates.ts';
+import { isLeftOutNote } from '../../../src/errors/released-messages.ts';
 import { DocumentError, type GanetiDocument, releaseOf } from '../../../src/ganeti/document.ts';
 import { type ImportPlan, planImport, shownPlan } from '../../../src/ganeti/import-plan.ts';
 import type { InPlace, PendingGuest } from '../../../src/ganeti/planning.ts';
@@ -132,9 +134,7 @@ function needTakenOver(plan: ImportPlan, name: string, is_here: boolean): void {
 }
 
 function notInPlace(plan: ImportPlan, name: string): CliError {
-  const why = plan.notes.find(
-    ({ about, text }) => about.includes(`instance ${name}`) && text.startsWith('not imported'),
-  );
+  const why = plan.notes.find(({ about, text }) => about.includes(`instance ${name}`) && isLeftOutNote(text));
   return new CliError(
     `instance ${name} is ${oneLine(why?.text ?? 'not waiting to be taken over in place')}`,
     'skein import ganeti --in-place --steps FILE',

@@ -2,6 +2,7 @@
  * The text of `skein instance info`: what matters most comes first, and the rest is grouped under headings.
  */
 
+import { mirrorText } from '../../../src/errors/released-messages.ts';
 import { formatTime, type Row } from '../../output/fields.ts';
 import {
   type Fact,
@@ -120,9 +121,7 @@ function disks(row: Row): readonly Fact[] {
     ];
   });
   // The field keeps its wording for the scripts that read it.
-  const replication = String(row.mirror ?? '')
-    .replace(/^behind/, 'out of sync')
-    .replace('second copy', 'secondary replica');
+  const replication = mirrorText(String(row.mirror ?? ''));
   return [
     ['Template', row.disk_template],
     ['Secondary node', joined(list(row.snodes))],

@@ -1,5 +1,7 @@
 /** `skein instance info|why|list-fields`. */
+
 import type { Command } from 'commander';
+import { releasedReasons, withEvidenceTerm } from '../../../src/errors/released-messages.ts';
 import { printable } from '../../../src/text/escape.ts';
 import { evidenceTerm, evidenceText } from '../../../src/text/terms.ts';
 import { dumpLines } from '../../output/dump.ts';
@@ -64,10 +66,10 @@ export function registerInstanceShow(parent: Command, wrap: Wrap): void {
           session.printJson({ ...answer, ...(words.length > 0 && { console: words }) });
           return;
         }
-        session.printLines(
-          answer.lines.map((line) => line.replace(/^released(?=: the keeper)/, evidenceTerm)),
+        session.printLines(answer.lines.map((line) => withEvidenceTerm(line, evidenceTerm)));
+        session.troubles.push(
+          ...(answer.reasons ?? releasedReasons(answer.lines)).map((reason) => ({ reason })),
         );
-        session.troubles.push(...answer.lines.map((text) => ({ text })));
         for (const change of answer.log) {
           const where = change.from === '' ? change.to : `${change.from} -> ${change.to}`;
           session.print(`${formatTime(change.time)} epoch ${change.epoch} ${where}`);

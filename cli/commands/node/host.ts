@@ -1,5 +1,7 @@
 /** `skein host check`: whether this host is ready to run guests. `cluster init` and `join` run it too. */
+
 import type { Finding, HostCheckSettings } from '../../../src/drivers/host/host-check.ts';
+import { hasReason } from '../../../src/errors/error-info.ts';
 import { default_host_settings } from '../../../src/node/base/api/api-data.ts';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -45,11 +47,12 @@ export async function warnOfHostProblems(session: Session): Promise<void> {
 
 async function checkWithoutAgent(
   settings: Partial<HostCheckSettings>,
-  reason: string,
+  error: Error,
 ): Promise<readonly Finding[]> {
   const { checkHost } = await import('../../../src/drivers/host/host-check.ts');
   // An agent that only refuses this user has the ports itself.
-  const denied = /EACCES|permission denied/i.test(reason);
+  const denied = hasReason(error, 'agent-socket-denied');
+  const reason = error.message;
   const fix = denied ? 'sudo skein host check' : 'systemctl start skeind';
   const findings = await checkHost(
     { ...default_host_settings, ...settings },
@@ -71,7 +74,7 @@ async function check(session: Session, options: CheckOptions): Promise<ExitStatu
     await session.connect();
   } catch (error) {
     if (!(error instanceof ApiCallError || error instanceof CliError)) throw error;
-    findings = await checkWithoutAgent(settings, error.message);
+    findings = await checkWithoutAgent(settings, error);
   }
   findings ??= await askAgent(session, settings);
   const ready = findings.every(({ status }) => status !== 'error');

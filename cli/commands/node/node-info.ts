@@ -1,5 +1,6 @@
 /** The text of `skein node info`: what matters most comes first, and the rest is grouped under headings. */
 
+import { watchdogText } from '../../../src/errors/released-messages.ts';
 import { conditionTerm } from '../../../src/text/terms.ts';
 import { formatTime, type Row } from '../../output/fields.ts';
 import { type Fact, isGiven, joined, list, parameters, section, size } from '../../output/sections.ts';
@@ -28,7 +29,7 @@ function summary(row: Row): readonly Fact[] {
 
 function availability(row: Row): readonly Fact[] {
   // These two fields keep their wording for the scripts that read them.
-  const fencing = String(row.watchdog ?? '').replace(/^time only/, 'lease timeout only');
+  const fencing = watchdogText(String(row.watchdog ?? ''));
   const confirmed_by = String(row.word ?? '').replace(/^off, says /, 'by ');
   return [
     ['Last heartbeat', typeof row.heard_ms === 'number' ? `${(row.heard_ms / 1000).toFixed(1)} s ago` : ''],

@@ -1,5 +1,6 @@
 /** `skein status`: what this host’s agent knows of itself, with or without a quorum. */
 
+import { releasedReasons } from '../../../src/errors/released-messages.ts';
 import type { AgentStatus } from '../../../src/node/base/api/api-data.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, exit_status } from '../../runtime/exit-status.ts';
@@ -46,9 +47,10 @@ export const register: Register = (program, wrap) => {
         if (session.globals.json) session.printJson(status);
         else {
           session.printLines(statusLines(status));
-          if (status.in_cluster && status.leader === '')
-            session.troubles.push({ kind: 'no-quorum', text: '' });
-          session.troubles.push(...status.warnings.map((text) => ({ text })));
+          if (status.in_cluster && status.leader === '') session.troubles.push({ reason: 'no-quorum' });
+          session.troubles.push(
+            ...(status.reasons ?? releasedReasons(status.warnings)).map((reason) => ({ reason })),
+          );
         }
         return status.in_cluster ? exit_status.ok : exit_status.no_cluster;
       }),

@@ -1,6 +1,7 @@
 /** Commands on the schedules of backups. */
 
 import * as z from 'zod';
+import { because } from '../../errors/error-info.ts';
 import * as is from '../field-schemas.ts';
 import { applyJobSubmit } from '../jobs/apply-job.ts';
 import { checkLevel } from '../levels.ts';
@@ -35,6 +36,7 @@ function checkRoom(draft: Draft, project: string | undefined): void {
     refuse(
       'full',
       `project ${project} has reached its limit of backup schedules (${schedules}); a cluster administrator can raise it`,
+      because('project-refuses'),
     );
   if (all.filter((each) => each.project !== undefined).length >= max_of_all_projects)
     refuse('full', `all projects together can have at most ${max_of_all_projects} backup schedules`);

@@ -106,7 +106,11 @@ type Seen = Pick<Attached, 'uuid' | 'if_serial'>;
 export function attachDisk(draft: Draft, instance: Instance, seen: Attached): void {
   const { detached, ...disk } = unusedDisk(draft, seen, instance.uuid);
   if (instance.project !== undefined && detached?.project !== instance.project)
-    refuse('denied', `disk ${diskLabel(disk)} does not belong to project ${instance.project}`);
+    refuse(
+      'denied',
+      `disk ${diskLabel(disk)} does not belong to project ${instance.project}`,
+      because('project-refuses'),
+    );
   checkCopy(draft, instance, seen.copy);
   if (disk.dev_type !== detachedTemplate(instance.disk_template))
     refuse(

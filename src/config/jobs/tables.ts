@@ -26,7 +26,10 @@ export interface JobOp {
   readonly version: number;
   readonly status: OpStatus;
   readonly result: unknown;
-  /** The reason and the fields of its error, from feature level 6. Read them with `opErrorInfo`. */
+  /**
+   * The reason and the fields of its error, or of the problems that a verification has found, from feature
+   * level 6. Read them with `opErrorInfo`.
+   */
   readonly error?: Infer<typeof schemas.errorInfo>;
   /** At most 1,000 lines; the oldest are dropped first. */
   readonly log: readonly OpLogLine[];

@@ -3,6 +3,7 @@
  * has something which its project may no longer use can still be modified, failed over and removed.
  */
 
+import { because } from '../../errors/error-info.ts';
 import { ownGroups } from '../firewall/nic-filter.ts';
 import { os_iso_params } from '../instances/os-parameters.ts';
 import type { Instance, Nic, Project } from '../model.ts';
@@ -60,11 +61,16 @@ function checkNic(draft: Draft, project: Project, subject: string, was: Nic | un
     refuse(
       'denied',
       `${subject} must be in a network of project ${project.name}, which has ${allowed || 'none'}`,
+      because('project-refuses'),
     );
   }
   const decides = ({ nicparams }: Nic): boolean => 'source_check' in nicparams;
   if (!decides(nic) && (was === undefined || decides(was)))
-    refuse('denied', `${subject} needs a source check, because it is in project ${project.name}`);
+    refuse(
+      'denied',
+      `${subject} needs a source check, because it is in project ${project.name}`,
+      because('project-refuses'),
+    );
 }
 
 /** The NIC has the setting itself, so that a change of its network's default cannot take the check away. */

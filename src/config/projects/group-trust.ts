@@ -3,6 +3,7 @@
  * either open to the instances of projects or named in rules, but never both.
  */
 
+import { because } from '../../errors/error-info.ts';
 import { groupsNaming } from '../firewall/group-rules.ts';
 import { parseRule } from '../firewall/rule.ts';
 import type { SecurityGroup } from '../model.ts';
@@ -30,6 +31,7 @@ export function checkJoining(draft: Draft, name: string, project: string | undef
     refuse(
       'denied',
       `instances of project ${project} cannot have the shared security group ${name}, because rules trust its members; use a group of the project`,
+      because('project-refuses'),
     );
 }
 

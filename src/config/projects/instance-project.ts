@@ -3,6 +3,7 @@
  */
 
 import * as z from 'zod';
+import { because } from '../../errors/error-info.ts';
 import * as is from '../field-schemas.ts';
 import { checkNicFilters } from '../firewall/check-filters.ts';
 import { nicFilter } from '../firewall/nic-filter.ts';
@@ -46,6 +47,7 @@ function joined(draft: Draft, instance: Instance, project: string): Instance {
       refuse(
         'invalid',
         `NIC ${index} of instance ${instance.name} has no address, so the source check of a project would block its traffic; set its ip or its source_check first`,
+        because('project-refuses'),
       );
   }
   const after = { ...instance, project, nics: instance.nics.map(withSourceCheck) };

@@ -1,5 +1,6 @@
 /** Finds projects and what they may use, and reads the names of their members. */
 
+import { because } from '../../errors/error-info.ts';
 import type { Node } from '../model.ts';
 import { refuse, shown } from '../store/refused.ts';
 import type { TableReader } from '../store/table-reader.ts';
@@ -7,7 +8,10 @@ import type { Project } from './tables.ts';
 
 /** @throws Refused */
 export function needProject(state: Pick<TableReader, 'get'>, name: string): Project {
-  return state.get('projects', name) ?? refuse('not-found', `there is no project ${shown(name)}`);
+  return (
+    state.get('projects', name) ??
+    refuse('not-found', `there is no project ${shown(name)}`, because('project-refuses'))
+  );
 }
 
 /** Refuses an object that is neither shared nor in this project. The refusal does not name its owner. */
@@ -17,7 +21,11 @@ export function needUsable(
   project: string | undefined,
 ): void {
   if (object?.project !== undefined && object.project !== project)
-    refuse('denied', `${kind} ${object.name} can only be used within its own project`);
+    refuse(
+      'denied',
+      `${kind} ${object.name} can only be used within its own project`,
+      because('project-refuses'),
+    );
 }
 
 export function allowsNode(
@@ -35,7 +43,11 @@ export function needAllowedNode(
   node: Node,
 ): void {
   if (!allowsNode(state, project, node))
-    refuse('denied', `node ${node.name} is outside the node groups of project ${project}`);
+    refuse(
+      'denied',
+      `node ${node.name} is outside the node groups of project ${project}`,
+      because('project-refuses'),
+    );
 }
 
 export type Member =

@@ -85,6 +85,8 @@ export interface PoolUsage {
   readonly problem?: string;
   /** What an administrator must attend to. A text stays the same while its condition lasts. */
   readonly warnings?: readonly string[];
+  /** For each warning about a thin pool that is filling up: the percentage that the pool has reached. */
+  readonly fill_percents?: Readonly<Record<string, number>>;
   /** With exclusive storage: the physical volumes, and the empty ones. */
   readonly spindles?: { readonly total: number; readonly free: number };
   /** The logical sector size of a volume group. */

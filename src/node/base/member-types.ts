@@ -3,6 +3,7 @@
 import type { Change, StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
+import type { Remark } from '../../errors/error-info.ts';
 import type { ProbeReport } from '../../ops/host-problems.ts';
 import type { LiveNode, NodeCopy } from '../../ops/types.ts';
 import type { AddressProblem } from '../../ops/verbs/host-verbs.ts';
@@ -59,7 +60,7 @@ export interface Member {
   readonly crash: CrashPoint | null;
   liveNodes(): ReadonlyMap<string, LiveNode>;
   /** Storage directories that hang or fail on this node; on the leader, also those of the other nodes. */
-  storageWarnings(): readonly string[];
+  storageWarnings(): readonly Remark[];
   /** Repeats this host's probes, and ends within seconds. */
   probeNow(): Promise<ProbeReport>;
   /** Whether an instance of this node would start once its disks are here. */

@@ -19,7 +19,7 @@ import type { Bridges, EnforcedNic } from '../../drivers/network/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
 import type { MeshPeer } from '../../mesh/mesh-types.ts';
-import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
+import type { JobWait, LiveNode, Progress, StepKey } from '../../ops/types.ts';
 import type { CertificateReport, NodeVerifyReport } from '../../ops/verbs/host-verbs.ts';
 import type { VerbName } from '../../ops/verbs/node-verbs.ts';
 import type { LeaseGrant, SentRenewal } from '../cluster/ha/ha-types.ts';
@@ -75,7 +75,10 @@ export interface PeerMethods {
   /** Records a manual fence confirmation. */
   'lead.vouch': { params: { uuid: string; boot: number; by: string; text: string }; result: null };
   /** `doing` is missing if the leader runs an older release. */
-  'lead.why': { params: { job: number }; result: { why: string | null; doing?: string | null } };
+  'lead.why': {
+    params: { job: number };
+    result: { why: string | null; doing?: string | null; wait?: JobWait };
+  };
   /** Sends notes until the caller cancels or the leader changes. */
   /**
    * With `until_end` it returns when the job has ended, with the index of that moment. Older leaders ignore

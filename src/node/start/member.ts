@@ -13,6 +13,7 @@ import { lagsOf } from '../cluster/leader/lags.ts';
 import { createPeerDirectory } from '../cluster/membership/peer-directory.ts';
 import { checkArrival } from '../local/guests/dry-start.ts';
 import { shareArchive } from '../services/api/shared-archive.ts';
+import { reportedStorageProblems } from '../services/health/storage-problems.ts';
 import { type MemberCore, type MemberDeps, openMember, openRaft, startCore } from './member-core.ts';
 import { type MemberParts, servePeers, startParts } from './member-parts.ts';
 import { close, retire } from './member-stop.ts';
@@ -56,8 +57,13 @@ function viewOf(
     crash: parts.crash,
     storageWarnings: () => [
       ...node.storageProblems(),
-      ...[...(duties()?.live() ?? [])].flatMap(([uuid, { storage_problems = [] }]) =>
-        uuid === file.node_uuid ? [] : storage_problems.map((text) => `node ${nodeName(uuid)}: ${text}`),
+      ...[...(duties()?.live() ?? [])].flatMap(([uuid, report]) =>
+        uuid === file.node_uuid
+          ? []
+          : reportedStorageProblems(report).map(({ text, reason }) => ({
+              text: `node ${nodeName(uuid)}: ${text}`,
+              reason,
+            })),
       ),
     ],
     addressProblems: addresses.problems,

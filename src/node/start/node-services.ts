@@ -28,7 +28,7 @@ import { createOpenCaptures } from '../local/disks/open-captures.ts';
 import { createDrbdLoop } from '../local/drbd/loop.ts';
 import { createCpuRecord } from '../local/guests/cpu-record.ts';
 import { createEndedGuests } from '../local/guests/ended-guests.ts';
-import { startNodeReport } from '../local/guests/node-report.ts';
+import { type NodeReporter, startNodeReport } from '../local/guests/node-report.ts';
 import { createRemainsLoop } from '../local/guests/remains.ts';
 import { createHookRecord } from '../local/hooks/hook-record.ts';
 import { createWatcherHooks } from '../local/hooks/watcher-hooks.ts';
@@ -91,7 +91,7 @@ export interface NodeServices extends Pick<NodeLease, 'lease' | 'releases' | 'up
   readonly probeNow: ProbeLoop['refresh'];
   isArmed(): boolean;
   replicatingDisks: ShutdownServerDeps['replicatingDisks'];
-  storageProblems(): readonly string[];
+  readonly storageProblems: NodeReporter['storageProblems'];
   readonly enforcedNics: NetworkLoop['enforced'];
   warmUp(): void;
   /** Call when entries were applied. */

@@ -112,7 +112,9 @@ export async function awaitChild(
 /** The step records only the problem, as in released versions, unless the child job has stored a reason. */
 function endOf(ctx: RunContext, job: number): Omit<ChildEnd, 'job'> | string | null {
   const problem = problemOf(ctx, job);
-  const failed = ctx.state.get('jobs', jobKey(job))?.ops.find(({ error }) => error !== undefined);
+  const failed = ctx.state
+    .get('jobs', jobKey(job))
+    ?.ops.find(({ status, error }) => status === 'error' && error !== undefined);
   return failed === undefined ? problem : { problem, info: opErrorInfo(failed) };
 }
 

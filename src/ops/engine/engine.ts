@@ -108,5 +108,6 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
     },
     doing: (id) => scheduler?.doing.get(id) ?? null,
     why: (id) => scheduler?.why(id) ?? null,
+    wait: (id) => scheduler?.wait(id) ?? { blockers: [], is_queued: false },
   };
 }

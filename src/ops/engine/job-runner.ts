@@ -11,6 +11,7 @@ import { packLocks } from '../../config/jobs/packed-locks.ts';
 import { cluster_key, jobKey } from '../../config/keys.ts';
 import { levelHas } from '../../config/levels.ts';
 import type { Job, LockRequest, Step } from '../../config/model.ts';
+import type { ErrorInfo } from '../../errors/error-info.ts';
 import { runHooked } from '../hooks/run-hooked.ts';
 import { confine } from '../members/member-ops.ts';
 import { memberFailure } from '../members/member-text.ts';
@@ -27,7 +28,7 @@ import {
   failureOf,
   OpCanceled,
   ReplayMismatch,
-  storedFailure,
+  storedEnding,
 } from './op-result.ts';
 import type { Session } from './session.ts';
 import { rollBack, rollbackInLog } from './undo.ts';
@@ -46,7 +47,7 @@ export interface JobPlan {
   readonly reject: OpError | null;
 }
 
-type Ending = Failure | { readonly status: 'success'; readonly result: unknown };
+type Ending = Failure | { readonly status: 'success'; readonly result: unknown; readonly error?: ErrorInfo };
 
 export function isFinal(status: Job['status']): boolean {
   return status === 'success' || status === 'error' || status === 'canceled';
@@ -94,7 +95,7 @@ export function runJob(
         if (plan.reject) throw plan.reject;
         const result = await runOpcode(run, op, version);
         await run.settle();
-        return { status: 'success', result };
+        return { status: 'success', result, ...(run.problems && { error: run.problems }) };
       } catch (error) {
         if (error instanceof DryRunEnds && session.live) {
           await session.wait(run.settle());
@@ -171,7 +172,7 @@ export function runJob(
         time,
         job: id,
         op,
-        ...(ending.status === 'success' ? ending : storedFailure(ports.state, ending)),
+        ...storedEnding(ports.state, ending),
       };
       const last = op + 1 >= found.ops.length;
       if (ending.status !== 'success' || last || cancelRequested()) {

@@ -12,6 +12,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Command } from '../../config/commands.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Step } from '../../config/model.ts';
+import type { ErrorInfo } from '../../errors/error-info.ts';
 import type { Foretold } from '../hooks/hook-spec.ts';
 import { memberText } from '../members/member-text.ts';
 import { NodeCallError, type OpContext, OpError, type Progress } from '../types.ts';
@@ -38,6 +39,8 @@ export interface RunContext extends OpContext {
   readonly promised: Session['promised'];
   /** What a dry run answers in place of null; plain data. */
   answerIfDry(result: unknown): void;
+  /** Gives an opcode that succeeds a reason beside its result, for problems that it has found. */
+  reportProblems(info: ErrorInfo): void;
   /** Not recorded: waits, or throws when cancellation was requested. */
   pause(delay_ms: number): Promise<void>;
   /**
@@ -74,6 +77,8 @@ export interface OpRun {
   /** Everything recorded so far, by step number. */
   readonly records: ReadonlyMap<number, Step>;
   readonly past_no_return: boolean;
+  /** What the opcode has passed to `reportProblems`. */
+  readonly problems: ErrorInfo | undefined;
   /** Called when cancellation was requested: interrupts what can be interrupted. */
   cancel(): void;
   /** Resolves when no step is under way any more. */
@@ -91,6 +96,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
   /** Lines of an earlier leader: each is told once. */
   const told = [...(ports.state.get('jobs', jobKey(job))?.ops[op]?.log ?? [])];
   const under_way = new Set<Promise<boolean>>();
+  let problems: ErrorInfo | undefined;
 
   function track<T>(work: Promise<T>): Promise<T> {
     const settled: Promise<boolean> = work.then(
@@ -168,6 +174,9 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     foretell: () => undefined,
     promised: session.promised,
     answerIfDry: () => undefined,
+    reportProblems(info) {
+      problems = info;
+    },
     wall: () => ports.wall_s(),
     draw: { uuid: () => ports.uuid(), random: () => ports.random() },
     checkCanceled,
@@ -178,6 +187,9 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     records: journal.records,
     get past_no_return() {
       return journal.past_no_return;
+    },
+    get problems() {
+      return problems;
     },
     cancel: journal.cancel,
     settle: async () => {

@@ -76,9 +76,14 @@ function shortageInfo(error: OpError): ErrorInfo {
 export const storesReasons = (state: Pick<StateView, 'get'>): boolean =>
   levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the reason of a failed job');
 
-/** Returns the failure as the cluster's feature level can store it. */
-export const storedFailure = (state: StateView, { error, ...failure }: Failure): Failure =>
-  error && storesReasons(state) ? { ...failure, error } : failure;
+/** Returns the end of an opcode as the cluster's feature level can store it. */
+export function storedEnding<E extends Pick<Failure, 'error'>>(
+  state: StateView,
+  ending: E,
+): E | Omit<E, 'error'> {
+  const { error: _error, ...without_reason } = ending;
+  return storesReasons(state) ? ending : without_reason;
+}
 
 const ecode_of_refusal: Readonly<Record<string, OpError['ecode']>> = {
   'not-found': 'unknown_entity',

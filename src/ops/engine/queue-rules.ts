@@ -15,7 +15,7 @@ import type { Job, JobFilter } from '../../config/model.ts';
 
 export type Passage =
   | { readonly type: 'passes' }
-  | { readonly type: 'held'; readonly why: string }
+  | { readonly type: 'held'; readonly why: string; readonly is_rate_limited?: true }
   | { readonly type: 'rejected'; readonly why: string };
 
 export interface QueueRules {
@@ -169,6 +169,7 @@ export function createQueueRules(
         return {
           type: 'held',
           why: `waits for a rate limit: ${what} allows ${most} at a time (now: ${shown})`,
+          is_rate_limited: true,
         };
       }
       enter(job.id, limits);

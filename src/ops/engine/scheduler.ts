@@ -2,7 +2,7 @@
 import type { StateView } from '../../config/api.ts';
 import { levelHasCommand } from '../../config/commands.ts';
 import { cluster_key, meta_key } from '../../config/keys.ts';
-import type { Opcode } from '../types.ts';
+import type { JobWait, Opcode } from '../types.ts';
 import { createInterruptions } from './interruptions.ts';
 import { hasStarted, isFinal } from './job-runner.ts';
 import { createLockTable } from './locks.ts';
@@ -39,6 +39,7 @@ export interface Scheduler {
   update(): void;
   /** What a job waits for, in words; null if it does not wait. */
   why(id: number): string | null;
+  wait(id: number): JobWait;
 }
 
 /** A job that waits to have a node alone holds up every job of that node's instances. */
@@ -113,6 +114,12 @@ export function createScheduler(
       for (const runner of running.runners.values()) runner.wake();
       session.changed();
       schedule();
+    },
+    wait(id) {
+      const job = waiting.jobs.get(id);
+      if (job?.place !== 'queue') return { blockers: [], is_queued: job?.is_rate_limited === true };
+      const blockers = locks.blockers(id).map((blocker) => blocker.job);
+      return { blockers, is_queued: blockers.length === 0 };
     },
     why(id) {
       const job = waiting.jobs.get(id);

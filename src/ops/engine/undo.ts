@@ -15,7 +15,7 @@ import { canUndoElsewhere, removeElsewhere } from '../opcodes/disk/remove-elsewh
 import type { VerbName } from '../verbs/node-verbs.ts';
 import { argsHash, toPlain } from './args-hash.ts';
 import { nodeName } from './node-step.ts';
-import { CommandRefused, type Failure, storedFailure } from './op-result.ts';
+import { CommandRefused, type Failure, storedEnding } from './op-result.ts';
 import type { Session } from './session.ts';
 import { callUndo } from './undo-call.ts';
 
@@ -91,7 +91,7 @@ async function recordRollback(
         undo: null,
       },
       status: 'done',
-      result: toPlain(storedFailure(session.ports.state, failure)),
+      result: toPlain(storedEnding(session.ports.state, failure)),
       commands: [],
     },
   ]);

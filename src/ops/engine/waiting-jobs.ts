@@ -24,6 +24,8 @@ export interface Waiting {
   place: 'gate' | 'queue';
   /** What it waits for at the gate, in words; null: nothing, or nobody has looked yet. */
   why: string | null;
+  /** Whether a rate limit was what held it at the gate. */
+  is_rate_limited?: boolean;
   priority: number;
   locks: readonly LockWish[];
   /** Whether the log has, or was asked to have, its status as `waiting`. */
@@ -172,6 +174,7 @@ export function createWaitingJobs(
     if (!was_cleared && !clear(waiting, job)) return;
     const outdated = waiting.urgent ? whyOutdated(ports.state, job) : null;
     const passage: Passage = outdated === null ? rules.pass(job) : { type: 'rejected', why: outdated };
+    waiting.is_rate_limited = passage.type === 'held' && passage.is_rate_limited === true;
     if (passage.type === 'held') {
       waiting.why = passage.why;
       return;

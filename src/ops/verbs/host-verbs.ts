@@ -8,6 +8,7 @@ import type { GuestHalt, GuestPlatform, HostAccelerator } from '../../drivers/hy
 import type { BrokenNic, FoundName, NicLink } from '../../drivers/network/types.ts';
 import type { OobCommand, OobPayload } from '../../drivers/power/types.ts';
 import type { LvmFinding } from '../../drivers/storage/lvm/types.ts';
+import type { Reason } from '../../errors/reasons.ts';
 import type { ProbeReport } from '../host-problems.ts';
 import type { PlacedDisk } from './disk-verbs.ts';
 import { verb } from './verb.ts';
@@ -54,6 +55,8 @@ export interface AddressProblem {
   readonly text: string;
   /** The command that solves it. */
   readonly fix: string;
+  /** Releases up to 0.2.0 do not send it. */
+  readonly reason?: Reason;
 }
 
 export interface NodeVerifyReport {
@@ -126,9 +129,15 @@ export const host_verbs = {
     },
     /**
      * `os_problem`: why the OS definition cannot be installed there. Absent: it can; `os_untrusted`: by a
-     * helper guest only.
+     * helper guest only. From feature level 6, `reasons` has the reason of each problem.
      */
-    { problems: string[]; os_problem?: string; os_untrusted?: true; free_memory_mib: number }
+    {
+      problems: string[];
+      reasons?: Reason[];
+      os_problem?: string;
+      os_untrusted?: true;
+      free_memory_mib: number;
+    }
   >({ lease: false, read_only: true }),
   /** Why the node cannot have this Open vSwitch bridge; null if it can. */
   'switch.check': verb<{ wanted: NodeSwitch }, { problem: string | null }>({ lease: false, read_only: true }),

@@ -4,8 +4,11 @@
 
 import { namesAllowed } from '../../../src/config/access/api-token.ts';
 import type { OpInput } from '../../../src/config/model.ts';
+import { hasReason, infoOf, withInfo } from '../../../src/errors/error-info.ts';
+import { namesNicCount } from '../../../src/errors/released-messages.ts';
 import { dryRun, type JobFailed } from '../../cluster/jobs.ts';
 import { type Context, inTurn, ownProject, type Session } from '../../cluster/session.ts';
+import { isAboutProject } from '../ownership.ts';
 import { withoutNewGroups } from '../security-group.ts';
 import type { Instance } from './attributes.ts';
 import { diskChanges } from './devices.ts';
@@ -16,13 +19,14 @@ const lacksCapacity = (failure: JobFailed | null): boolean => failure?.code === 
 
 /** An instance policy may require the NICs that a check had to leave out. */
 const lacksNics = ({ nic }: Instance, failure: JobFailed | null): boolean =>
-  nic.length === 0 && /nic.count/i.test(failure?.message ?? '');
+  nic.length === 0 && namesNicCount(failure?.message ?? '');
 
-function reportCapacity({ session, warn }: Context, reason: string): void {
-  const message = /exceed its quota/.test(reason) ? reason : `the cluster lacks capacity: ${reason}`;
+function reportCapacity({ session, warn }: Context, failure: Error): void {
+  const message = `${hasReason(failure, 'quota-exceeded') ? '' : 'the cluster lacks capacity: '}${failure.message}`;
   if (session.check_capacity)
-    throw new Error(
-      `${message}. If this apply frees enough, set check_capacity = false in the provider block`,
+    throw withInfo(
+      new Error(`${message}. If this apply frees enough, set check_capacity = false in the provider block`),
+      infoOf(failure),
     );
   warn(message);
 }
@@ -30,7 +34,7 @@ function reportCapacity({ session, warn }: Context, reason: string): void {
 function report(context: Context, failure: JobFailed | null): void {
   if (failure === null) return;
   if (!lacksCapacity(failure)) throw failure;
-  reportCapacity(context, failure.message);
+  reportCapacity(context, failure);
 }
 
 /** Leaves out the images, networks and security groups that the same apply has yet to create or change. */
@@ -66,7 +70,7 @@ async function checkSuccessor(context: Context, wanted: Instance): Promise<void>
   for (const warning of warnings) context.warn(warning.replaceAll(name, wanted.name));
   if (failure === null || lacksNics(wanted, failure)) return;
   const message = failure.message.replaceAll(name, wanted.name);
-  if (!lacksCapacity(failure)) throw new Error(message);
+  if (!lacksCapacity(failure)) throw withInfo(new Error(message), infoOf(failure));
   context.warn(`the new ${wanted.name} fits only if destroying the old one frees enough: ${message}`);
 }
 
@@ -83,12 +87,13 @@ export async function checkCreate(context: Context, wanted: Instance): Promise<v
 }
 
 /** Whether an earlier opcode of the job may remove the cause, which a dry run cannot see. */
-function mayBeResolved(ops: readonly OpInput[], { op, code, message }: JobFailed): boolean {
+function mayBeResolved(ops: readonly OpInput[], failure: JobFailed): boolean {
+  const { op, code } = failure;
   const follows = (id: string): boolean => ops.slice(0, op).some(({ OP_ID }) => OP_ID === id);
   if (ops[op]?.OP_ID === 'OP_TAGS_SET') return follows('OP_TAGS_DEL');
   if (ops[op]?.OP_ID === 'OP_INSTANCE_STARTUP') return follows('OP_INSTANCE_SET_PARAMS');
   if (ops[op]?.OP_ID === 'OP_INSTANCE_SET_PROJECT') return follows('OP_INSTANCE_SET_PARAMS');
-  if (follows('OP_INSTANCE_SET_PROJECT') && /\bproject\b/.test(message)) return true;
+  if (follows('OP_INSTANCE_SET_PROJECT') && isAboutProject(failure)) return true;
   return code === 'wrong_state' && follows('OP_INSTANCE_SHUTDOWN');
 }
 
@@ -104,5 +109,5 @@ export async function checkUpdate(context: Context, present: Instance, wanted: I
   const refusal = warnings.find((warning) => wanted.running && warning.startsWith(`${present.node}: `));
   for (const warning of warnings) if (warning !== refusal) context.warn(warning);
   if (failure && !mayBeResolved(ops, failure)) report(context, failure);
-  if (refusal) reportCapacity(context, refusal);
+  if (refusal) reportCapacity(context, new Error(refusal));
 }

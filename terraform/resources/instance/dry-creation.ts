@@ -4,6 +4,7 @@
  */
 
 import type { OpInput } from '../../../src/config/model.ts';
+import { isInstanceLeftOut } from '../../../src/errors/released-messages.ts';
 import { awaitDryRun, dryRun, JobFailed, type Outcome } from '../../cluster/jobs.ts';
 import { type Context, inTurn, type Session } from '../../cluster/session.ts';
 
@@ -49,7 +50,7 @@ async function checkTogether(context: Context, ops: readonly OpInput[]): Promise
     await context.session.request('POST', path, { instances }),
   );
   // An instance that does not fit into the node group that it names is only a warning there.
-  const left_out = warnings.find((warning) => /^instance \S+: /.test(warning));
+  const left_out = warnings.find(isInstanceLeftOut);
   return left_out ? new JobFailed(left_out, 'insufficient_resources', 0) : failure;
 }
 

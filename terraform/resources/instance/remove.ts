@@ -3,7 +3,8 @@
  * cluster does that itself.
  */
 
-import { JobFailed, runJob } from '../../cluster/jobs.ts';
+import { hasReason } from '../../../src/errors/error-info.ts';
+import { runJob } from '../../cluster/jobs.ts';
 import { type Context, mayAll } from '../../cluster/session.ts';
 import type { Instance } from './attributes.ts';
 import { removal } from './opcodes.ts';
@@ -13,7 +14,7 @@ export async function remove(context: Context, present: Instance): Promise<void>
     await runJob(context, [removal(present)]);
   } catch (error) {
     // This failure comes only after the guest has been stopped, so ignoring it leaves nothing running.
-    const lacks_replica = error instanceof JobFailed && /replicas .* are not removed yet/.test(error.message);
+    const lacks_replica = hasReason(error, 'replicas-not-removed');
     if (!lacks_replica || !mayAll(context.session, 'cluster', 'modify')) throw error;
     await runJob(context, [{ ...removal(present), ignore_failures: true }]);
   }

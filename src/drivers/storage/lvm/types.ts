@@ -57,6 +57,8 @@ export interface LvmReport {
 export interface LvmFinding {
   readonly severity: 'warning' | 'error';
   readonly text: string;
+  /** For a thin pool that is filling up: the percentage that it has reached. */
+  readonly fill_percent?: number;
 }
 
 export interface VolumeManager {

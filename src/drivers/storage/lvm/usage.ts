@@ -19,9 +19,10 @@ const isGuests = ({ tags }: LogicalVolume): boolean => tags.some((tag) => tag.st
 const error = (text: string): LvmFinding => ({ severity: 'error', text });
 
 function fillFindings(what: string, percent: number, cure: string): readonly LvmFinding[] {
-  if (percent >= error_percent) return [error(`${what} is at least ${error_percent} % full; ${cure}`)];
   if (percent < warning_percent) return [];
-  return [{ severity: 'warning', text: `${what} is at least ${warning_percent} % full; ${cure}` }];
+  const [severity, fill_percent] =
+    percent >= error_percent ? (['error', error_percent] as const) : (['warning', warning_percent] as const);
+  return [{ severity, text: `${what} is at least ${fill_percent} % full; ${cure}`, fill_percent }];
 }
 
 function thinFindings(group: VolumeGroup, name: string): readonly LvmFinding[] {
@@ -77,13 +78,16 @@ export function usageIn(report: LvmReport, placing: Placing): PoolUsage {
   const group = report.groups.find(({ name }) => name === location);
   if (group === undefined) return unreadable(location, `volume group ${location} does not exist`);
   const pool = group.volumes.find(({ name, pool: is_pool }) => name === thin_pool && is_pool);
+  const findings = findingsIn(report, placing);
+  const fills = findings.flatMap(({ text, fill_percent }) => (fill_percent ? [[text, fill_percent]] : []));
   return {
     pool: 'volume-group',
     location,
     total_mib: Math.floor(group.size_mib),
     free_mib: allocatableMib(group, exclusive),
     extent_mib: group.extent_mib,
-    warnings: findingsIn(report, placing).map(({ text }) => text),
+    warnings: findings.map(({ text }) => text),
+    ...(fills.length > 0 && { fill_percents: Object.fromEntries(fills) }),
     ...(exclusive && { spindles: { total: group.physical.length, free: freeSpindles(group).length } }),
     ...(thin_pool !== '' && {
       thin_pool: pool

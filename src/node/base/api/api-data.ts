@@ -7,6 +7,7 @@ import { cluster_parameters } from '../../../config/cluster/cluster-parameters.t
 import type { Job } from '../../../config/model.ts';
 import type { HostCheckSettings } from '../../../drivers/host/host-check.ts';
 import type { ErrorInfo } from '../../../errors/error-info.ts';
+import type { Reason } from '../../../errors/reasons.ts';
 import type { MemberStanding } from '../../cluster/voters/standing.ts';
 
 export { type PresetName, preset_names } from '../../../config/access/realm-presets.ts';
@@ -147,6 +148,8 @@ export interface AgentStatus {
   readonly connections?: number;
   readonly guests: readonly { name: string; state: string; epoch: number }[];
   readonly warnings: readonly string[];
+  /** The distinct reasons of the warnings. Releases up to 0.2.0 do not send them. */
+  readonly reasons?: readonly Reason[];
   readonly pid: number;
   readonly keeper_pid: number;
   readonly state_hash: string;

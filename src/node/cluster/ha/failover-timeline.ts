@@ -1,5 +1,7 @@
 /** The record of a node failure as a timeline. Pure. */
+
 import type { Failover, FailoverInstance, NodeEvent } from '../../../config/ha/failovers.ts';
+import { nodeEventDetail } from '../../../errors/released-messages.ts';
 import type { TimelineEntry } from '../../services/api/plan-types.ts';
 
 const node_titles: Readonly<Record<NodeEvent['kind'], string>> = {
@@ -58,7 +60,7 @@ export function failoverTimeline(failover: Failover): readonly TimelineEntry[] {
       time,
       kind,
       title: `${node} ${node_titles[kind]}`,
-      detail: text.replace(/^reachable again; /, ''),
+      detail: nodeEventDetail(text),
       job: null,
     })),
     ...evidenceEntries(failover),

@@ -92,7 +92,7 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
     return { ...grant, leader: status.leader };
   });
   mesh.handle('lead.why', async (_from, { job }) => {
-    return { why: led().engine.why(job), doing: led().engine.doing(job) };
+    return { why: led().engine.why(job), doing: led().engine.doing(job), wait: led().engine.wait(job) };
   });
   mesh.handle('lead.standings', async () => {
     const { term, standings, votersReason } = led();

@@ -43,6 +43,7 @@ export async function addressProblems(deps: AddressCheckDeps): Promise<readonly 
     return [
       {
         is_primary: true,
+        reason: 'node-copied',
         text: `this host has a copy of the data directory of node ${node.name}, which is still running at ${node.primary_ip}, so the other nodes refuse it`,
         fix: 'systemctl disable --now skeind',
       },
@@ -51,6 +52,7 @@ export async function addressProblems(deps: AddressCheckDeps): Promise<readonly 
     return [
       {
         is_primary: true,
+        reason: 'node-copied',
         text: `node ${node.name} was on another machine, so this host is refused until that machine is confirmed to be powered off`,
         fix: `skein node confirm-off ${node.name} (on a node that has a quorum, and only if that machine is off)`,
       },
@@ -59,6 +61,7 @@ export async function addressProblems(deps: AddressCheckDeps): Promise<readonly 
     if (!node.addresses.some((address) => ipOfMultiaddr(address) === ip))
       return {
         is_primary: false,
+        reason: 'address-missing',
         text: `the secondary IP ${ip} is not an address of this host, so its disks cannot be replicated`,
         fix: `skein node modify --secondary-ip ADDRESS ${node.name}`,
       };
@@ -67,6 +70,7 @@ export async function addressProblems(deps: AddressCheckDeps): Promise<readonly 
     const address = found.length === 1 ? found[0] : 'ADDRESS';
     return {
       is_primary: true,
+      reason: 'address-missing',
       text: `the primary IP ${ip} is not an address of this host${instead}, so other nodes cannot connect to it`,
       fix: deps.hasLeader()
         ? `skein node modify --primary-ip ${address} ${node.name}`

@@ -11,6 +11,8 @@ import { known_levels } from '../../../config/levels.ts';
 import { switchOfNode } from '../../../config/nodes/node-switch.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
+import { infoOf, type Remark, remarkReason, remarkText } from '../../../errors/error-info.ts';
+import { storesReasons } from '../../../ops/engine/op-result.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { Actions, ActionWorld } from '../../base/steps/types.ts';
 import { isKnownDisk } from '../disks/leftovers.ts';
@@ -25,13 +27,13 @@ import { checkHypervisor, checkParameters, checkStorage } from './start-checks.t
 
 /** Everything that would make a creation fail later, found before anything is changed. */
 export const checkNode: Actions['node.check'] = async (world, args) => {
-  const problems: string[] = [];
+  const problems: Remark[] = [];
   const attempt = async (act: () => void | Promise<void>) => {
     try {
       await act();
     } catch (error) {
       const hint = error instanceof DriverError && error.hint ? ` (${error.hint})` : '';
-      problems.push(`${(error as Error).message}${hint}`);
+      problems.push({ text: `${(error as Error).message}${hint}`, reason: infoOf(error).reason });
     }
   };
   await attempt(async () => {
@@ -62,7 +64,8 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
     (await hostResources(world.drivers.hypervisors, args.hypervisor)).free_memory_mib;
   if (free < args.memory_mib) problems.push(`needs ${args.memory_mib} MiB of memory, ${free} MiB are free`);
   return {
-    problems,
+    problems: problems.map(remarkText),
+    ...(problems.length > 0 && storesReasons(world.state) && { reasons: problems.map(remarkReason) }),
     ...(os_problem === null ? {} : { os_problem }),
     ...(untrusted && { os_untrusted: true as const }),
     free_memory_mib: free,

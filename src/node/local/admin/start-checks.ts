@@ -2,6 +2,7 @@
  * Whether this host could start a guest. Jobs and the background checks share these, and each rejects with
  * its reason.
  */
+import { because, withInfo } from '../../../errors/error-info.ts';
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
 import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
@@ -24,5 +25,6 @@ export async function checkParameters({ drivers }: Host, guest: Guest): Promise<
 
 export async function checkStorage({ drivers }: Host, template: string): Promise<void> {
   const { available, reason } = await storageOf(drivers, template).capabilities();
-  if (!available) throw new Error(`disk template ${template}: ${reason}`);
+  if (!available)
+    throw withInfo(new Error(`disk template ${template}: ${reason}`), because('storage-unavailable'));
 }

@@ -31,7 +31,7 @@ import { defaultHypervisor } from './host-resources.ts';
 import { followSwitch } from './host-switch.ts';
 import { spaceOfPool, watchVolumeGroup } from './pools.ts';
 import { watchSharedPools } from './shared-pools.ts';
-import { createStorageWatch } from './storage-watch.ts';
+import { createStorageWatch, type StorageProblem } from './storage-watch.ts';
 
 export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'endProcess'> {
   readonly env: Env;
@@ -57,7 +57,7 @@ export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'end
 export interface NodeReporter {
   /** @param thorough false: the host's resources and storage may be reported as an earlier call found them */
   collect(thorough?: boolean): Promise<LeaseRenewal['live']>;
-  storageProblems(): readonly string[];
+  storageProblems(): readonly StorageProblem[];
   stop(): void;
 }
 
@@ -113,7 +113,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
   );
 
   const volumes = watchVolumeGroup({ env, state, drivers, node_uuid }, noteStorage);
-  const storageProblems = (): readonly string[] => [...storage.problems(), ...volumes.warnings()];
+  const storageProblems = (): readonly StorageProblem[] => [...storage.problems(), ...volumes.warnings()];
   const sharedPoolSpace = watchSharedPools({ state, drivers }, node_uuid);
   const tryFullDisks = createFullDisks({ env, state, drivers, node_uuid, boot, mayStart });
   const tendHalted = watchHaltedGuests(deps);
@@ -142,7 +142,10 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         ...(volume_group && { volume_group }),
         ...(shared_pools && { shared_pools }),
         ...(!can_reboot && { no_reboot_program: reboot_program }),
-        ...(storage_problems.length > 0 && { storage_problems }),
+        ...(storage_problems.length > 0 && {
+          storage_problems: storage_problems.map(({ text }) => text),
+          storage_reasons: storage_problems.map(({ text: _text, ...info }) => info),
+        }),
         ...(network_problems.length > 0 && { network_problems }),
         ...(broken_nics.length > 0 && { broken_nics }),
       };

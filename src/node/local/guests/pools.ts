@@ -1,13 +1,16 @@
 /** Finds the storage driver that reports on a pool. Templates that share a pool report the same. */
+
 import type { StateView } from '../../../config/api.ts';
 import { volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
 import { poolLocation, poolOf, templateOf, templatesWhere } from '../../../config/disk-templates.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { VolumeManager } from '../../../drivers/storage/lvm/types.ts';
 import type { PoolUsage, StorageDriver } from '../../../drivers/storage/types.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { DiskSpace, LiveNode } from '../../../ops/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { type Drivers, storageOf } from '../../base/host/drivers.ts';
+import type { StorageProblem } from './storage-watch.ts';
 
 export interface PoolDeps {
   readonly state: Pick<StateView, 'get'>;
@@ -42,7 +45,7 @@ export interface VolumeGroupWatch {
   /** The last known space. It starts the next reading, and never waits for LVM. */
   space(): LiveNode['volume_group'];
   /** What an administrator must attend to, such as a thin pool that is nearly full. */
-  warnings(): readonly string[];
+  warnings(): readonly StorageProblem[];
 }
 
 function diskSpace({ total_mib, free_mib, problem }: PoolSpace): DiskSpace {
@@ -72,7 +75,14 @@ export function watchVolumeGroup(
   }
 
   return {
-    warnings: () => warnings,
+    warnings: () =>
+      warnings.map((text) => {
+        const percent = last?.fill_percents?.[text];
+        return {
+          text,
+          ...(percent === undefined ? because('other') : because('pool-nearly-full', { percent })),
+        };
+      }),
     space() {
       const group = volumeGroupOf(deps.state, deps.node_uuid);
       if (group === undefined) {

@@ -2,13 +2,17 @@
  * Tests this node's storage directories regularly, and reports those that hang or fail. It does not make the
  * node ailing: a share fails on all nodes at once, and moving guests would not help.
  */
+
 import type { StorageDir } from '../../../config/cluster/storage-dirs.ts';
 import type { StorageProbe } from '../../../drivers/health/types.ts';
+import { because, type ErrorInfo } from '../../../errors/error-info.ts';
 import type { Env } from '../../../runtime/env.ts';
+
+export type StorageProblem = ErrorInfo & { readonly text: string };
 
 export interface StorageWatch {
   /** One sentence for each directory that does not work. */
-  problems(): readonly string[];
+  problems(): readonly StorageProblem[];
   stop(): void;
 }
 
@@ -24,16 +28,17 @@ export interface StorageWatchDeps {
 const every_ms = 15_000;
 
 export function createStorageWatch({ env, probe, directories, onChange }: StorageWatchDeps): StorageWatch {
-  const problems = new Map<string, string>();
+  const problems = new Map<string, StorageProblem>();
   let stopped = false;
   let cancel: () => void = () => undefined;
 
-  async function test({ path, label, needed }: StorageDir): Promise<void> {
+  async function test({ path, label, needed, shared }: StorageDir): Promise<void> {
     const problem = await probe?.problemOf(path);
     const text = problem && (needed || problem.kind === 'hangs') ? `${label} ${problem.text}` : undefined;
-    if (stopped || text === problems.get(path)) return;
+    if (stopped || text === problems.get(path)?.text) return;
     if (text === undefined) problems.delete(path);
-    else problems.set(path, text);
+    else
+      problems.set(path, { text, ...because(shared && problem?.kind === 'hangs' ? 'share-hangs' : 'other') });
     const change = text ?? `${label} works again`;
     env.log(text === undefined ? 'info' : 'warn', change);
     onChange(change);

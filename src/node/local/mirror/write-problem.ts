@@ -1,5 +1,7 @@
 /** Pure functions that extract from error messages why a secondary replica could not be written. */
+
 import { fieldsOf } from '../../../errors/error-info.ts';
+import { nbdErrorIn } from '../../../errors/released-messages.ts';
 
 /**
  * The keys are the error numbers of the NBD protocol, into which the secondary's host translates its own
@@ -16,7 +18,7 @@ const errors: ReadonlyMap<number, string> = new Map([
  * reason.
  */
 export function writeProblem(reason: string): string {
-  const [, code] = /the export answered error (\d+)/.exec(reason) ?? [];
+  const code = nbdErrorIn(reason);
   return code === undefined ? '' : (errors.get(Number(code)) ?? `error ${code}`);
 }
 

@@ -71,7 +71,7 @@ export async function verify(
   if (verified === null) {
     // An unknown name may be a password that was typed into the wrong field.
     deps.env.log('warn', 'login failed: wrong name or password', { user: user?.name ?? null, address });
-    throw new HttpError(401, 'Wrong user name or password');
+    throw new HttpError(401, 'Wrong user name or password', { info: because('wrong-password') });
   }
   if (!user?.totp) {
     await note('success');

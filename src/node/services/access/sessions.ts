@@ -13,6 +13,7 @@ import type { StateView } from '../../../config/api.ts';
 import { clock_tolerance_s, isValidNow } from '../../../config/lifetimes/lifetime.ts';
 import type { Roles } from '../../../config/projects/roles.ts';
 import type { Question } from '../../../drivers/sign-on/types.ts';
+import { because } from '../../../errors/error-info.ts';
 import { HttpError } from '../../base/api/http-error.ts';
 import { versionOf } from '../sign-on/identities.ts';
 import { RealmLogins } from '../sign-on/realm-logins.ts';
@@ -108,7 +109,7 @@ export class Sessions {
     } else if (!(await this.#store({ session, proof })))
       throw proof?.totp_step
         ? codeNeeded('The code is wrong or was already used')
-        : new HttpError(401, 'Wrong user name or password');
+        : new HttpError(401, 'Wrong user name or password', { info: because('wrong-password') });
     env.log('info', 'user logged in', { user: given.name, address: given.address });
     const found = file_user
       ? { user: null, file_user }

@@ -8,6 +8,7 @@ import { tooFewHosts } from '../../../config/ha/protected.ts';
 import { meta_key } from '../../../config/keys.ts';
 import type { Node } from '../../../config/model.ts';
 import { wildcardAddress } from '../../../drivers/network/ipv6.ts';
+import { type Remark, reasonsOf, remarkText } from '../../../errors/error-info.ts';
 import type { KeeperClient } from '../../../keeper/keeper-client.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { within } from '../../../runtime/within.ts';
@@ -63,13 +64,15 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
   const raft = member?.replica.status();
   const nodes = member?.state.list('nodes') ?? [];
   const guests = [];
-  const warnings = [member?.master.trouble() ?? '', nodeVersionWarning(runtime.node_version) ?? ''].filter(
-    (text) => text !== '',
-  );
+  const warnings: Remark[] = [
+    member?.master.trouble() ?? '',
+    nodeVersionWarning(runtime.node_version) ?? '',
+  ].filter((text) => text !== '');
   const nameOf = (id: number) => nodes.find((node) => node.member === id)?.name ?? `member ${id}`;
   if (stood) warnings.push(`${supersededText(stood)}; ${superseded_next}`);
   if (member) warnings.push(...unseenWarnings(member.state), ...member.storageWarnings());
-  for (const { text, fix } of (await member?.addressProblems()) ?? []) warnings.push(`${text}; run ${fix}`);
+  for (const { text, fix, reason = 'other' } of (await member?.addressProblems()) ?? [])
+    warnings.push({ text: `${text}; run ${fix}`, reason });
   if (nodes.some((node) => node.uuid === member?.node_uuid && isDisarmedForShutdown(node)))
     warnings.push(
       'this host is disarmed, because planned shutdowns ended the quorum: its guests keep running without a lease, and are not failed over; start the other hosts to end this',
@@ -125,7 +128,8 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
       })),
     connections: member?.mesh.connectionCount() ?? 0,
     guests: guests.map((guest) => ({ name: guest.name, state: guest.state, epoch: guest.epoch })),
-    warnings,
+    warnings: warnings.map(remarkText),
+    reasons: reasonsOf(warnings),
     pid: runtime.pid,
     keeper_pid: runtime.keeper_pid,
     state_hash: member ? `${member.stateHash().index}:${member.stateHash().hash}` : '',

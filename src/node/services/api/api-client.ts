@@ -5,7 +5,7 @@
  */
 
 import { connect, type Socket } from 'node:net';
-import { type ErrorInfo, withInfo } from '../../../errors/error-info.ts';
+import { because, type ErrorInfo, withInfo } from '../../../errors/error-info.ts';
 import { receivedInfo } from '../../../errors/received.ts';
 import type { ByteStream } from '../../../mesh/mesh-types.ts';
 import { checkRequestJson, checkSize } from '../../../text/decode.ts';
@@ -87,14 +87,18 @@ const agent_hint = 'skein lab status, or on an installed host: systemctl status 
 export function connectApi(socket_path: string, timeout_ms = 5_000): Promise<ApiClient> {
   return new Promise((resolve, reject) => {
     const socket = connect({ path: socket_path });
-    const fail = (why: string, hint = agent_hint): void => {
+    const fail = (why: string, hint = agent_hint, info?: ErrorInfo): void => {
       clearTimeout(timer);
       socket.destroy();
-      reject(new ApiCallError('unavailable', `cannot connect to the agent at ${socket_path}: ${why}`, hint));
+      reject(
+        new ApiCallError('unavailable', `cannot connect to the agent at ${socket_path}: ${why}`, hint, info),
+      );
     };
     const timer = setTimeout(() => fail(`timed out after ${timeout_ms / 1000} s`), timeout_ms);
     const onError = ({ code, message }: NodeJS.ErrnoException): void =>
-      code === 'EACCES' ? fail('permission denied', 'the same command as root') : fail(code ?? message);
+      code === 'EACCES'
+        ? fail('permission denied', 'the same command as root', because('agent-socket-denied'))
+        : fail(code ?? message);
     socket.once('error', onError);
     socket.once('connect', () => {
       clearTimeout(timer);

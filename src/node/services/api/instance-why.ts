@@ -29,6 +29,10 @@ import { remakeProblem, remakeView } from '../../../config/ha/recreate.ts';
 import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';
 import { cluster_key, meta_key } from '../../../config/keys.ts';
 import type { Cluster, Disk, Instance, Job, JobOp, Node } from '../../../config/model.ts';
+import { causeOf } from '../../../errors/advice.ts';
+import { type Remark, remarkText } from '../../../errors/error-info.ts';
+import type { Reason } from '../../../errors/reasons.ts';
+import { opErrorInfo } from '../../../errors/received.ts';
 import { instanceJobs } from '../../cluster/ha/job-watch.ts';
 import { jobInTheWay } from '../../cluster/ha/repair/delayed-repairs.ts';
 import { fenceConfirmationText, powerOffText } from './events.ts';
@@ -39,10 +43,10 @@ const not_guarded =
 const most_named = 8;
 
 /** @param time Unix seconds, for suspensions that end */
-export function whyLines(state: StateView, instance: Instance, time: number): readonly string[] {
+export function whyRemarks(state: StateView, instance: Instance, time: number): readonly Remark[] {
   const { owner } = instance;
   const node = state.get('nodes', owner.node);
-  const lines = [
+  const lines: Remark[] = [
     `${instance.name}: admin state ${instance.admin_state}, primary node ${node?.name ?? owner.node} (boot ${owner.boot}, epoch ${owner.epoch})`,
   ];
   if (node) lines.push(...ofNode(state, node));
@@ -77,6 +81,12 @@ export function whyLines(state: StateView, instance: Instance, time: number): re
   return [...lines, ...(delay === null && reasons.length === 0 ? laterWave(state, instance, node) : reasons)];
 }
 
+/** Returns only the texts of {@link whyRemarks}. */
+export const whyLines = (state: StateView, instance: Instance, time: number): readonly string[] =>
+  whyRemarks(state, instance, time).map(remarkText);
+
+const remark = (reason: Reason, text: string): Remark => ({ text, reason });
+
 function laterWave(state: StateView, instance: Instance, node: Node | undefined): readonly string[] {
   if (node === undefined || instance.admin_state !== 'up') return [];
   const is_gone = node.health === 'lost' || node.health === 'fenced';
@@ -85,11 +95,18 @@ function laterWave(state: StateView, instance: Instance, node: Node | undefined)
   return first ? [`other instances are being repaired first, for example by job ${first.id}`] : [];
 }
 
-function ofNode(state: StateView, node: Node): readonly string[] {
+function ofNode(state: StateView, node: Node): readonly Remark[] {
   const { name, health, health_reason } = node;
   const word = unseenNodes(state.get('meta', meta_key)?.recovery).get(node.uuid);
   return [
-    ...(health === 'member' ? [] : [`node ${name} is ${health}: ${health_reason}`]),
+    ...(health === 'member'
+      ? []
+      : [
+          remark(
+            ['suspect', 'lost', 'fenced'].includes(health) ? 'node-down' : 'other',
+            `node ${name} is ${health}: ${health_reason}`,
+          ),
+        ]),
     ...(word === false && node.word === undefined
       ? [
           `node ${name} has not been seen since the cluster was recovered: its instances do not fail over until it rejoins or you confirm that it is powered off (skein cluster recover --off ${name})`,
@@ -123,8 +140,8 @@ function staying(
   instance: Instance,
   node: Node | undefined,
   time: number,
-): readonly string[] {
-  const lines: string[] = [];
+): readonly Remark[] {
+  const lines: Remark[] = [];
   const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
   if (!outlivesItsHost(instance, disks))
     lines.push(
@@ -183,11 +200,11 @@ function remaking(state: StateView, instance: Instance, cluster: Cluster, time: 
 }
 
 /** Mirrored disks whose second copy does not count. */
-function behind(state: StateView, instance: Instance, disks: readonly Disk[]): readonly string[] {
+function behind(state: StateView, instance: Instance, disks: readonly Disk[]): readonly Remark[] {
   if (nodesInSync(disks)?.size !== 1) return [];
   const name = (uuid: string) => state.get('nodes', uuid)?.name ?? uuid;
   const choice = openChoice(state, instance);
-  if (choice !== null) return [choice];
+  if (choice !== null) return [remark('replica-outdated', choice)];
   const doubted = doubtedCopy(disks);
   if (doubted !== null)
     return [
@@ -195,7 +212,7 @@ function behind(state: StateView, instance: Instance, disks: readonly Disk[]): r
     ];
   const is_stopped = instance.admin_state !== 'up' && usesDiskGate(instance.disk_template);
   const obstacle = is_stopped ? stoppedSyncObstacle(state, instance) : null;
-  const reasons = disks.flatMap(({ iv_name, mirror }) => {
+  const reasons = disks.flatMap(({ iv_name, mirror }): readonly Remark[] => {
     if (mirror === undefined || mirror.in_sync.length > 1) return [];
     if (mirror.nodes.length < 2)
       return [
@@ -203,7 +220,10 @@ function behind(state: StateView, instance: Instance, disks: readonly Disk[]): r
       ];
     const others = mirror.nodes.filter((uuid) => !mirror.in_sync.includes(uuid)).map(name);
     return [
-      `${iv_name} is out of sync on ${others.join(' and ')}: ${instance.name} cannot start there until the disk is in sync`,
+      remark(
+        'replica-out-of-sync',
+        `${iv_name} is out of sync on ${others.join(' and ')}: ${instance.name} cannot start there until the disk is in sync`,
+      ),
       ...(obstacle === null
         ? []
         : [`${iv_name} does not resync while the instance is stopped, because ${obstacle}`]),
@@ -215,22 +235,28 @@ function behind(state: StateView, instance: Instance, disks: readonly Disk[]): r
 /**
  * It is offered only when the primary node has been given up, because waiting for that node loses nothing.
  */
-function lastReplica(state: StateView, { name, owner }: Instance, disks: readonly Disk[]): readonly string[] {
+function lastReplica(state: StateView, { name, owner }: Instance, disks: readonly Disk[]): readonly Remark[] {
   const secondary = state.get('nodes', disks[0]?.mirror?.nodes.find((uuid) => uuid !== owner.node) ?? '');
   if (!state.get('nodes', owner.node)?.word || !secondary || !isOutOfSyncOn(disks, secondary.uuid)) return [];
   return [
-    `if the primary replica is lost for good, to use the one on ${secondary.name} and lose the writes that it lacks: skein instance failover --from-kept-replica -n ${secondary.name} ${name}`,
+    remark(
+      'replica-kept',
+      `if the primary replica is lost for good, to use the one on ${secondary.name} and lose the writes that it lacks: skein instance failover --from-kept-replica -n ${secondary.name} ${name}`,
+    ),
   ];
 }
 
-function kept(state: StateView, instance: Instance): readonly string[] {
+function kept(state: StateView, instance: Instance): readonly Remark[] {
   return keptReplicas(state, instance).map(({ node, time, in_sync }) => {
     const name = state.get('nodes', node)?.name ?? node;
     const when = `${new Date(time * 1000).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
     const condition = in_sync
       ? `was in sync until ${when}`
       : `was already out of sync when it was replaced at ${when}`;
-    return `node ${name} keeps a former replica, which ${condition}; if the primary replica is lost for good, to use it and lose all later writes: skein instance failover --from-kept-replica -n ${name} ${instance.name}`;
+    return remark(
+      'replica-kept',
+      `node ${name} keeps a former replica, which ${condition}; if the primary replica is lost for good, to use it and lose all later writes: skein instance failover --from-kept-replica -n ${name} ${instance.name}`,
+    );
   });
 }
 
@@ -241,20 +267,26 @@ function lostCopy(
   disks: readonly Disk[],
   cluster: Cluster,
   policy: AutorepairPolicy,
-): readonly string[] {
+): readonly Remark[] {
   const second = disks[0]?.mirror?.nodes.find((uuid) => uuid !== instance.owner.node);
   const node = second === undefined ? undefined : state.get('nodes', second);
   if (node?.health !== 'lost' && node?.health !== 'fenced') return [];
   const lost = `node ${node.name}, which has its secondary replica, is ${node.health}`;
   if (!permitsFixStorage(policy))
     return [
-      `${lost}; the autorepair policy does not allow fix-storage; to replace the replica: skein instance replace-disks ${instance.name}`,
+      remark(
+        'node-down',
+        `${lost}; the autorepair policy does not allow fix-storage; to replace the replica: skein instance replace-disks ${instance.name}`,
+      ),
     ];
   if (instance.admin_state !== 'up')
-    return [`${lost}; the replica is replaced when the instance is started again`];
+    return [remark('node-down', `${lost}; the replica is replaced when the instance is started again`)];
   const patience_s = Math.round(copyPatienceMs(cluster.ha) / 1000);
   return [
-    `${lost}; the replica is re-created on another node after ${patience_s} s without a heartbeat (to do it now: skein instance replace-disks ${instance.name})`,
+    remark(
+      'node-down',
+      `${lost}; the replica is re-created on another node after ${patience_s} s without a heartbeat (to do it now: skein instance replace-disks ${instance.name})`,
+    ),
   ];
 }
 
@@ -270,7 +302,7 @@ interface Tried {
  * later. What repair met with is told also when somebody has tried since: to start it where it was, mostly,
  * which says nothing of other nodes.
  */
-function lastRepair(state: StateView, { name }: Instance): readonly string[] {
+function lastRepair(state: StateView, { name }: Instance): readonly Remark[] {
   const last: { repair: Tried | null; somebody: Tried | null } = { repair: null, somebody: null };
   let elsewhere: Tried | null = null;
   for (const job of state.list('jobs'))
@@ -292,7 +324,7 @@ function lastRepair(state: StateView, { name }: Instance): readonly string[] {
     ];
   if (latest?.op.status !== 'error') return [];
   const failed = (who: string, { job, op }: Tried) =>
-    `the last ${who} (job ${job.id}) failed: ${errorText(op.result)}`;
+    remark(causeOf(opErrorInfo(op)), `the last ${who} (job ${job.id}) failed: ${errorText(op.result)}`);
   return [
     ...(repair?.op.status === 'error' ? [failed('automatic repair', repair)] : []),
     ...(elsewhere !== null && repair?.op.status === 'error'

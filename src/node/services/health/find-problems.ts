@@ -55,6 +55,8 @@ export function findProblems(facts: Facts): readonly Finding[] {
 /** @param with_detail whether the reader may learn about every node and instance */
 export function toProblem(finding: Finding, with_detail: boolean): Problem {
   const { detail, restricted, alert_after_s: _, causes: _causes, ...problem } = finding;
-  if (!with_detail) return { ...problem, ...restricted };
+  // The reason says as much as the detail.
+  const { reason: _reason, ...brief } = problem;
+  if (!with_detail) return { ...brief, ...restricted };
   return detail !== '' ? { ...problem, text: `${problem.text} ${redactSecrets(detail)}` } : problem;
 }

@@ -2,6 +2,7 @@
  * The answer of `GET /skein/v1/health`. This file has no imports, so that the web interface and the CLI can
  * use its types.
  */
+import type { Reason } from '../../../errors/reasons.ts';
 
 export type Severity = 'warning' | 'critical';
 
@@ -64,6 +65,8 @@ export interface Problem {
   /** It stays the same while the problem lasts, even if its kind or severity changes. */
   readonly id: string;
   readonly kind: ProblemKind;
+  /** Only the kinds that have several causes, each with its own runbook, have it. */
+  readonly reason?: Reason;
   readonly severity: Severity;
   readonly subject: Subject;
   readonly text: string;

@@ -1,8 +1,10 @@
 /** Instances that are down or paused, and those that were restarted or failed over lately. Pure. */
+
 import { waitForSite, waitForTurn } from '../../../config/ha/cold-start.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
 import type { Instance, Job } from '../../../config/model.ts';
+import { saysRebooted } from '../../../errors/released-messages.ts';
 import { isRepair } from '../../../ops/engine/urgent-repairs.ts';
 import { recordedEnding, reportedEnding } from '../../../ops/guest-endings.ts';
 import { haltRemedy, haltText } from '../../../ops/guest-halts.ts';
@@ -55,6 +57,7 @@ function down(facts: Facts, instance: Instance): Finding | null {
     ...aboutInstance(instance),
     id: `instance-down/${instance.name}`,
     kind: 'instance-down',
+    reason: isLost(node) ? 'node-down' : 'instance-down',
     severity: planned ? 'warning' : 'critical',
     text: `Instance ${instance.name} should be running but is not.`,
     detail: [
@@ -147,7 +150,7 @@ function afterPlannedStop(succeeded: readonly Job[]): ReadonlySet<number> {
  */
 function isAfterRebootOfRenamed({ state }: Facts, { ops, reason }: Job): boolean {
   const target = ops[0]?.input['target_node'];
-  const is_in_place = reason[0]?.[1].startsWith(`${target} has rebooted`) === true;
+  const is_in_place = saysRebooted(reason[0]?.[1] ?? '', String(target));
   return is_in_place && !state.list('nodes').some(({ name }) => name === target);
 }
 

@@ -5,8 +5,8 @@
 
 import { blockedText } from '../../../config/firewall/missing-groups.ts';
 import type { Instance } from '../../../config/model.ts';
+import { isAboutLeftOutNic } from '../../../errors/released-messages.ts';
 import { isDifference } from '../../../ops/opcodes/site/standby/differences.ts';
-import { isAboutLeftOutNic } from '../../../ops/opcodes/site/standby/project-nics.ts';
 import { type ReplicationState, replicationState } from '../../local/sites/status/replication-state.ts';
 import { siteStatuses } from '../../local/sites/status/site-status.ts';
 import type { ReplicaStatus, SiteStatus } from '../../local/sites/status/status-types.ts';

@@ -2,9 +2,13 @@
 
 import { switchedTo } from '../../../config/disks/switched.ts';
 import type { Disk, Node } from '../../../config/model.ts';
+import { because, fieldsOf, reasonsOf } from '../../../errors/error-info.ts';
+import { releasedStorageInfo } from '../../../errors/released-messages.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { stallText } from '../../../ops/opcodes/disk/disk-problems.ts';
+import type { LiveNode } from '../../../ops/types.ts';
 import { leftText } from '../../../text/resync-progress.ts';
+import type { StorageProblem } from '../../local/guests/storage-watch.ts';
 import {
   clusterSubject,
   type Facts,
@@ -45,24 +49,38 @@ function nearlyFull(facts: Facts, pool: Pool): Finding | null {
   };
 }
 
+/** Returns the storage problems in a node's report, with their reasons. */
+export function reportedStorageProblems({
+  storage_problems = [],
+  storage_reasons,
+}: LiveNode): readonly StorageProblem[] {
+  return storage_problems.map((text, at) => ({
+    text,
+    ...(storage_reasons?.[at] ?? releasedStorageInfo(text)),
+  }));
+}
+
 /** What a node says about its own storage: first the thin pools that fill up, then everything else. */
 function reportedProblems(facts: Facts, node: Node): readonly Finding[] {
   const report = reportOf(facts, node);
   const shared = Object.values(report?.shared_pools ?? {}).flatMap(({ problem }) => problem ?? []);
-  const texts = [...(report?.storage_problems ?? []), ...shared];
-  if (texts.length === 0) return [];
-  const percentIn = (text: string): number => Number(/(\d+) % full/.exec(text)?.[1] ?? 0);
-  return [...Map.groupBy(texts, (text) => percentIn(text) > 0)].map(([is_filling, group]) => {
-    const is_critical = !is_filling || group.some((text) => percentIn(text) >= critical_percent);
+  const problems = [
+    ...(report ? reportedStorageProblems(report) : []),
+    ...shared.map((text) => ({ text, ...because('other') })),
+  ];
+  const percentIn = (problem: StorageProblem): number => fieldsOf(problem, 'pool-nearly-full')?.percent ?? 0;
+  return [...Map.groupBy(problems, (problem) => percentIn(problem) > 0)].map(([is_filling, group]) => {
+    const is_critical = !is_filling || group.some((problem) => percentIn(problem) >= critical_percent);
     return {
       id: is_filling ? `pool-nearly-full/${node.name}/thin-pool` : `storage-failing/${node.name}`,
       kind: is_filling ? 'pool-nearly-full' : 'storage-failing',
+      reason: reasonsOf(group)[0] ?? 'other',
       severity: is_critical ? 'critical' : 'warning',
       subject: { type: 'node', name: node.name },
       text: is_filling
         ? `A thin pool on ${node.name} is nearly full.`
         : `Node ${node.name} has a storage fault.`,
-      detail: sentence('The node reports', group.join('; ')),
+      detail: sentence('The node reports', group.map(({ text }) => text).join('; ')),
       next: is_filling ? 'Extend the thin pool.' : 'Check the mounts and the disks of the host.',
       command: 'skein cluster verify',
       since: null,

@@ -75,7 +75,7 @@ const shapes: ReadonlyMap<string, object> = new Map([
   ...each(listOf(listOf(text)), 'group_list'),
   ...each(listOf({ type: 'object', properties: { OP_ID: text }, required: ['OP_ID'] }), 'ops'),
   ...each(listOf(listOf({ type: 'array' })), 'oplog'),
-  ...each({ type: 'array' }, 'opresult', 'predicates', 'reason_trail'),
+  ...each({ type: 'array' }, 'opresult', 'operror', 'predicates', 'reason_trail'),
   ...each({ type: ['string', 'array'] }, 'action'),
 ]);
 

@@ -1,30 +1,35 @@
 /** Describes the disk problems of an instance, from the last report of its node. Pure. */
+
 import type { StateView } from '../../../config/api.ts';
 import { faultOn, outdatedReplicas } from '../../../config/disks/generations.ts';
 import { switchedText, switchedTo } from '../../../config/disks/switched.ts';
 import { outdatedPrimary } from '../../../config/ha/good-replica.ts';
 import type { DiskMirror, Instance } from '../../../config/model.ts';
+import { type Remark, remarkText } from '../../../errors/error-info.ts';
+import type { Reason } from '../../../errors/reasons.ts';
 import type { LiveNode } from '../../types.ts';
 import { hangText } from './stalled-storage.ts';
 
 /** @param live what the node of its owner reported last; undefined: nothing */
-export function diskProblems(
+export function diskRemarks(
   state: Pick<StateView, 'get'>,
   instance: Instance,
   live: Pick<LiveNode, 'guests' | 'mirrors' | 'stuck_guests'> | undefined,
-): readonly string[] {
+): readonly Remark[] {
   const name = (uuid: string): string => state.get('nodes', uuid)?.name ?? uuid;
   const guest = live?.guests.find(({ uuid }) => uuid === instance.uuid);
   const full = (guest?.full_disks ?? []).map((index) => `disk/${index}`);
   const hang = hangText(instance, name(instance.owner.node), live);
-  const problems: string[] = hang === null ? [] : [hang];
+  const problems: Remark[] = hang === null ? [] : [hang];
+  const add = (reason: Reason, text: string): void => void problems.push({ text, reason });
   if (guest?.full_disks !== undefined)
-    problems.push(
+    add(
+      'no-space',
       `is paused because there is no free space for ${full.join(' and ') || 'a disk'} on node ${name(instance.owner.node)}: ` +
         'it resumes automatically, without data loss, when space is available',
     );
   const outdated = outdatedPrimary(state, instance) ?? outdatedReplicas(state, instance).join(', and ');
-  if (outdated !== '') problems.push(`has a replica that cannot be used: ${outdated}`);
+  if (outdated !== '') add('replica-outdated', `has a replica that cannot be used: ${outdated}`);
   const secondary = state.get('nodes', switchedTo(state, instance) ?? '');
   if (secondary)
     return [...problems, `uses only its secondary replicas: ${switchedText(state, instance, secondary)}`];
@@ -32,7 +37,8 @@ export function diskProblems(
     const problem = live?.mirrors?.find(({ disk }) => disk === uuid)?.problem;
     const { nodes = [], in_sync = [], own_failed } = state.get('disks', uuid)?.mirror ?? {};
     if (own_failed)
-      problems.push(
+      add(
+        'replica-out-of-sync',
         `had an I/O error on the replica of disk/${index} on node ${name(instance.owner.node)}: ` +
           (in_sync.length > 1
             ? 'it will not be started there again; fail it over to use the other replica'
@@ -41,18 +47,24 @@ export function diskProblems(
     const behind = nodes.find((node) => !in_sync.includes(node));
     if (problem === undefined || behind === undefined) continue;
     if (faultOn(state.get('disks', uuid)?.mirror, behind) === 'missing') {
-      problems.push(
+      add(
+        'replica-outdated',
         `cannot resync disk/${index} to node ${name(behind)}: mount its storage, or run skein instance replace-disks -s ${instance.name}`,
       );
       continue;
     }
-    problems.push(
+    add(
+      'replica-out-of-sync',
       `has an out-of-sync secondary replica of disk/${index}, because node ${name(behind)} could not write it (${problem}): ` +
         'it resyncs automatically when that node can write again',
     );
   }
   return problems;
 }
+
+/** Returns only the texts of {@link diskRemarks}. */
+export const diskProblems = (...args: Parameters<typeof diskRemarks>): readonly string[] =>
+  diskRemarks(...args).map(remarkText);
 
 /** Why a resync that is marked as stalled gets no further. */
 export function stallText({ stall_cause }: { readonly stall_cause?: string }): string {

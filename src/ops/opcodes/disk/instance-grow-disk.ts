@@ -12,6 +12,7 @@ import {
   usesNodeSpace,
   usesProviders,
 } from '../../../config/disk-templates.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
@@ -138,6 +139,7 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
       'OpPrereqError',
       `disk ${given.disk} of instance ${name} cannot grow while its replicas are out of sync; wait for the resync, or stop the instance`,
       'wrong_state',
+      because('replica-out-of-sync'),
     );
   const second = mirror?.nodes.filter((node) => node !== facts.owner.node);
   const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];

@@ -3,7 +3,9 @@
  * what differs. It mends nothing: which copy is wrong no comparison tells. (Ours; Ganeti has nothing like
  * it.)
  */
+
 import { isReplicated, listTemplates } from '../../../config/disk-templates.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -44,6 +46,7 @@ export const instanceVerifyDisks: Opcode<{ readonly instance: string }> = {
       'OpExecError',
       `the replicas of instance ${facts.name} differ: ${wrong.join('; ')}. If the replica on node ${facts.node_name} is good, rebuild the other one with: skein instance replace-disks --on-secondary ${facts.name}`,
       'wrong_state',
+      because('replica-out-of-sync'),
     );
   },
 };

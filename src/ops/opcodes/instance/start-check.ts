@@ -10,7 +10,7 @@ import { leastMemory, type SizedInstance } from '../../planning/ballooning.ts';
 import { OpError } from '../../types.ts';
 import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import { clusterOf, type InstanceFacts, needInstance, needNode } from '../common/lookup.ts';
-import { needsOn, problemsOn } from '../move/target-check.ts';
+import { joinProblems, needsOn, problemsOn } from '../move/target-check.ts';
 
 export type DryStartArgs = NodeVerbs['takeover.dry-start']['args'];
 
@@ -71,7 +71,7 @@ export async function checkDryStart(
   });
   if (trial === null) return;
   const problem =
-    (await problemsOn(ctx, 'start-check', owner.node, trial.needs)).join('; ') ||
+    joinProblems(await problemsOn(ctx, 'start-check', owner.node, trial.needs)) ||
     (await ctx.step('dry-start', owner.node, 'takeover.dry-start', trial.args)).problem;
   if (problem === null) return;
   throw new OpError(

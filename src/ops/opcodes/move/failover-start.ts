@@ -20,6 +20,7 @@ import { OpError } from '../../types.ts';
 import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
 import {
   cannotTake,
+  joinProblems,
   most_targets,
   type Needs,
   needsOn,
@@ -78,7 +79,7 @@ export async function startSomewhere(ctx: RunContext, arrival: Arrival): Promise
       if (next.target === undefined) break;
       const problems = await problemsOn(ctx, `check-${passed.length}`, next.target.uuid, next.needs);
       if (problems.length === 0) return next.target;
-      passed.push([next.target.uuid, `cannot take it: ${problems.join('; ')}`]);
+      passed.push([next.target.uuid, `cannot take it: ${joinProblems(problems)}`]);
       await ctx.log(cannotTake(next.target.name, facts.name, problems).message, 'warning');
     }
     return null;

@@ -6,7 +6,8 @@
 import type { StateView } from '../../../config/api.ts';
 import { essentialLink } from '../../../config/firewall/nic-link.ts';
 import { fillHvParams } from '../../../config/params.ts';
-import { because, infoOf } from '../../../errors/error-info.ts';
+import { because, infoOf, type Remark, reasonsOf, remarkText } from '../../../errors/error-info.ts';
+import { releasedInfo } from '../../../errors/released-messages.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { leastMemory } from '../../planning/ballooning.ts';
 import { replanStep } from '../../planning/choices.ts';
@@ -78,14 +79,18 @@ export async function problemsOn(
   step: string,
   node: string,
   { check, disks, test_writes, dry_start }: Needs,
-): Promise<readonly string[]> {
+): Promise<readonly Remark[]> {
   const answers = [
-    ctx.step(step, node, 'node.check', check).then(({ problems }) => problems),
+    ctx.step(step, node, 'node.check', check).then(checkRemarks),
     ...disks.map((disk, index) =>
       ctx
         .step(`${step}-disk-${index}`, node, 'disk.info', { disk, ...(test_writes && { test_writes }) })
-        .then(({ exists, path, outdated }) =>
-          exists ? (outdated ? [outdated] : []) : [`disk ${index} is missing: ${path}`],
+        .then(({ exists, path, outdated }): readonly Remark[] =>
+          exists
+            ? outdated
+              ? [{ text: outdated, reason: 'replica-outdated' }]
+              : []
+            : [`disk ${index} is missing: ${path}`],
         ),
     ),
   ];
@@ -96,18 +101,25 @@ export async function problemsOn(
     .then(({ problem }) => (problem === null ? [] : [problem]), asProblem);
 }
 
-export function asProblem(error: unknown): readonly string[] {
-  if (error instanceof OpError) return [error.message];
+/** Returns the problems of an answer to `node.check` with their reasons. */
+export function checkRemarks({ problems, reasons }: NodeVerbs['node.check']['result']): readonly Remark[] {
+  return problems.map((text, at) => ({ text, reason: reasons?.[at] ?? releasedInfo(text).reason }));
+}
+
+export const joinProblems = (problems: readonly Remark[]): string => problems.map(remarkText).join('; ');
+
+export function asProblem(error: unknown): readonly Remark[] {
+  if (error instanceof OpError) return [{ text: error.message, reason: infoOf(error).reason }];
   throw error;
 }
 
-export function cannotTake(node: string, instance: string, problems: readonly string[]): OpError {
-  const text = `node ${node} cannot take instance ${instance}: ${problems.join('; ')}`;
+export function cannotTake(node: string, instance: string, problems: readonly Remark[]): OpError {
+  const text = `node ${node} cannot take instance ${instance}: ${joinProblems(problems)}`;
   return new OpError(
     'OpPrereqError',
     text,
     'environment_error',
-    because('node-unsuitable', { node, instance }),
+    because('node-unsuitable', { node, instance, causes: reasonsOf(problems) }),
   );
 }
 
@@ -127,7 +139,7 @@ export async function checkRestart(ctx: RunContext, facts: InstanceFacts): Promi
   if (problems.length === 0) return;
   throw new OpError(
     'OpPrereqError',
-    `instance ${name} was not stopped, because node ${node_name} could not start it again: ${problems.join('; ')}`,
+    `instance ${name} was not stopped, because node ${node_name} could not start it again: ${joinProblems(problems)}`,
     'environment_error',
   );
 }
@@ -141,7 +153,7 @@ export async function firstAble<
 >(
   ctx: RunContext,
   first: P,
-  problemsOf: (plan: P, step: string) => Promise<readonly string[]>,
+  problemsOf: (plan: P, step: string) => Promise<readonly Remark[]>,
   replan: ((passed: PassedOver) => Promise<P>) | null,
 ): Promise<{ readonly plan: P; readonly passed: PassedOver }> {
   let plan = first;
@@ -151,7 +163,7 @@ export async function firstAble<
     if (problems.length === 0) return { plan, passed };
     const refusal = cannotTake(plan.target.name, plan.facts.name, problems);
     if (replan === null || passed.length + 1 >= most_targets) throw refusal;
-    passed = [...passed, [plan.target.uuid, `cannot take it: ${problems.join('; ')}`]];
+    passed = [...passed, [plan.target.uuid, `cannot take it: ${joinProblems(problems)}`]];
     plan = await ctx.learn(replanStep(passed.length), () =>
       replan(passed).catch((error: unknown) => {
         throw error instanceof OpError ? noOtherNode(refusal, error) : error;

@@ -6,6 +6,7 @@ import { withoutTraffic } from '../../../config/firewall/filter-params.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import { withSourceCheck } from '../../../config/projects/boundaries.ts';
 import { allowsNode, needAllowedNode, needProject } from '../../../config/projects/lookup.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { needNetwork, needNode } from '../common/lookup.ts';
@@ -48,10 +49,12 @@ export function nicInProject(
   if (network === undefined)
     throw wrongInput(
       `project ${name} has no network, so its instances cannot have NICs; an administrator can give it one with skein project modify ${name} --networks NETWORK`,
+      because('project-refuses'),
     );
   if (Object.keys(withoutTraffic(request.nicparams)).length > 0)
     throw wrongInput(
       `a NIC in project ${name} cannot set mode, link or vlan; choose a network of the project`,
+      because('project-refuses'),
     );
   const from_pool = request.default_ips ?? (request.network === null && request.ips.length === 0);
   return withSourceCheck({

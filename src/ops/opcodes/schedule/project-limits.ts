@@ -9,6 +9,7 @@ import { clusterSchedulesOf, covers } from '../../../config/backups/backup-cover
 import type { ScheduleSettings } from '../../../config/backups/backup-schedule.ts';
 import type { Instance, Project } from '../../../config/model.ts';
 import { backupLimitsOf } from '../../../config/projects/backup-limits.ts';
+import { because } from '../../../errors/error-info.ts';
 import { counted } from '../../../text/quantities.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { exceedsRunsPerDay } from './calendar.ts';
@@ -20,23 +21,27 @@ export function checkProjectSchedule(state: StateView, schedule: ScheduleSetting
   const { project: name, target, cron, keep, paused } = schedule;
   if (name === undefined) return;
   const project = state.get('projects', name);
-  if (project === undefined) throw wrongInput(`there is no project ${shorten(name)}`);
+  if (project === undefined)
+    throw wrongInput(`there is no project ${shorten(name)}`, because('project-refuses'));
   const earlier = state.get('backup_schedules', schedule.name);
   // Its retention still counts while it is paused.
   if (paused && earlier?.target === target && isDeepStrictEqual(earlier.keep, keep)) return;
   if (!project.backup_targets.includes(target))
     throw wrongInput(
       `project ${name} may not use the backup target ${target}; see skein project info ${name}`,
+      because('project-refuses'),
     );
   const { runs_per_day, max_keep } = backupLimitsOf(project);
   if (exceedsRunsPerDay(cron, runs_per_day))
     throw wrongInput(
       `the time "${cron}" is too frequent: project ${name} allows ${counted(runs_per_day, 'run')} a day`,
+      because('project-refuses'),
     );
   const kept = keep.last + keep.daily + keep.weekly + keep.monthly;
   if (kept === 0 || kept > max_keep)
     throw wrongInput(
       `the schedule would keep ${kept || 'all'} backups of each instance, but project ${name} allows at most ${max_keep}; choose a retention whose counts add up to no more than that`,
+      because('project-refuses'),
     );
 }
 

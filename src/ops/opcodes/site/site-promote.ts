@@ -4,6 +4,7 @@ import { jobKey } from '../../../config/keys.ts';
 import { isDamaged } from '../../../config/sites/comparison.ts';
 import { isRemoved } from '../../../config/sites/life.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
+import { saysCannotRepair } from '../../../errors/released-messages.ts';
 import { counted } from '../../../text/quantities.ts';
 import { hasEnded } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -11,7 +12,6 @@ import { cancelWanted } from '../../maintenance/hold.ts';
 import { flag, name, optional, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
-import { cannotRepair } from './bring-to-point.ts';
 import { type Chosen, choice_params, chooseReplicas, namesOf, replicaName, wrongState } from './chosen.ts';
 import { awaitEach, type Child, cancelOpen, submitEach, throwFailures } from './each-instance.ts';
 import { checkHere } from './local-check.ts';
@@ -77,7 +77,9 @@ async function choose(ctx: RunContext, given: Given): Promise<readonly Chosen[]>
 function foreseePoint(replica: SiteReplica, given: Given): PointChoice {
   const choice = choosePoint(replica, given);
   if ('problem' in choice || choice.point === null || !isDamaged(replica)) return choice;
-  return replica.error?.includes(cannotRepair(choice.point.id)) ? { problem: replica.error } : choice;
+  return replica.error && saysCannotRepair(replica.error, choice.point.id)
+    ? { problem: replica.error }
+    : choice;
 }
 
 /** Says what would be promoted, and fails if that is nothing. */

@@ -1,3 +1,6 @@
+import { reasonsOf } from '../../../errors/error-info.ts';
+import type { Reason } from '../../../errors/reasons.ts';
+
 /** One result of `cluster verify`, in Ganeti's form. */
 export type Finding = readonly [
   type: 'ERROR' | 'WARNING',
@@ -22,3 +25,18 @@ export type Notice = readonly [
 ];
 
 export const isFinding = (one: Finding | Notice): one is Finding => one[0] !== 'NOTICE';
+
+/** The reasons are kept beside the findings, because Ganeti's form of a finding has no place for one. */
+const finding_reasons = new WeakMap<Finding | Notice, Reason>();
+
+/** Returns the same finding, whose reason now chooses a runbook. */
+export function withReason(reason: Reason, finding: Finding): Finding {
+  finding_reasons.set(finding, reason);
+  return finding;
+}
+
+/** Returns the distinct reasons of these findings, without `other`. */
+export const findingReasons = (findings: readonly (Finding | Notice)[]): readonly Reason[] =>
+  reasonsOf(
+    findings.map((finding) => ({ text: finding[4], reason: finding_reasons.get(finding) ?? 'other' })),
+  );

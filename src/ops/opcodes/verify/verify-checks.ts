@@ -8,6 +8,9 @@ import { ailingNodes, reportedAiling } from '../../../config/ha/degraded.ts';
 import { tooFewHosts } from '../../../config/ha/protected.ts';
 import { first_level } from '../../../config/levels.ts';
 import type { Instance } from '../../../config/model.ts';
+import { remarkReason, remarkText } from '../../../errors/error-info.ts';
+import type { Reason } from '../../../errors/reasons.ts';
+import { releasedInfo } from '../../../errors/released-messages.ts';
 import type { Stranded } from '../../../placement/redundancy/stranded.ts';
 import { haltRemedy, haltText } from '../../guest-halts.ts';
 import { ignoredTags } from '../../planning/ignored-tags.ts';
@@ -15,8 +18,8 @@ import { violators } from '../../planning/policy-check.ts';
 import type { LiveNode } from '../../types.ts';
 import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 import { clusterOf, guardWouldChange, isLost } from '../common/lookup.ts';
-import { diskProblems } from '../disk/disk-problems.ts';
-import type { Finding } from './finding.ts';
+import { diskRemarks } from '../disk/disk-problems.ts';
+import { type Finding, withReason } from './finding.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
 import { verifyTestGuest } from './verify-burnin.ts';
 import { clock_skew_s, referenceTime } from './verify-clocks.ts';
@@ -69,7 +72,15 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
         `is in node group ${node.group}, which does not exist`,
       ]);
     if (node.health !== 'member')
-      found.push(['ERROR', 'ENODERPC', 'node', node.name, `is ${node.health}: ${node.health_reason}`]);
+      found.push(
+        withReason(['suspect', 'lost', 'fenced'].includes(node.health) ? 'node-down' : 'other', [
+          'ERROR',
+          'ENODERPC',
+          'node',
+          node.name,
+          `is ${node.health}: ${node.health_reason}`,
+        ]),
+      );
     if (node.ailing !== undefined)
       found.push(['ERROR', 'ENODEHEALTH', 'node', node.name, `is degraded: ${node.ailing.text}`]);
   }
@@ -146,8 +157,8 @@ export function verifyNodes(
   /** Every node sees these: once is enough. */
   const told = new Set<string>();
   for (const { uuid, name, report } of answered) {
-    const say = (code: string, what: string, type: Finding[0] = 'ERROR') =>
-      found.push([type, code, 'node', name, what]);
+    const say = (code: string, what: string, type: Finding[0] = 'ERROR', reason: Reason = 'other') =>
+      found.push(withReason(reason, [type, code, 'node', name, what]));
     for (const file of report.orphan_files.filter((path) => !told.has(path))) {
       if (shared_dir !== '/' && file.startsWith(shared_dir)) told.add(file);
       const [code, what] = /^\/dev\/[^/]+\/[^/]+$/.test(file)
@@ -169,13 +180,14 @@ export function verifyNodes(
         'ENODENET',
         `is the leader but does not hold the master IP ${clusterOf(state).master_ip}: ${report.master_ip_problem}`,
       );
-    for (const { is_primary, text, fix } of report.address_problems ?? [])
-      say('ENODENET', `${text}; run ${fix}`, is_primary ? 'ERROR' : 'WARNING');
+    for (const { is_primary, text, fix, reason = releasedInfo(text).reason } of report.address_problems ?? [])
+      say('ENODENET', `${text}; run ${fix}`, is_primary ? 'ERROR' : 'WARNING', reason);
     for (const copy of report.copies ?? [])
       say(
         'ENODENET',
         `refuses the host ${copy.name}, which has a copy of the data directory of node ${state.get('nodes', copy.node)?.name ?? copy.node}; see skein alert list`,
         'WARNING',
+        'node-copied',
       );
     for (const text of report.lacks?.links ?? []) say('ENODENET', text);
     for (const { instance, nic, reason } of report.lacks?.broken_nics ?? [])
@@ -215,8 +227,14 @@ export function verifyDisks(
     .list('instances')
     .filter(({ owner }) => nodes.has(owner.node))
     .flatMap((instance) => [
-      ...diskProblems(state, instance, live(instance.owner.node)).map(
-        (text): Finding => ['ERROR', 'EINSTANCEFAULTYDISK', 'instance', instance.name, text],
+      ...diskRemarks(state, instance, live(instance.owner.node)).map((remark) =>
+        withReason(remarkReason(remark), [
+          'ERROR',
+          'EINSTANCEFAULTYDISK',
+          'instance',
+          instance.name,
+          remarkText(remark),
+        ]),
       ),
       ...verifyMirrors(state, instance, live(instance.owner.node), now_s),
       ...verifyComparisons(state, instance),
@@ -313,13 +331,15 @@ function verifyGuests(
   }
   for (const instance of owned) {
     if (instance.admin_state === 'up' && !running.has(instance.uuid))
-      found.push([
-        'ERROR',
-        'EINSTANCEDOWN',
-        'instance',
-        instance.name,
-        `should be running on node ${node_name} but is not`,
-      ]);
+      found.push(
+        withReason('instance-down', [
+          'ERROR',
+          'EINSTANCEDOWN',
+          'instance',
+          instance.name,
+          `should be running on node ${node_name} but is not`,
+        ]),
+      );
   }
   return found;
 }

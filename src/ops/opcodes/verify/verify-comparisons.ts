@@ -2,13 +2,19 @@
 import type { StateView } from '../../../config/api.ts';
 import { comparisonProblem } from '../../../config/disks/comparisons.ts';
 import type { Instance } from '../../../config/model.ts';
-import type { Finding } from './finding.ts';
+import { type Finding, withReason } from './finding.ts';
 
 export function verifyComparisons(state: StateView, instance: Instance): readonly Finding[] {
   const problem = comparisonProblem(state, instance);
   if (problem === null) return [];
   const { differs, text, remedy } = problem;
   return [
-    [differs ? 'ERROR' : 'WARNING', 'EINSTANCEFAULTYDISK', 'instance', instance.name, `${text}. ${remedy}`],
+    withReason(differs ? 'replica-out-of-sync' : 'other', [
+      differs ? 'ERROR' : 'WARNING',
+      'EINSTANCEFAULTYDISK',
+      'instance',
+      instance.name,
+      `${text}. ${remedy}`,
+    ]),
   ];
 }

@@ -1,6 +1,6 @@
 /** The results of a node's probes, as findings of `cluster verify`. Pure. */
 import type { HostProblemKind, ProbeReport } from '../../host-problems.ts';
-import type { Finding } from './finding.ts';
+import { type Finding, withReason } from './finding.ts';
 
 const codes: Readonly<Record<HostProblemKind, string>> = {
   'start-check-failing': 'ENODESETUP',
@@ -24,11 +24,13 @@ export function verifyProbes(
 ): readonly Finding[] {
   return (report?.problems ?? [])
     .filter(({ peer = '', has_verify_check }) => !has_verify_check && !silent.has(peer))
-    .map(({ kind, severity, text, remedy }) => [
-      severity === 'critical' ? 'ERROR' : 'WARNING',
-      codes[kind] ?? 'ENODESETUP',
-      'node',
-      name,
-      `${text}. ${remedy}`,
-    ]);
+    .map(({ kind, severity, text, remedy }) =>
+      withReason(kind === 'directory-nearly-full' ? 'no-space' : 'other', [
+        severity === 'critical' ? 'ERROR' : 'WARNING',
+        codes[kind] ?? 'ENODESETUP',
+        'node',
+        name,
+        `${text}. ${remedy}`,
+      ]),
+    );
 }

@@ -1,12 +1,14 @@
 /** What the opcodes that verify have in common: asking nodes, and telling findings. */
 
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { storesReasons } from '../../engine/op-result.ts';
 import { flag, listOf, oneOf, only, optional, text } from '../../params.ts';
 import { awaitNodeReports } from '../../planning/await-node-reports.ts';
 import { NodeCallError, OpError } from '../../types.ts';
 import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
-import { type Finding, isFinding, type Notice } from './finding.ts';
+import { type Finding, findingReasons, isFinding, type Notice } from './finding.ts';
 import { withCauses } from './verify-causes.ts';
 import type { NodeReport } from './verify-checks.ts';
 
@@ -116,8 +118,11 @@ export async function reportFindings(
   ctx: RunContext,
   given: { readonly error_codes: boolean; readonly ignore_errors: readonly string[] },
   find: () => readonly (Finding | Notice)[] | Promise<readonly (Finding | Notice)[]>,
-): Promise<{ readonly good: boolean; readonly findings: readonly Finding[] }> {
-  const all = await ctx.learn('findings', async () => {
+): Promise<{
+  readonly good: boolean;
+  readonly findings: readonly Finding[];
+}> {
+  const recorded = await ctx.learn('findings', async () => {
     const found = await find();
     const weighed = found
       .filter(isFinding)
@@ -125,12 +130,16 @@ export async function reportFindings(
         (each): Finding =>
           given.ignore_errors.includes(each[1]) ? ['WARNING', each[1], each[2], each[3], each[4]] : each,
       );
-    return [
+    const all = [
       ...withCauses(ctx.state, weighed, (node) => ctx.ports.live(node)),
       ...found.filter((one) => !isFinding(one)),
     ];
+    return storesReasons(ctx.state) ? { all, reasons: findingReasons(found) } : all;
   });
+  const all = Array.isArray(recorded) ? recorded : recorded.all;
   const findings = all.filter(isFinding);
+  if (findings.length > 0 && !Array.isArray(recorded))
+    ctx.reportProblems(because('problems-found', { causes: recorded.reasons }));
   // Programs that ask for error codes know only errors and warnings.
   for (const finding of given.error_codes ? findings : all)
     await ctx.log(lineOf(finding, given.error_codes), finding[0] === 'ERROR' ? 'warning' : 'message');

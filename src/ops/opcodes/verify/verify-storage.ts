@@ -5,11 +5,13 @@ import { sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-di
 import { template_names, usesDiskGate } from '../../../config/disk-templates.ts';
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import type { Instance } from '../../../config/model.ts';
+import type { Reason } from '../../../errors/reasons.ts';
 import { leftText } from '../../../text/resync-progress.ts';
 import type { LiveNode } from '../../types.ts';
 import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
+import { clusterOf } from '../common/lookup.ts';
 import { stallText } from '../disk/disk-problems.ts';
-import type { Finding } from './finding.ts';
+import { type Finding, withReason } from './finding.ts';
 
 /** Of a directory for disks: images take their room only as they are written. */
 const least_free_mib = 100;
@@ -23,22 +25,30 @@ export function verifyStorage(
 ): readonly Finding[] {
   const found: Finding[] = [];
   for (const { path, label, needed } of storageDirsOf(state, node.uuid)) {
-    const say = (text: string, is_error = needed) =>
-      found.push([
-        is_error ? 'ERROR' : 'WARNING',
-        'ENODEFILESTORAGEPATHS',
-        'node',
-        node.name,
-        is_error ? text : `${text} (only sharedfile instances need it, and there are none)`,
-      ]);
+    const say = (reason: Reason, text: string, is_error = needed) =>
+      found.push(
+        withReason(reason, [
+          is_error ? 'ERROR' : 'WARNING',
+          'ENODEFILESTORAGEPATHS',
+          'node',
+          node.name,
+          is_error ? text : `${text} (only sharedfile instances need it, and there are none)`,
+        ]),
+      );
     const { problem, not_shared_with, unseen } = report.storage?.[path] ?? {};
     const free_mib = report.free_mib[path] ?? least_free_mib;
-    if (problem !== undefined) say(`${label} ${problem.text}`, needed || problem.kind === 'hangs');
+    const hangs = problem?.kind === 'hangs';
+    const is_share = path === clusterOf(state).shared_file_storage_dir;
+    if (problem !== undefined)
+      say(hangs && is_share ? 'share-hangs' : 'other', `${label} ${problem.text}`, needed || hangs);
     else if (free_mib < least_free_mib)
-      say(`has only ${free_mib} MiB free in ${path}; guests are paused when it is full`);
+      say('no-space', `has only ${free_mib} MiB free in ${path}; guests are paused when it is full`);
     if (not_shared_with !== undefined) {
       const other = state.get('nodes', not_shared_with)?.name ?? not_shared_with;
-      say(`${label} is not shared with node ${other}: mount the same file system there on both nodes`);
+      say(
+        'other',
+        `${label} is not shared with node ${other}: mount the same file system there on both nodes`,
+      );
     }
     if (unseen !== undefined) {
       const more =
@@ -78,13 +88,13 @@ export function verifyMirrors(
     if (disk === undefined || behind === undefined || copy?.problem !== undefined) return [];
     const node = state.get('nodes', behind)?.name ?? behind;
     const say = (type: Finding[0], text: string): readonly Finding[] => [
-      [
+      withReason('replica-out-of-sync', [
         type,
         'EINSTANCEFAULTYDISK',
         'instance',
         instance.name,
         `disk/${index} is out of sync on node ${node}${text}`,
-      ],
+      ]),
     ];
     const next = `, so the instance cannot fail over: see skein instance why ${instance.name}`;
     if (copy !== undefined) {

@@ -2,9 +2,12 @@
  * Reports scheduled backups and replication that are due but cannot begin. Only the leader knows why, so only
  * it reports.
  */
+
 import type { Job } from '../../../../config/model.ts';
 import type { TableReader } from '../../../../config/store/table-reader.ts';
+import { releasedWait } from '../../../../errors/released-messages.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
+import type { JobWait } from '../../../../ops/types.ts';
 import type { Probe, ProbeWorld } from '../probe.ts';
 import { transfer_names } from './transfer-kinds.ts';
 
@@ -46,11 +49,11 @@ function waits(state: TableReader, wall_s: number): readonly Wait[] {
 }
 
 /** Waiting for a migration or another backup is normal, and those are reported themselves if they stall. */
-function waitsForTransfer(state: TableReader, why: string): boolean {
+function waitsForTransfer(state: TableReader, { blockers, is_queued }: JobWait): boolean {
   const transfers = state
     .list('steps')
     .filter(({ status, verb }) => status === 'open' && verb in transfer_names);
-  return transfers.some(({ job }) => why.includes(`(job ${job})`) || /job slot|rate limit/.test(why));
+  return transfers.some(({ job }) => is_queued || blockers.includes(job));
 }
 
 function stalled({ id, what, job }: Wait, why: string | null): HostProblem {
@@ -79,7 +82,11 @@ export function createScheduleProbe({ env, state, node_uuid, ask }: World): Prob
         const answer = await ask(node_uuid, 'lead.why', { job: wait.job ?? 0 }).catch(() => null);
         if (answer === null) return [];
         const { why } = answer;
-        if (wait.job !== undefined && (why === null || waitsForTransfer(state, why))) continue;
+        if (
+          wait.job !== undefined &&
+          (why === null || waitsForTransfer(state, answer.wait ?? releasedWait(why)))
+        )
+          continue;
         const key = `${wait.id} ${wait.job}`;
         since_ms.set(key, before.get(key) ?? env.now_ms());
         if (env.now_ms() - since_ms.get(key)! >= stalled_after_ms) problems.push(stalled(wait, why));

@@ -1,6 +1,7 @@
 /** Which jobs a role allows. All opcodes of such a job belong to one project. Pure. */
 
 import type { OpInput, Project } from '../../../../config/model.ts';
+import { because } from '../../../../errors/error-info.ts';
 import { confine, member_ops } from '../../../../ops/members/member-ops.ts';
 import { backedUpInstance, findVisibleInstance } from '../../../../ops/members/object-rules.ts';
 import { reserved, unavailable } from '../../../../ops/members/scope.ts';
@@ -39,7 +40,9 @@ export function chosenProject(who: Bearer, named: unknown): Project {
   const name = String(named ?? names[0]);
   const project = names.includes(name) ? who.state.get('projects', name) : undefined;
   if (project === undefined)
-    throw new HttpError(403, `Forbidden: you have no role in the project ${shortened(name)}`);
+    throw new HttpError(403, `Forbidden: you have no role in the project ${shortened(name)}`, {
+      info: because('project-refuses'),
+    });
   return project;
 }
 

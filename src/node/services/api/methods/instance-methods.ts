@@ -2,9 +2,10 @@
 
 import * as z from 'zod';
 import type { Instance, Node } from '../../../../config/model.ts';
+import { type Remark, reasonsOf, remarkText } from '../../../../errors/error-info.ts';
 import type { ByteStream } from '../../../../mesh/mesh-types.ts';
 import { findNamedInstance } from '../../../../ops/engine/full-names.ts';
-import { diskProblems, stalledResyncs } from '../../../../ops/opcodes/disk/disk-problems.ts';
+import { diskRemarks, stalledResyncs } from '../../../../ops/opcodes/disk/disk-problems.ts';
 import { obstacleFinder, unmetRequirements } from '../../../../ops/planning/obstacles.ts';
 import { obstacleText } from '../../../../placement/model/obstacles.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
@@ -21,7 +22,7 @@ import { unknownLines } from '../../query/condition.ts';
 import { awaitLink } from '../await-link.ts';
 import { formerName } from '../former-names.ts';
 import { guestWhy } from '../guest-why.ts';
-import { whyLines } from '../instance-why.ts';
+import { whyRemarks } from '../instance-why.ts';
 import { choice_methods } from './choice-methods.ts';
 
 /** Long enough for the node to probe its accelerator and start QEMU once. */
@@ -118,7 +119,10 @@ export const instance_methods = {
       if (!instance)
         throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
       const report = member.liveNodes().get(instance.owner.node);
-      const troubles = [...diskProblems(state, instance, report), ...stalledResyncs(instance, report)];
+      const troubles: Remark[] = [
+        ...diskRemarks(state, instance, report),
+        ...stalledResyncs(instance, report).map((text): Remark => ({ text, reason: 'replica-out-of-sync' })),
+      ];
       for (const { instance: owner, nic, reason } of report?.broken_nics ?? [])
         if (owner === instance.name)
           troubles.push(`has a NIC that its node cannot restore (NIC ${nic}): ${reason}`);
@@ -133,10 +137,11 @@ export const instance_methods = {
         to: nodeName(change.node),
         evidence: brief ? { kind: change.evidence.kind, text: '' } : change.evidence,
       }));
-      const [first = '', ...others] = whyLines(state, instance, member.env.wall_s());
+      const remarks = whyRemarks(state, instance, member.env.wall_s());
+      const [first = '', ...others] = remarks.map(remarkText);
       const guest = guestWhy(state, instance, report, member.env.wall_s());
       const last_words = guest.has_last_words && !no_console && { has_last_words: true };
-      if (brief) return { lines: [first, ...guest.lines], log, ...last_words };
+      if (brief) return { lines: [first, ...guest.lines], reasons: [], log, ...last_words };
       const unknown = unknownLines(
         { state, live: member.liveNodes(), wall_s: member.env.wall_s() },
         instance,
@@ -146,12 +151,13 @@ export const instance_methods = {
         lines: [
           first,
           ...guest.lines,
-          ...troubles.map((text) => `it ${text}`),
+          ...troubles.map((trouble) => `it ${remarkText(trouble)}`),
           ...others,
           ...obstacleLines(member, instance),
           ...unknown,
           ...held,
         ],
+        reasons: reasonsOf([...troubles, ...remarks]),
         log,
         ...last_words,
       };

@@ -17,7 +17,7 @@ const withOptional = (required: Record<string, object>, optional: Record<string,
 });
 const amount = having({ used: number, total: number });
 
-const problem: Schemas<Problem> = {
+const problem: Schemas<Omit<Problem, 'reason'>> = {
   id: text,
   kind: text,
   severity: { enum: ['warning', 'critical'] },
@@ -27,6 +27,8 @@ const problem: Schemas<Problem> = {
   command: orNull('string'),
   since: orNull('number'),
 };
+
+const flat_problem = withOptional(problem, { reason: text });
 
 const health: Schemas<Health> = {
   cluster: text,
@@ -41,9 +43,11 @@ const health: Schemas<Health> = {
     needed: whole,
     voters: listOf(having({ name: text, reachable: flag })),
   }),
-  problems: listOf(having(problem)),
+  problems: listOf(flat_problem),
   problems_omitted: whole,
-  failures: listOf(withOptional(problem, { effects: listOf(having(problem)), effects_omitted: whole })),
+  failures: listOf(
+    withOptional(problem, { reason: text, effects: listOf(flat_problem), effects_omitted: whole }),
+  ),
   failures_omitted: whole,
   nodes: counts('total', 'online', 'drained', 'offline', 'unreachable'),
   instances: counts('total', 'running', 'stopped', 'down', 'unknown'),

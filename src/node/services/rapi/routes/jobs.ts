@@ -13,7 +13,7 @@ import { job_fields } from './field-sets.ts';
 /** A client that waits for longer asks again. */
 const wait_ms = 10_000;
 
-const all_fields = [...job_fields, 'oplog', 'opresult'];
+const all_fields = [...job_fields, 'oplog', 'opresult', 'operror'];
 
 type LogEntry = readonly [serial: number, ...unknown[]];
 

@@ -4,6 +4,7 @@ import * as z from 'zod';
 import type { User } from '../../../../config/access/user-schemas.ts';
 import { cluster_key } from '../../../../config/keys.ts';
 import { role } from '../../../../config/projects/project-schemas.ts';
+import { hasReason } from '../../../../errors/error-info.ts';
 import { HttpError } from '../../../base/api/http-error.ts';
 import { type Caller, callerOf } from '../../access/caller.ts';
 import { verify } from '../../access/credentials.ts';
@@ -106,7 +107,9 @@ async function changeAccount(
   } catch (error) {
     // The status 401 would tell the client that its session has ended.
     const is_wrong = isDenied(error) || (error instanceof HttpError && error.status === 401);
-    throw is_wrong ? new HttpError(403, (error as Error).message.replace('user name or ', '')) : error;
+    throw is_wrong
+      ? new HttpError(403, hasReason(error, 'wrong-password') ? 'Wrong password' : (error as Error).message)
+      : error;
   }
 }
 

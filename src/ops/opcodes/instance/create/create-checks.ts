@@ -1,5 +1,5 @@
 import { templateOf } from '../../../../config/disk-templates.ts';
-import { hasReason } from '../../../../errors/error-info.ts';
+import { fieldsOf, hasReason } from '../../../../errors/error-info.ts';
 import { isDryRun } from '../../../engine/dry-run.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../../hooks/early-addresses.ts';
@@ -14,7 +14,13 @@ import { placed } from '../../disk/new-disks.ts';
 import { fitNewDisks } from '../../disk/whole-volumes.ts';
 import { withNetworkDefault, withoutNewerParams } from '../../image/cloud-init-params.ts';
 import { checkDiskImage, checkMedia } from '../../image/image-use.ts';
-import { cannotTake, most_targets, noOtherNode, type PassedOver } from '../../move/target-check.ts';
+import {
+  cannotTake,
+  checkRemarks,
+  most_targets,
+  noOtherNode,
+  type PassedOver,
+} from '../../move/target-check.ts';
 import { planCommit } from '../instance-commit.ts';
 import { neededOs, osRefused } from '../os-check.ts';
 import { osImageIn } from '../os-image.ts';
@@ -22,7 +28,7 @@ import { exceedsHost, mayTrySettings } from '../start-check.ts';
 import type { CreateParams } from './create-params.ts';
 import { makePlan, type Plan } from './create-plan.ts';
 import { isNewSystem } from './data-source.ts';
-import { lacksTemplate, otherTemplate } from './default-template.ts';
+import { otherTemplate } from './default-template.ts';
 import { unusedSettings } from './unused-settings.ts';
 
 /**
@@ -100,7 +106,7 @@ export async function planAndCheck(
       return { plan: { ...plan, disks: fitted }, by_helper };
     } catch (error) {
       const is_default = tries === 0 && given.disk_template === null && !given.commit;
-      if (is_default && error instanceof OpError && lacksTemplate(error.message, instance.disk_template)) {
+      if (is_default && fieldsOf(error, 'node-unsuitable')?.causes?.includes('storage-unavailable')) {
         given = { ...given, disk_template: await otherTemplate(ctx, plan) };
         if (given.disk_template !== null) continue;
       }
@@ -143,11 +149,10 @@ async function checkNode(ctx: RunContext, plan: CheckedPlan, given: CreateParams
   });
   // A missing kernel or ISO must not keep anyone from their data.
   const asks_again = with_files && !given.start && first.problems.length > 0;
-  const { problems, os_problem, os_untrusted, free_memory_mib } = asks_again
-    ? await ctx.step('check-without-files', node, 'node.check', question)
-    : first;
+  const answer = asks_again ? await ctx.step('check-without-files', node, 'node.check', question) : first;
+  const { problems, os_problem, os_untrusted, free_memory_mib } = answer;
   if (os_problem) throw osRefused(node_name, os_problem);
-  if (problems.length > 0) throw cannotTake(node_name, instance.name, problems);
+  if (problems.length > 0) throw cannotTake(node_name, instance.name, checkRemarks(answer));
   if (asks_again)
     await ctx.log(`the instance cannot start on its node: ${first.problems.join('; ')}`, 'warning');
   const by_helper = os_untrusted === true && runsScripts(plan, given) && !given.forthcoming;

@@ -2,17 +2,16 @@
  * Replaces a default disk template that the cluster cannot use. New clusters enable sharedfile whether they
  * have a share or not.
  */
+
 import { hasDisks, isLocal, templateOf, usesProviders } from '../../../../config/disk-templates.ts';
+import { reasonsOf } from '../../../../errors/error-info.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { clusterOf } from '../../common/lookup.ts';
+import { checkRemarks } from '../../move/target-check.ts';
 import type { Plan } from './create-plan.ts';
 
 /** Each question costs two log entries, so a large cluster is judged by some of its nodes. */
 const most_nodes_asked = 16;
-
-/** Whether an answer of `node.check` says that the node has no such storage. */
-export const lacksTemplate = (problem: string, template: string): boolean =>
-  problem.includes(`disk template ${template}: `);
 
 const needsOnlySize = (template: string): boolean =>
   hasDisks(template) && !usesProviders(template) && templateOf(template).adoption !== 'only';
@@ -40,7 +39,7 @@ export async function otherTemplate(ctx: RunContext, { instance }: Plan): Promis
     for (const [at, node] of nodes.entries()) {
       const name = `has-${disk_template}-${at}`;
       const answer = await ctx.step(name, node, 'node.check', question, { tolerate_lost: true });
-      if (answer?.problems.every((problem) => !lacksTemplate(problem, disk_template))) return true;
+      if (answer && !reasonsOf(checkRemarks(answer)).includes('storage-unavailable')) return true;
     }
     return false;
   }

@@ -9,17 +9,17 @@ import { remembersRemovals } from '../../../../config/sites/removals.ts';
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
 import { spareName } from '../../../../config/sites/standby-name.ts';
 import type { Term } from '../../../../config/store/index-keys.ts';
+import { isAboutLeftOutNic, isAboutLostClaim } from '../../../../errors/released-messages.ts';
 import { lockedInstances } from '../../../engine/guest-effects.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { commitIfAny } from '../../../engine/optional-steps.ts';
 import { clusterOf, findNetwork } from '../../common/lookup.ts';
 import { drawMac } from '../../instance/instance-spec.ts';
-import { isAboutLeftOutNic } from './project-nics.ts';
 import type { Point } from './settings.ts';
 
 /** Whether a standby lacks its name, a NIC or one of its addresses. */
 export const hasOpenClaims = ({ warnings = [] }: SiteReplica): boolean =>
-  warnings.some((text) => /^it cannot (keep the|be renamed)/.test(text) || isAboutLeftOutNic(text));
+  warnings.some((text) => isAboutLostClaim(text) || isAboutLeftOutNic(text));
 
 const timeOf = ({ points }: SiteReplica, id: string | null): number =>
   points.find((point) => point.id === id)?.time ?? 0;

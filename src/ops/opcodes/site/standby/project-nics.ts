@@ -49,5 +49,3 @@ export function leavesOut(scene: NicScene, nic: SentNic, had: Nic | undefined): 
   );
   return true;
 }
-
-export const isAboutLeftOutNic = (warning: string): boolean => /^NIC \S+ is left out/.test(warning);
