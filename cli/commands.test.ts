@@ -35,6 +35,17 @@ test('error codes have their exit status, and advice even if the agent gives non
   }
 });
 
+test('with --json, the last line of an error is an object with its reason', async () => {
+  agent.handle('query2', () => {
+    throw new FakeError('no-quorum', 'no leader answered');
+  });
+  const { out, err } = await run('--json', 'node', 'list');
+  assert.equal(out, '');
+  assert.deepEqual(JSON.parse(err.trimEnd().split('\n').at(-1)!), {
+    error: { code: 'no-quorum', message: 'no leader answered', reason: 'no-quorum', fields: {} },
+  });
+});
+
 test('usage errors: status 2, one line what, at most one line what to try, nothing sent', async () => {
   const table: readonly [string, RegExp][] = [
     ['nosuch', /unknown command 'nosuch'/],

@@ -19,6 +19,7 @@ const reasons_by_code: ReadonlyMap<unknown, Reason> = new Map<unknown, Reason>([
   ['no-space', 'no-space'],
   ['missing-program', 'missing-program'],
   ['no-quorum', 'no-quorum'],
+  ['over-quota', 'quota-exceeded'],
 ]);
 
 /** Returns a reason with its fields. Like messages, the fields have no passwords of URLs. */

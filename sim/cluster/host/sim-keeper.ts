@@ -10,7 +10,7 @@ import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import type { MasterIpParams } from '../../../src/drivers/master-ip/types.ts';
 import type { KeptProcess, ProcessSpec } from '../../../src/drivers/process/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
-import { because } from '../../../src/errors/error-info.ts';
+import { because, infoOf } from '../../../src/errors/error-info.ts';
 import { agent_start_timeout_ms, quiet_ms } from '../../../src/keeper/agent-process.ts';
 import {
   afterProof,
@@ -672,7 +672,8 @@ export class SimKeeper {
         if (result instanceof Promise) {
           result.then(
             (value) => answer(() => resolve(value)),
-            (error: Error) => answer(() => reject(new DriverError('failed', error.message))),
+            (error: Error) =>
+              answer(() => reject(new DriverError('failed', error.message, '', infoOf(error)))),
           );
           return;
         }

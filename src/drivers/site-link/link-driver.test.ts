@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { because, infoOf, withInfo } from '../../errors/error-info.ts';
 import { encode, max_frame_bytes } from './channel.ts';
 import { callOver, openSocket } from './connect.ts';
 import { listen } from './listen.ts';
@@ -40,6 +41,14 @@ test('many calls share one connection, and their bytes arrive unchanged', limit,
   const sent = Array.from({ length: 40 }, (_, at) => ({ at, bytes: randomBytes(at * 5_001) }));
   assert.deepEqual(await Promise.all(sent.map((params) => link.call('echo', params))), sent);
   await assert.rejects(link.call('echo', { bytes: Buffer.alloc(max_frame_bytes) }), /expected at most/);
+});
+
+test("the reason of a handler's error arrives, and its text gives none", limit, async (t) => {
+  const error = (name: string) => withInfo(new Error('there is no call'), because(name as 'other'));
+  const address = await serve(t, { answer: (_key, name) => Promise.reject(error(name)) });
+  const link = callOver(await openSocket(address, key), slow_tick_ms);
+  for (const reason of ['no-space', 'other'] as const)
+    assert.deepEqual(await link.call(reason, null).catch(infoOf), because(reason));
 });
 
 test('an error of the handler is a refusal, and the connection stays open', limit, async (t) => {

@@ -2,9 +2,11 @@
  * What every implementation of {@link RawMesh} must do, as tests. A file per implementation calls
  * {@link testMeshCompliance} with a way to make meshes of it. Waits are for conditions, never for time.
  */
+
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { because, infoOf, withInfo } from '../../errors/error-info.ts';
 import type { FlowByteStream } from '../byte-stream.ts';
 import { mesh_limits } from '../limits.ts';
 import { type ByteStream, type RawMesh, RpcError } from '../mesh-types.ts';
@@ -180,6 +182,15 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
         notes,
         Array.from({ length: 100 }, (_, n) => n),
       );
+    });
+
+    it("keeps the reason and the fields of a handler's error, and derives none from its text", async () => {
+      const [a, b] = await pair();
+      const info = because('quota-exceeded', { project: 'shop' });
+      b.handle('with-reason', () => Promise.reject(withInfo(new Error('no'), info)));
+      b.handle('without', () => Promise.reject(new Error('project shop would exceed its quota')));
+      const infoFrom = (method: string) => a.call(2, method, null, { timeout_ms: 5000 }).catch(infoOf);
+      assert.deepEqual([await infoFrom('with-reason'), await infoFrom('without')], [info, because('other')]);
     });
 
     it('keeps the code, text and data of a handler error', async () => {

@@ -118,7 +118,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
     const result = state.apply(state.index + 1, command);
     for (const handler of handlers) handler();
     removeStaleCopies(world);
-    if (!result.ok) throw Object.assign(new Error(result.error.message), { code: result.error.code });
+    if (!result.ok) throw Object.assign(new Error(result.error.message), result.error);
     return result.value;
   }
 

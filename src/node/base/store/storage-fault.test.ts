@@ -117,6 +117,18 @@ test('an image that cannot be opened for another reason is no damage: nothing is
   assert.deepEqual([await host.disk.list(), host.aside], [before, []]);
 });
 
+test('a locked image in a directory whose name contains "damaged" is not set aside', async (t) => {
+  const host = await member(t, 2);
+  const before = await host.disk.list();
+  const image_dir = `${host.image_dir}-undamaged`;
+  await rename(host.image_dir, image_dir);
+  const holder = await openImage(image_dir);
+  t.after(() => holder.close());
+  const deps = { ...host.deps, host: { ...host.deps.host, openImage: () => openImage(image_dir) } };
+  await assert.rejects(openStores(deps), /-undamaged cannot be opened/);
+  assert.deepEqual([await host.disk.list(), host.aside], [before, []]);
+});
+
 test('an image older than the log, or gone, makes a listener of the member', async (t) => {
   const host = await member(t, 2);
   await rm(host.image_dir, { recursive: true });

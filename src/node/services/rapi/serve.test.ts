@@ -1,9 +1,11 @@
 /** The remote API over a real socket, before a cluster that only notes what it is asked. */
+
 import assert from 'node:assert/strict';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { createState } from '../../../config/store/state.ts';
+import { because } from '../../../errors/error-info.ts';
 import { opcodes } from '../../../ops/opcodes/registry.ts';
 import { createTestEnv } from '../../../runtime/testing/env.ts';
 import { savedForms } from '../../../text/testing/variants.ts';
@@ -405,6 +407,15 @@ test('troubles of the cluster have the status that clients know', async (t) => {
     assert.equal(answer.status, status);
     assert.equal((answer.body as { message: string }).message, `it is ${code}`);
   }
+});
+
+test("an error has its reason on Skein's routes, and Ganeti's body on Ganeti's", async (t) => {
+  const info = because('quota-exceeded', { project: 'shop' });
+  const { ask } = await start(t, { submit: () => Promise.reject(new ApiFailure('refused', 'no', '', info)) });
+  const ganeti = (await ask('/2/tags?tag=a', { method: 'PUT' })).body as object;
+  assert.deepEqual(Object.keys(ganeti), ['code', 'message', 'explain']);
+  const body = { ops: [{ OP_ID: 'OP_TAGS_SET', kind: 'cluster', tags: ['a'] }] };
+  assert.deepEqual((await ask('/skein/v1/jobs', { method: 'POST', body })).body, { ...ganeti, ...info });
 });
 
 test('a long list arrives whole', async (t) => {

@@ -5,6 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { infoOf } from '../../../errors/error-info.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { checkRequestJson, checkSize, decodeStream, parseJson, TextError } from '../../../text/decode.ts';
 import { input_limits } from '../../../text/input-limits.ts';
@@ -67,7 +68,9 @@ function requestId(deps: ServeDeps, request: IncomingMessage, user: string | nul
 /** Ganeti's clients expect 502 while there is no leader. A session gets the status that means "try again". */
 function toSessionError(error: unknown): HttpError {
   const refusal = toHttpError(error);
-  return refusal.status === 502 || refusal.status === 504 ? new HttpError(503, refusal.message) : refusal;
+  return refusal.status === 502 || refusal.status === 504
+    ? new HttpError(503, refusal.message, { info: infoOf(refusal) })
+    : refusal;
 }
 
 function schedulerCaller({ name, caller }: Client, message: IncomingMessage): RequestCaller {

@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { jobKey } from '../../../../config/keys.ts';
 import type { OpInput } from '../../../../config/model.ts';
+import { failureOf } from '../../../../ops/engine/op-result.ts';
+import { memberFailure } from '../../../../ops/members/member-text.ts';
 import { needInstance } from '../../../../ops/opcodes/common/lookup.ts';
+import { cannotTake } from '../../../../ops/opcodes/move/target-check.ts';
 import { fakeBackupAnswer } from '../../../../ops/testing/fake-backups.ts';
 import type { StoredBackup } from '../../../../ops/verbs/backup-verbs.ts';
 import { new_instance, onOwn } from './testing/member-cases.ts';
@@ -147,6 +151,25 @@ test('errors name neither the instances of others nor the capacity of nodes', as
   assert.match(await asMember(world, large), /"no node can take this request \(memory\); ask for less/);
   await asRoot(world, { OP_ID: 'OP_PROJECT_SET_PARAMS', project_name: 'shop', quota: { instances: 1 } });
   assert.match(await asMember(world, new_instance), /quota of instances \(1 used/);
+});
+
+test('the fields of an error show a member nothing that its message hides', async () => {
+  const world = await newWorld();
+  const errorOf = async (op: OpInput) => {
+    const job = submitAs(world, op);
+    await outcomeOf(world, job);
+    return world.state.get('jobs', jobKey(job))?.ops[0]?.error;
+  };
+  assert.deepEqual(await errorOf({ ...new_instance, start: true, beparams: { memory: 1_000_000 } }), {
+    reason: 'no-capacity',
+    fields: { shortages: ['memory'] },
+  });
+  const { id } = world.state.list('jobs').at(-1)!;
+  const failure = failureOf(cannotTake('node1', 'other-vm.example.org', ['it is full']));
+  assert.deepEqual(memberFailure(world.state, id, failure).error, {
+    reason: 'node-unsuitable',
+    fields: { node: 'node1', causes: [] },
+  });
 });
 
 test("a clone does not get an administrator's exemptions, and no OS script runs", async () => {

@@ -1,0 +1,46 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { hintFor, runbookFor } from './advice.ts';
+import { because, infoOf, withInfo } from './error-info.ts';
+import { opErrorInfo, receivedInfo } from './received.ts';
+
+const other = because('other');
+const blocked = 'web1 still exists 10 s after SIGKILL';
+
+test('the message counts only if the sender gave no reason', () => {
+  assert.equal(receivedInfo(undefined, blocked).reason, 'killed-but-blocked');
+  assert.deepEqual(receivedInfo(other, blocked), other);
+  assert.deepEqual(infoOf(new Error(blocked)), other);
+  const result = ['OpExecError', [blocked, 'environment_error']];
+  assert.equal(opErrorInfo({ result }).reason, 'killed-but-blocked');
+  assert.deepEqual(opErrorInfo({ result, error: other }), other);
+});
+
+test('unknown reasons, unknown fields and fields of the wrong type are dropped', () => {
+  for (const reason of ['of-a-later-release', 'constructor', '__proto__'])
+    assert.deepEqual(receivedInfo({ reason, fields: { a: 1 } }, blocked), other);
+  const fields = { node: 'n'.repeat(999), instance: 7, causes: [{}], extra: 'x' };
+  assert.deepEqual(receivedInfo({ reason: 'node-unsuitable', fields }, '').fields, { node: 'n'.repeat(255) });
+  assert.deepEqual(receivedInfo({ reason: 'not-found', fields: null }, ''), because('not-found'));
+});
+
+test("a system's code implies a reason, but OpenSSL's property `reason` is none", () => {
+  assert.equal(infoOf(Object.assign(new Error(), { code: 'ENOSPC' })).reason, 'no-space');
+  assert.deepEqual(infoOf(Object.assign(new Error(), { reason: 'bad decrypt' })), other);
+  assert.deepEqual(infoOf(null), other);
+});
+
+test('a field does not repeat the password of a URL', () => {
+  const error = withInfo(new Error(), because('not-found', { name: 'https://ann:hunter2@example.org/a' }));
+  assert.doesNotMatch(JSON.stringify(infoOf(error)), /hunter2/);
+});
+
+test('the hint and the runbook follow from the reason, its fields and its causes', () => {
+  assert.equal(hintFor(because('quota-exceeded', { project: 'shop' })), 'skein project info shop');
+  assert.equal(hintFor(because('quota-exceeded')), undefined);
+  assert.equal(
+    runbookFor(because('node-unsuitable', { causes: ['missing-program', 'no-space'] })),
+    'disk-full',
+  );
+  assert.equal(runbookFor(because('node-unsuitable')), undefined);
+});
