@@ -29,7 +29,12 @@ export function opError(op: JobOp): string {
 export function opAdvice(op: JobOp, job: number): string {
   const { message, code } = opFailure(op);
   if (namesCommand(message)) return '';
-  const hint = hintFor(opErrorInfo(op));
+  const info = opErrorInfo(op);
+  // A released agent does not say which instance must be stopped.
+  const instance = String(op.input['instance_name'] ?? '');
+  const hint = hintFor(
+    info.reason === 'instance-running' ? { ...info, fields: { instance, ...info.fields } } : info,
+  );
   if (hint !== undefined) return hint;
   switch (code) {
     case 'insufficient_resources':

@@ -1,4 +1,5 @@
 /** Checks the manual as it is built and served: its links, what the sources name in it, and its search. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,6 +11,7 @@ import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import * as esbuild from 'esbuild';
 import { slug } from 'github-slugger';
+import { reasons } from '../../src/errors/reasons.ts';
 import { serveWebUi } from '../../src/node/services/rapi/web-ui.ts';
 import { runbooks } from '../../src/text/runbooks.ts';
 import { createFind } from '../../ui/manual/find.ts';
@@ -87,6 +89,42 @@ test('every page and section that the sources name exists', () => {
   );
 });
 
+/**
+ * The command line of 0.2.0 chooses a runbook by these texts. The message about a share is put together from
+ * two parts, so test/cluster/storage.test.ts checks its wording.
+ */
+const released_signs = [
+  /no leader answered/,
+  /no quorum confirmed/,
+  /cluster has no leader/,
+  /there is no leader:/,
+  /has a copy of the data directory of node/,
+  /was on another machine/,
+  /(primary|secondary) IP \S+ is not an address of this host/,
+  /if the primary replica is lost for good/,
+  /no other host can take its place/,
+  /to give this host the place and the disks of/,
+  /not enough space/,
+  /no space left on device/i,
+  /there is no free space for/,
+  /data directory is full/,
+  /guests are paused when it is full/,
+  /\d % full/,
+  /has the current data of/,
+  /is known to be current/,
+  /has a replica that cannot be used/,
+  /(is|are) (still )?out of sync/,
+  /(is|are) not in sync/,
+  /out-of-sync secondary replica/,
+  /has a stalled resync/,
+  /the replicas of (instance )?\S+ differ/,
+  /had an I\/O error on the replica/,
+  /\bis (suspect|lost|fenced)([:;]|$)/,
+  /Its node \S+ is down/,
+  /sure that the node is powered off/,
+  /should be running on node/,
+];
+
 test('the table of runbooks has every runbook with its title, and only signs that the agent still gives', () => {
   // When the cluster is lost, no node is left to report that.
   assert.deepEqual(
@@ -97,15 +135,16 @@ test('the table of runbooks has every runbook with its title, and only signs tha
       .sort(),
   );
   const agent = sources
-    .filter(({ path }) => path.startsWith('src/') && !/runbooks\.ts|\/testing\//.test(path))
+    .filter(({ path }) => path.startsWith('src/') && !/runbooks\.ts|\/errors\/|\/testing\//.test(path))
     .map(({ text }) => text.replace(/^ *(\/?\*|\/\/).*/gm, '').replace(/\$\{[^{}]*\}/g, '1'))
     .join('\n');
-  for (const [name, { title, kinds, texts }] of Object.entries(runbooks)) {
+  for (const [name, { title, kinds }] of Object.entries(runbooks)) {
     assert.ok(textOf(`manual/runbooks/${name}.html`).includes(`<title>${title} ·`), title);
     for (const kind of kinds) assert.ok(agent.includes(`'${kind}'`), kind);
-    // The share's message is put together from two parts. test/cluster/storage.test.ts checks its wording.
-    if (name !== 'share-hangs') for (const text of texts) assert.ok(text.test(agent), String(text));
   }
+  for (const [reason, { runbook }] of Object.entries(reasons))
+    if (runbook) assert.ok(agent.includes(`'${reason}'`), reason);
+  for (const text of released_signs) assert.ok(text.test(agent), String(text));
 });
 
 test('anchors are those of GitHub, and placeholders and example addresses stay text', () => {

@@ -41,7 +41,7 @@ const patterns: readonly (readonly [RegExp, Reason, fields?: object])[] = [
   [/should be running on node/, 'instance-down'],
   [/^disk template \S+: /, 'storage-unavailable'],
   [/ violates policy: /, 'policy-violated'],
-  [/^instance (?<instance>\S+) .*must be stopped/, 'instance-running'],
+  [/\b(must|expected it to) be (down|stopped)\b/, 'instance-running'],
   [/^(there is|your project has) no (?<kind>[\w ]+) "(?<name>[^"\\]*)"/, 'not-found'],
   [/\bproject\b/, 'project-refuses'],
 ];

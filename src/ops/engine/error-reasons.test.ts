@@ -3,25 +3,31 @@ import { test } from 'node:test';
 import { known_levels } from '../../config/levels.ts';
 import { because } from '../../errors/error-info.ts';
 import { opErrorInfo } from '../../errors/received.ts';
+import { opcodes } from '../opcodes/registry.ts';
 import { createReports } from '../testing/fake-node.ts';
 import { createFakeWorld } from '../testing/fake-world.ts';
-import { lead, runOp } from '../testing/harness.ts';
+import { runOp } from '../testing/harness.ts';
 import { NodeCallError } from '../types.ts';
+import { createJobEngine } from './engine.ts';
 
 /** Returns a cluster at this feature level, in which every call of a node fails with `error`. */
 async function clusterAt(level, error) {
   const world = createFakeWorld();
   world.addInstance('web');
   const live = (uuid) => ({ ...createReports(world)(uuid), levels: known_levels });
-  const { call } = world.ports();
-  const failing = (...args) => (args[3] === 'instance.stop' ? Promise.reject(error) : call(...args));
-  lead(world, 1, { live, call: failing });
+  const ports = world.ports({ live });
+  const call = (...args) => (args[3] === 'instance.stop' ? Promise.reject(error) : ports.call(...args));
+  const engine = createJobEngine({ ...ports, call }, opcodes);
+  world.onApplied(() => engine.wake());
+  engine.start(1);
   const run = async (op) => {
     await runOp(world, op);
     return world.state.list('jobs').at(-1).ops[0];
   };
-  const goTo = async (to) =>
-    assert.equal((await run({ OP_ID: 'OP_CLUSTER_UPGRADE', level: to })).status, 'success');
+  const goTo = async (to) => {
+    const { status, result } = await run({ OP_ID: 'OP_CLUSTER_UPGRADE', level: to });
+    assert.equal(status, 'success', JSON.stringify(result));
+  };
   await goTo(level);
   return { world, run, goTo };
 }
