@@ -3,6 +3,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'node:test';
+import { withInfo } from '../../errors/error-info.ts';
+import { releasedInfo } from '../../errors/released-messages.ts';
 import { followProblem } from '../../node/local/mirror/write-problem.ts';
 import { runCommand } from '../process/run-command.ts';
 
@@ -16,9 +18,11 @@ const program = `
   const dir = process.argv[2];
   const mount = (...args) => execFileSync('mount', args);
   const said = [];
+  const errors = [];
+  const noted = (error) => (errors.push({ reason: error.reason, fields: error.fields }), error.message);
   const ask = async (when) => {
     for (const file of ['sparse', 'whole'])
-      said.push(when + ', ' + file + ': ' + (await checkFreeSpace(dir + '/' + file).then(() => 'yes', ({ message }) => message)));
+      said.push(when + ', ' + file + ': ' + (await checkFreeSpace(dir + '/' + file).then(() => 'yes', noted)));
   };
   mount('-t', 'tmpfs', '-o', 'size=64k', 'none', dir);
   writeFileSync(dir + '/sparse', '');
@@ -30,8 +34,8 @@ const program = `
   mount('-o', 'remount,ro', dir);
   await ask('read-only');
   const { settleCopy } = await import(new URL('settle.ts', process.argv[1]));
-  said.push(await settleCopy(dir + '/whole').catch(({ message }) => message));
-  console.log(JSON.stringify(said));
+  said.push(await settleCopy(dir + '/whole').catch(noted));
+  console.log(JSON.stringify({ said, errors }));
 `;
 
 test('a copy may be tried again where there is room for what it has no blocks for yet', {
@@ -49,10 +53,11 @@ test('a copy may be tried again where there is room for what it has no blocks fo
   const { stdout } = await runCommand(['unshare', '--mount', ...node, dir], { timeout_ms: 60_000 });
   const read_only = (file: string) =>
     `read-only, ${file}: "${dir}/${file}" cannot be written: EROFS: read-only file system, access '${dir}/${file}'`;
-  const said = JSON.parse(stdout) as string[];
-  // As the guest's host understands them.
-  assert.equal(followProblem(said[2]!), 'no space left on device');
-  for (const one of said.slice(4)) assert.equal(followProblem(one), 'its file system is read-only');
+  const { said, errors } = JSON.parse(stdout) as { said: string[]; errors: Error[] };
+  // The guest's host understands them by their reasons, and by their messages if a release has sent them.
+  const problems = ['no space left on device', ...Array(3).fill('its file system is read-only')];
+  const released = [said[2]!, ...said.slice(4)].map((text) => withInfo(new Error(text), releasedInfo(text)));
+  for (const each of [errors, released]) assert.deepEqual(each.map(followProblem), problems);
   assert.deepEqual(said.slice(0, -1), [
     'room, sparse: yes',
     'room, whole: yes',

@@ -11,8 +11,8 @@ import {
   type AdmitAsk,
   type AllocateAsk,
   explainRefusals,
-  type NodeRefusal,
   type PlacementAnswer,
+  type RefusedFor,
   type WantedInstance,
 } from '../../placement/placement-ask.ts';
 import { describeLoss, readLoss } from '../../placement/redundancy/loss.ts';
@@ -84,6 +84,10 @@ export async function pickNode(
   const mirrored = isReplicated(wanted.instance.disk_template);
   const kept = wanted.starts ? await nodesKeptForStandbys(ctx, wanted.instance, rowOf(cluster, wanted)) : [];
   const against_policy = subject === null ? [] : againstPolicy(ctx, cluster, subject);
+  const excluded_for = new Map<string, RefusedFor>([
+    ...kept.map(([node]) => [node, 'memory'] as const),
+    ...against_policy.map(([node]) => [node, 'policy'] as const),
+  ]);
   const ask: AllocateAsk = {
     type: 'allocate',
     instance: rowOf(cluster, wanted),
@@ -111,7 +115,7 @@ export async function pickNode(
   if (answer.nodes === null && locked.length > 0) {
     const unlocked = await firstAnswer(asks, (one) => ctx.ports.placement.choose(one, () => null));
     // Throws where waiting would not help either.
-    picked(ctx, unlocked, against_policy);
+    picked(ctx, unlocked, excluded_for);
     throw new OpError(
       'OpPrereqError',
       `all suitable nodes are locked by other jobs; try again later (capacity is available on ${unlocked.nodes?.map(({ name }) => name).join(' and ')})`,
@@ -128,7 +132,7 @@ export async function pickNode(
     );
   const second = mirrored ? answer.nodes?.[1] : undefined;
   return {
-    ...picked(ctx, answer, against_policy),
+    ...picked(ctx, answer, excluded_for),
     second: second === undefined ? null : needNode(ctx.state, second.node),
   };
 }
@@ -323,16 +327,16 @@ function moveChoice({ job, op }: RunContext, { uuid }: Instance, node: string, p
   return { kind: 'move', job, op, node, instance: uuid, ...(passed.length > 0 && { again: true }) };
 }
 
-/** @param against_policy The nodes that were excluded beforehand because of their group's policy. */
-function picked(ctx: RunContext, answer: PlacementAnswer, against_policy: PassedOver = []): Picked {
+/** @param excluded_for For each node that was excluded beforehand: what it lacks. */
+function picked(
+  ctx: RunContext,
+  answer: PlacementAnswer,
+  excluded_for?: ReadonlyMap<string, RefusedFor>,
+): Picked {
   const warning = warningOf(ctx, answer);
   const [first] = answer.nodes ?? [];
   if (first !== undefined) return { node: needNode(ctx.state, first.node), warning };
-  const excluded = new Set(against_policy.map(([node]) => node));
-  const refused = answer.refused.map(
-    (one): NodeRefusal =>
-      one.code === 'excluded' && excluded.has(one.node) ? { ...one, code: 'policy' } : one,
-  );
+  const refused = answer.refused.map((one) => ({ ...one, code: excluded_for?.get(one.node) ?? one.code }));
   throw noNodeFits('no suitable node', refused);
 }
 

@@ -103,7 +103,7 @@ test('a node refuses new disks whose volumes it could not create with exactly th
     new_disks,
   };
   const { problems } = await checkNode(
-    { drivers, memory: ballooning_off } as unknown as ActionWorld,
+    { state, drivers, memory: ballooning_off } as unknown as ActionWorld,
     needs,
     {} as ActionContext,
   );

@@ -2,10 +2,13 @@
  * A second copy that answers writes with errors is tried again, ever more seldom: each attempt holds up the
  * guest.
  */
+
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../../config/commands.ts';
 import { accept, instanceAdd, now, stateWith, three_nodes } from '../../../config/testing/fixtures.ts';
+import { withInfo } from '../../../errors/error-info.ts';
+import { releasedInfo } from '../../../errors/released-messages.ts';
 import { createTestEnv } from '../../../runtime/testing/env.ts';
 import type { FollowAsk } from '../../base/peer-calls.ts';
 import { createMirrorLoop } from './loop.ts';
@@ -74,7 +77,7 @@ function fullSecond() {
     },
     async ask(_node: string, _method: string, params: FollowAsk) {
       world.asks.push(params);
-      if (world.refusal !== '') throw new Error(world.refusal);
+      if (world.refusal !== '') throw withInfo(new Error(world.refusal), releasedInfo(world.refusal));
       return { host: 'node2', port: 1, fingerprint: 'g' };
     },
     propose: async (proposed: Command) => void accept(state, proposed),
