@@ -27,6 +27,8 @@ const below_node = 'consensus config placement drivers ops ganeti runtime mesh g
   .split(' ')
   .map((name) => all(`src/${name}/`));
 const runtime = all('src/runtime/');
+/** These use no clock of their own and do no I/O. */
+const pure_runtime = ['backoff', 'task', 'turns'].map((name) => all(`src/runtime/${name}.ts`));
 
 /** The table of docs/architecture.md; a folder may always import itself. */
 const import_table: readonly { readonly folder: string; readonly may: readonly Allowed[] }[] = [
@@ -44,6 +46,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/config/disks/disk-limits.ts'),
       all('src/config/networks/addresses.ts'),
       all('src/config/instances/os-parameters.ts'),
+      ...pure_runtime,
     ],
   },
   {
@@ -59,10 +62,14 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/drivers/power/types.ts'),
       all('src/drivers/vlan.ts'),
       typesOf('src/drivers/'),
+      ...pure_runtime,
     ],
   },
   { folder: 'src/ganeti/', may: [all('src/config/')] },
-  { folder: 'src/runtime/', may: [all('src/config/levels.ts'), all('src/drivers/process/data-reserve.ts')] },
+  {
+    folder: 'src/runtime/',
+    may: [all('src/config/levels.ts'), all('src/drivers/process/data-reserve.ts')],
+  },
   { folder: 'src/mesh/', may: [runtime, typesOf('src/consensus/')] },
   {
     folder: 'src/gate/',
@@ -107,11 +114,13 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/config/nodes/node-versions.ts'),
       all('src/config/disks/template-aliases.ts'),
       all('sim/history/'),
+      all('src/runtime/real-after.ts'),
+      ...pure_runtime,
     ],
   },
   {
     folder: 'terraform/',
-    may: [all('cli/remote/'), all('src/config/'), all('src/ops/opcodes/schedule/calendar')],
+    may: [all('cli/remote/'), all('src/config/'), all('src/ops/opcodes/schedule/calendar'), ...pure_runtime],
   },
   { folder: 'sim/', may: everything },
   { folder: 'scripts/', may: everything },
@@ -123,7 +132,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
 const io_allowed: readonly RegExp[] = [
   /^src\/drivers\//,
   /^src\/text\/read-file\.ts$/,
-  /^src\/runtime\/(real-env|json-lines)\.ts$/,
+  /^src\/runtime\/(real-after|real-env|json-lines)\.ts$/,
   /^src\/(mesh|keeper)\//,
   /^src\/node\/start\/(agent|main|real-host|skeind-check|supervision\/supervisor)\.ts$/,
   /^src\/node\/services\/access\/(passwords|password-(thread|worker)|users-file)\.ts$/,

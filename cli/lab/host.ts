@@ -19,6 +19,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { AgentStatus } from '../../src/node/base/api/api-data.ts';
 import { connectApi } from '../../src/node/services/api/api-client.ts';
+import { backoffDelay } from '../../src/runtime/backoff.ts';
 import { CliError } from '../runtime/exit-status.ts';
 import {
   cgroupDirs,
@@ -292,7 +293,7 @@ export function killHost(node: NodeLayout): Promise<void> {
 /** {@link killHost} for several hosts at the same moment. */
 export async function killHosts(nodes: readonly NodeLayout[]): Promise<void> {
   let deadline: number | undefined;
-  for (let pause_ms = 5; ; pause_ms = Math.min(200, pause_ms * 2)) {
+  for (let step = 0; ; step += 1) {
     const each = processesOfHosts(nodes);
     const left = each.flat();
     if (left.length === 0) return;
@@ -308,7 +309,7 @@ export async function killHosts(nodes: readonly NodeLayout[]): Promise<void> {
         `ps -o pid,stat,cmd -p ${pids}`,
       );
     }
-    await sleep(pause_ms);
+    await sleep(backoffDelay(5, 200, step));
   }
 }
 
@@ -351,7 +352,7 @@ export async function removeGroups(node: NodeLayout): Promise<void> {
 
 async function removeGroup(path: string): Promise<void> {
   const deadline = Date.now() + kill_timeout_ms;
-  for (let pause_ms = 5; ; pause_ms = Math.min(200, pause_ms * 2)) {
+  for (let step = 0; ; step += 1) {
     try {
       rmdirSync(path);
       return;
@@ -360,6 +361,6 @@ async function removeGroup(path: string): Promise<void> {
       if (code === 'ENOENT') return;
       if (code !== 'EBUSY' || Date.now() > deadline) throw error;
     }
-    await sleep(pause_ms);
+    await sleep(backoffDelay(5, 200, step));
   }
 }

@@ -60,7 +60,7 @@ export const restore_mutants: readonly Mutant[] = [
     'votes-before-asking',
     'A restored voter takes part in an election before a witness can tell it.',
     'restored-voter-elects-nobody',
-    witnesses('if (!must_ask || this.#asked.has(peer) || this.#is_stopped) {', 'if (true) {'),
+    witnesses('if (!must_ask || this.#asked.has(peer) || this.#telling.signal.aborted) {', 'if (true) {'),
     witnesses('      void this.#call(peer);\n    });', '      this.#tellSoon();\n    });'),
   ),
   mutant(

@@ -6,6 +6,8 @@
  * other one. A stalled or dead peer answers on neither, so it causes no switch. A needless switch loses
  * nothing, because the connection that is left stays open for the calls that it carries.
  */
+
+import { backoffDelay } from '../runtime/backoff.ts';
 import type { MeshEnv } from './carrier.ts';
 import { mesh_limits } from './limits.ts';
 import type { LinkSession } from './link-session.ts';
@@ -78,7 +80,7 @@ export class NetworkChoice {
     if (network === 'secondary') {
       const { return_min_ms, return_max_ms } = mesh_limits;
       const is_flapping = env.now_ms() - this.#returned_ms < return_max_ms;
-      this.#hold_ms = is_flapping ? Math.min(2 * this.#hold_ms, return_max_ms) : return_min_ms;
+      this.#hold_ms = is_flapping ? backoffDelay(this.#hold_ms, return_max_ms, 1) : return_min_ms;
     }
     this.planReturn();
     onSwitch(network);

@@ -12,6 +12,7 @@ import type { StandbyCheck, StandbyQuestion, SwitchQuestion } from '../config/si
 import type { StorageHang } from '../drivers/hypervisor/storage-hangs.ts';
 import type { BrokenNic } from '../drivers/network/types.ts';
 import { type ErrorInfo, withInfo } from '../errors/error-info.ts';
+import type { TaskEnv } from '../runtime/task.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
 import type { ProbeReport } from './host-problems.ts';
@@ -150,6 +151,7 @@ export interface OpsPorts {
   /** Wall clock in seconds, for timestamps only. */
   wall_s(): number;
   after(delay_ms: number, fn: () => void): () => void;
+  readonly tasks?: TaskEnv['tasks'];
   uuid(): string;
   random(): number;
   log(level: 'debug' | 'info' | 'warn' | 'error', message: string, fields?: Record<string, unknown>): void;

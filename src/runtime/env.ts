@@ -3,12 +3,15 @@
  * its own.
  */
 import type { KnownLevels } from '../config/levels.ts';
+import type { Tasks } from './task-registry.ts';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 export interface Env {
   /** The cluster feature levels that this agent supports. The default is those of this version. */
   readonly levels?: KnownLevels | undefined;
+  /** Observes this agent's background tasks. They also run without it. */
+  readonly tasks?: Tasks | undefined;
   /** Boot-time clock in milliseconds; never goes back. */
   now_ms(): number;
   /** Wall clock in seconds, for timestamps shown to people. */

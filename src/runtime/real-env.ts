@@ -8,8 +8,8 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { redactSecrets } from '../text/redact.ts';
 import type { Env, LogLevel } from './env.ts';
 import { fatalStatus } from './fatal-error.ts';
+import { realAfter } from './real-after.ts';
 
-const longest_delay_ms = 2 ** 31 - 1;
 const reread_ms = 1000;
 /** `Date.now` counts whole milliseconds, so a smaller difference means nothing. */
 const wall_step_ms = 2;
@@ -66,11 +66,7 @@ export function createRealEnv(name: string, minimum: LogLevel = 'info', copy?: (
   return {
     now_ms,
     wall_s: () => Date.now() / 1000,
-    after(delay_ms, fn) {
-      // Beyond the largest delay a timer would fire at once.
-      const timer = setTimeout(fn, Math.min(longest_delay_ms, Math.max(0, delay_ms)));
-      return () => clearTimeout(timer);
-    },
+    after: realAfter,
     random: () => Math.random(),
     uuid: () => randomUUID(),
     secret: (length) => randomBytes(length),

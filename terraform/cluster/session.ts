@@ -4,6 +4,7 @@ import { type RemoteClient, RemoteError } from '../../cli/remote/client.ts';
 import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../src/config/access/api-token.ts';
 import type { Role } from '../../src/config/projects/project-schemas.ts';
 import { includesRole } from '../../src/config/projects/roles.ts';
+import { createQueue, type Queue } from '../../src/runtime/turns.ts';
 
 export interface Caller {
   readonly name: string;
@@ -28,7 +29,7 @@ export interface Session {
   /** Terraform plans each resource again during the apply, where dry runs would only cost time. */
   is_applying: boolean;
   /** See {@link inTurn}. */
-  last_check: Promise<unknown>;
+  readonly checks: Queue;
 }
 
 /** One call of Terraform. */
@@ -51,7 +52,7 @@ export async function openSession(
     managed: new Set(),
     pending: new Set(),
     is_applying: false,
-    last_check: Promise.resolve(),
+    checks: createQueue(),
     opened_s: Date.now() / 1000,
   };
 }
@@ -83,7 +84,5 @@ export function needRight({ caller }: Session, kind: RightKind, verb: RightVerb,
  * count twice.
  */
 export function inTurn<T>(session: Session, check: () => Promise<T>): Promise<T> {
-  const result = session.last_check.then(check);
-  session.last_check = result.catch(() => undefined);
-  return result;
+  return session.checks.take(check);
 }

@@ -74,7 +74,7 @@ export async function applyChange(
   config: Values | null,
 ): Promise<Stored | null> {
   context.session.is_applying = true;
-  await context.session.last_check;
+  await context.session.checks.settled();
   return despiteLostNode(async () => {
     if (planned === null) return prior && remove(context, resource, prior);
     const { state, memo } = await (prior

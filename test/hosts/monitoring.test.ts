@@ -116,6 +116,18 @@ describe('monitoring', { timeout: 900_000 }, () => {
     await holds('skein_replica_in_sync{name="web1"} == 1');
   });
 
+  test('each agent reports its background tasks, and only the leader those of a leader', async () => {
+    async function nodesWith(task: string): Promise<number> {
+      const texts = await Promise.all(['n1', 'n2', 'n3'].map((node) => api(node, 'metrics/node')));
+      const success = new RegExp(`^skein_task_last_success_timestamp_seconds.*task="${task}"} \\d{10}`, 'm');
+      const failures = new RegExp(`^skein_task_consecutive_failures.*task="${task}"} 0$`, 'm');
+      return texts.filter((text) => success.test(text) && failures.test(text)).length;
+    }
+    const expected = { 'usage-history': 3, 'host-addresses': 3, 'remote-api': 3, ha: 1, voters: 1 };
+    for (const [task, count] of Object.entries(expected))
+      await waitUntil(async () => (await nodesWith(task)) === count, `${count} nodes with the task ${task}`);
+  });
+
   test('promtool finds no fault in either endpoint', async () => {
     for (const path of ['metrics', 'metrics/node'])
       await runTool(['promtool', 'check', 'metrics'], { input: await api('n1', path) });

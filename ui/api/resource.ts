@@ -3,6 +3,8 @@
  * fails.
  */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { realAfter } from '../../src/runtime/real-after.ts';
+import { startTask, type Task } from '../../src/runtime/task.ts';
 import { ApiError, sleep } from './client.ts';
 import { type ClusterEvent, onEvent } from './events.ts';
 
@@ -37,22 +39,14 @@ function remember(key: string, data: unknown): void {
 }
 
 /** Runs one load at a time. Requests that arrive during a load cause one more load after it. */
-function createLoader(load: () => Promise<void>) {
-  let running = false;
-  let wanted = false;
-  return async () => {
-    wanted = true;
-    if (running) return;
-    running = true;
-    while (wanted) {
-      wanted = false;
-      const started = performance.now();
-      await load();
-      // The pause keeps a storm of events from occupying the agent with one browser's queries.
-      await sleep(Math.min(retry_ms, Math.max(min_pause_ms, (performance.now() - started) / 2)));
-    }
-    running = false;
-  };
+function createLoader(load: () => Promise<void>): Task {
+  async function run(): Promise<void> {
+    const started = performance.now();
+    await load();
+    // The pause keeps a storm of events from occupying the agent with one browser's queries.
+    await sleep(Math.min(retry_ms, Math.max(min_pause_ms, (performance.now() - started) / 2)));
+  }
+  return startTask({ after: realAfter }, null, { run });
 }
 
 /** @param key identifies the data, so it must contain every parameter of `load` */
@@ -68,7 +62,7 @@ export function useResource<T>(key: string, load: () => Promise<T>, refresh: Ref
       reload,
     };
     let retry: ReturnType<typeof setTimeout> | undefined;
-    const run = createLoader(async () => {
+    const loader = createLoader(async () => {
       clearTimeout(retry);
       if (!state.active) return;
       try {
@@ -82,7 +76,7 @@ export function useResource<T>(key: string, load: () => Promise<T>, refresh: Ref
       if (state.active) redraw({});
     });
     function reload(): void {
-      void run();
+      loader.wake();
     }
     return state;
   }, [key]);

@@ -1,5 +1,7 @@
 /** Talks to the burn-in guest over its serial console. Every command is safe to repeat. */
 import { randomInt } from 'node:crypto';
+import { backoffDelay } from '../../../src/runtime/backoff.ts';
+import { createQueue } from '../../../src/runtime/turns.ts';
 import {
   type Answer,
   type Command,
@@ -65,7 +67,7 @@ export class GuestClient {
   #partial_line = '';
   #closed = false;
   #pending: Pending | undefined;
-  #previous: Promise<unknown> = Promise.resolve();
+  readonly #commands = createQueue();
 
   /**
    * @param silence_ms limits silence and not the duration of a command, because long commands report progress
@@ -137,9 +139,7 @@ export class GuestClient {
 
   /** Commands take turns, because the guest remembers only its last answer. */
   #ask(command: Command, ...values: number[]): Promise<Values> {
-    const result = this.#previous.then(() => this.#exchange(command, values));
-    this.#previous = result.catch(() => undefined);
-    return result;
+    return this.#commands.take(() => this.#exchange(command, values));
   }
 
   async #exchange(command: Command, values: readonly number[]): Promise<Values> {
@@ -151,7 +151,7 @@ export class GuestClient {
     let resend: NodeJS.Timeout | undefined;
     // The pause grows, so that a slow guest does not get copies faster than it can answer them.
     const send = (pause_ms: number): void => {
-      resend = setTimeout(send, pause_ms, Math.min(2 * pause_ms, longest_resend_ms));
+      resend = setTimeout(send, pause_ms, backoffDelay(pause_ms, longest_resend_ms, 1));
       try {
         this.#line.write(encodeRequest(tag, command, values));
       } catch (error) {

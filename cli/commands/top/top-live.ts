@@ -4,6 +4,8 @@
  */
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
 import type { Usage } from '../../../src/node/services/api/api-types.ts';
+import { realAfter } from '../../../src/runtime/real-after.ts';
+import { startTask } from '../../../src/runtime/task.ts';
 import { formatTime } from '../../output/fields.ts';
 import { CliError } from '../../runtime/exit-status.ts';
 import type { Session } from '../../runtime/session.ts';
@@ -46,11 +48,10 @@ export async function showLive(
   interval_ms: number,
 ): Promise<void> {
   const { terminal } = session;
-  let [usage, order, problem, ended] = [await ask(), first_order, '', false];
+  let [usage, order, problem] = [await ask(), first_order, ''];
   const quit = Promise.withResolvers<void>();
-  let timer: NodeJS.Timeout | undefined;
 
-  async function refresh(): Promise<void> {
+  async function refresh(signal: AbortSignal): Promise<void> {
     try {
       [usage, problem] = [await ask(), ''];
     } catch (error) {
@@ -58,11 +59,7 @@ export async function showLive(
       problem = `Cannot refresh: ${error.message}`;
       await session.disconnect();
     }
-    if (!ended) show();
-  }
-  function show(): void {
-    draw(terminal, usage, order, problem);
-    timer = setTimeout(() => refresh().catch(quit.reject), interval_ms);
+    if (!signal.aborted) draw(terminal, usage, order, problem);
   }
   function onKeys(chunk: Buffer): void {
     for (const key of chunk.toString()) {
@@ -77,12 +74,16 @@ export async function showLive(
   keyboard?.setRawMode?.(true);
   keyboard?.on('data', onKeys);
   terminal.out(control.enter);
+  const task = startTask({ after: realAfter }, null, {
+    every_ms: interval_ms,
+    on_failure: quit.reject,
+    run: refresh,
+  });
   try {
-    show();
+    draw(terminal, usage, order, problem);
     await quit.promise;
   } finally {
-    ended = true;
-    clearTimeout(timer);
+    task.stop();
     undo();
     keyboard?.off('data', onKeys);
     keyboard?.setRawMode?.(false);

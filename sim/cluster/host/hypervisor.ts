@@ -13,9 +13,9 @@ import type {
   HypervisorDriver,
 } from '../../../src/drivers/hypervisor/types.ts';
 import type { MirrorJob } from '../../../src/drivers/mirror/types.ts';
-import { createTurns, type Turns } from '../../../src/drivers/process/turns.ts';
 import type { KeptProcess, ProcessKeeper } from '../../../src/drivers/process/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
+import { createTurns, type Turns } from '../../../src/runtime/turns.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import { total_memory_mib, type World } from '../world.ts';
 import { availableMemory, checkStart, createSimBalloon, sizeOf, withSetting } from './balloon.ts';

@@ -12,8 +12,8 @@
 
 import type { GuestDisk, GuestInfo, GuestMirror } from '../../../src/drivers/hypervisor/types.ts';
 import type { MirrorDriver, MirrorJob, MirrorSpec, MirrorStatus } from '../../../src/drivers/mirror/types.ts';
-import { createTurns } from '../../../src/drivers/process/turns.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
+import { createTurns } from '../../../src/runtime/turns.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';

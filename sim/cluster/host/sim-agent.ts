@@ -305,6 +305,15 @@ export class SimAgent {
       now_ms: () => proc.now_ms(),
       wall_s: () => begin_wall_s + (world.time.now_ms + this.#deps.wall_offset_ms()) / 1000,
       after: (delay_ms, fn) => proc.after(delay_ms, fn),
+      tasks: {
+        // A task logs its errors and goes on, which must not hide a programming error from the simulator.
+        ran(_task, task_name, error) {
+          if (!proc.ended && [TypeError, RangeError, ReferenceError].some((kind) => error instanceof kind))
+            world.fail(`${name}: task ${task_name}: ${error?.stack}`);
+        },
+        stopped: () => undefined,
+        reports: () => [],
+      },
       random: knobs.random,
       uuid: () => {
         this.#ids += 1;

@@ -1,5 +1,6 @@
 /** Repeats a request while the CA says that it is busy (RFC 8555, section 6.6). */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { backoffDelay } from '../../runtime/backoff.ts';
 
 interface Answer {
   readonly status: number;
@@ -15,7 +16,8 @@ const most_waiting_ms = 5 * 60_000;
 function pauseMs({ headers }: Answer, retries: number): number {
   const text = String(headers['retry-after'] ?? '');
   const asked_ms = /^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - Date.now();
-  return Number.isNaN(asked_ms) ? least_pause_ms * 2 ** retries : Math.max(least_pause_ms, asked_ms);
+  if (Number.isNaN(asked_ms)) return backoffDelay(least_pause_ms, Infinity, retries);
+  return Math.max(least_pause_ms, asked_ms);
 }
 
 /**

@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { createQueue } from '../../runtime/turns.ts';
 import { isOnRootFileSystem } from '../storage/root-file-system.ts';
 import { filesIn, isHanging, type OpenFile } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
@@ -17,7 +18,7 @@ const unnamed_file = 0o20000000 | constants.O_DIRECTORY | constants.O_WRONLY;
 /** The write that is under way in each directory, so that a hanging one is not joined by more. */
 const writes = new Map<string, Promise<void>>();
 /** Writes in this process take turns, so that they occupy at most one of its threads. */
-let last_own_write: Promise<unknown> = Promise.resolve();
+const own_writes = createQueue();
 const content = Buffer.from('Skein tests this directory. The file may be removed.\n');
 
 const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? '';
@@ -49,9 +50,7 @@ async function writeUnnamed(directory: string): Promise<void> {
 }
 
 async function writeLocally(path: string, flag: number | string): Promise<void> {
-  const written = last_own_write.then(() => writeFile(path, content, { flag, mode: 0o600, flush: true }));
-  last_own_write = written.catch(() => undefined);
-  await written;
+  await own_writes.take(() => writeFile(path, content, { flag, mode: 0o600, flush: true }));
 }
 
 async function write(directory: string): Promise<void> {

@@ -3,9 +3,10 @@
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Image } from '../../config/model.ts';
+import { backoffDelay } from '../../runtime/backoff.ts';
+import { createTurns } from '../../runtime/turns.ts';
 import { movedGib } from '../process/progress.ts';
 import { runCommand } from '../process/run-command.ts';
-import { createTurns } from '../process/turns.ts';
 import { filesIn, isHanging, type StorageFiles } from '../storage/storage-files.ts';
 import { inspectImage } from './inspect.ts';
 import { SaveError, savePieces } from './save.ts';
@@ -188,7 +189,7 @@ export class FileImageCache implements ImageCache {
         const has_worked = furthest > 0 || resume.offset > 0;
         if (!is_url || !has_worked || error instanceof SaveError || futile > most_futile_attempts)
           throw error;
-        await sleep(retry_ms * 4 ** (futile - 1), undefined, { signal: task.signal });
+        await sleep(backoffDelay(retry_ms, Infinity, futile - 1, 4), undefined, { signal: task.signal });
       }
     }
   }

@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { createTurns } from '../process/turns.ts';
+import { createTurns } from '../../runtime/turns.ts';
 import { filesIn, type OpenFile, type StorageFiles } from '../storage/storage-files.ts';
 
 export interface Upload {

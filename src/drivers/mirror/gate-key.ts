@@ -5,10 +5,10 @@
 import { createHash, X509Certificate } from 'node:crypto';
 import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { createTurns } from '../../runtime/turns.ts';
 import { syncDirectory } from '../process/durable-file.ts';
 import { requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
-import { createTurns } from '../process/turns.ts';
 
 export interface GateKey {
   readonly cert: string;

@@ -6,9 +6,9 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { createTurns } from '../../runtime/turns.ts';
 import { default_path } from '../process/program-path.ts';
 import { steadyMs } from '../process/steady-clock.ts';
-import { createTurns } from '../process/turns.ts';
 import type { ProcessKeeper } from '../process/types.ts';
 import { DriverError } from '../types.ts';
 import { connectGate, type Fields, type GateClient } from './gate-client.ts';

@@ -6,8 +6,8 @@
 
 import { rm } from 'node:fs/promises';
 import { isAbsolute, join } from 'node:path';
+import { createTurns } from '../../runtime/turns.ts';
 import { findProgram } from '../process/program-path.ts';
-import { createTurns } from '../process/turns.ts';
 import { readHoles } from '../storage/holes.ts';
 import { type Capabilities, DriverError } from '../types.ts';
 import { awaitDirectWrites } from './direct-writes.ts';

@@ -10,9 +10,9 @@
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { createTurns } from '../../runtime/turns.ts';
 import { withReserve } from '../process/data-reserve.ts';
 import { readJson, writeDurableJson } from '../process/durable-file.ts';
-import { createTurns } from '../process/turns.ts';
 import { DriverError } from '../types.ts';
 
 export interface Promised {

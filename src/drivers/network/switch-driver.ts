@@ -1,6 +1,7 @@
 /** Creates this host's Open vSwitch bridge and its uplink. switch-plan.ts decides what is safe. */
 
 import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
+import { createQueue } from '../../runtime/turns.ts';
 import { DriverError } from '../types.ts';
 import { listed, run } from './host-commands.ts';
 import { hasIpv6 } from './ipv6.ts';
@@ -102,12 +103,8 @@ async function create(wanted: NodeSwitch): Promise<void> {
 }
 
 export function createSwitchDriver(): SwitchDriver {
-  let last: Promise<unknown> = Promise.resolve();
   /** A plan must not be made from a half-finished change. */
-  function inTurn(act: () => Promise<unknown>): Promise<void> {
-    const done = last.then(act);
-    last = done.catch(() => undefined);
-    return done.then(() => undefined);
-  }
+  const queue = createQueue();
+  const inTurn = (act: () => Promise<unknown>): Promise<void> => queue.take(act).then(() => undefined);
   return { check: (wanted) => inTurn(() => plan(wanted)), create: (wanted) => inTurn(() => create(wanted)) };
 }

@@ -7,6 +7,7 @@
 import type { Duplex } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
 import * as z from 'zod';
+import { createQueue } from '../../runtime/turns.ts';
 import { parseJson } from '../../text/decode.ts';
 
 const header_bytes = 8;
@@ -82,16 +83,16 @@ function createReader(onFrame: (body: Buffer, json_bytes: number) => void): (chu
   };
 }
 
-let last_turn: Promise<void> = Promise.resolve();
+const large_messages = createQueue();
 
 /** Large messages of all connections are parsed one at a time, with pauses in which leases are renewed. */
 function takeInTurn(socket: Duplex, take: () => void): void {
   socket.pause();
-  last_turn = last_turn
-    .then(() => (socket.destroyed ? undefined : take()))
-    .catch((error: Error) => void socket.destroy(error))
-    .then(() => setTimeout(pause_ms))
-    .then(() => void socket.resume());
+  void large_messages.take(async () => {
+    if (!socket.destroyed) await Promise.try(take).catch((error: Error) => socket.destroy(error));
+    await setTimeout(pause_ms);
+    socket.resume();
+  });
 }
 
 export interface ChannelEvents {

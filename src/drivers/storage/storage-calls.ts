@@ -9,6 +9,7 @@
  * it.
  */
 import { type ChildProcess, fork } from 'node:child_process';
+import { createQueue } from '../../runtime/turns.ts';
 import { DriverError } from '../types.ts';
 import { isOnRootFileSystem } from './root-file-system.ts';
 import type { Answer, Calls, Request } from './storage-helper.ts';
@@ -57,7 +58,7 @@ let helper: ChildProcess | null = null;
 let needed_at_ms = Number.NEGATIVE_INFINITY;
 let idle_timer: NodeJS.Timeout | undefined;
 /** Lookups in this process take turns, so that they occupy at most one of its threads. */
-let last_lookup: Promise<void> = Promise.resolve();
+const own_lookups = createQueue();
 let last_id = 0;
 
 function startHelper(): ChildProcess {
@@ -144,7 +145,7 @@ function advance(lane: Lane): void {
     lane.running.add(call);
     if (!(call.name in lookups)) needHelper(call);
     else if (helper !== null && performance.now() - needed_at_ms < helper_busy_ms) sendToHelper(call);
-    else last_lookup = last_lookup.then(() => lookUp(call));
+    else void own_lookups.take(() => lookUp(call));
   }
   if (lane.running.size === 0) lanes.delete(lane.directory);
 }

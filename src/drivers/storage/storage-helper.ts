@@ -4,6 +4,7 @@
  * the event loop must stay free to notice that the agent has ended.
  */
 import * as fs from 'node:fs/promises';
+import { createTurns } from '../../runtime/turns.ts';
 import { lookups } from './storage-lookups.ts';
 
 export interface Request {
@@ -21,8 +22,7 @@ export interface Answer {
 export type Calls = typeof calls;
 
 const handles = new Map<number, fs.FileHandle>();
-/** The last enlargement of each file that is being enlarged. */
-const growing = new Map<string, Promise<unknown>>();
+const growing = createTurns();
 const zeros = Buffer.alloc(4 << 20);
 
 function handleOf(id: number): fs.FileHandle {
@@ -63,9 +63,7 @@ const calls = {
     const enlarge = async () => {
       if ((await handle.stat()).size < size) await handle.truncate(size);
     };
-    const turn = (growing.get(path) ?? Promise.resolve()).then(enlarge, enlarge);
-    growing.set(path, turn);
-    await turn.finally(() => growing.get(path) === turn && growing.delete(path));
+    await growing.take(path, enlarge);
   },
 };
 

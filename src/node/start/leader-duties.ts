@@ -179,11 +179,8 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     checkShape(command);
     return proposeCommand(replica, command);
   };
-  const { now_ms, wall_s, after, log } = env;
-  const sites = createSiteLoop(
-    { state, propose, ask: deps.askSite, checkStandbys: deps.checkStandbys, now_ms, wall_s, after, log },
-    term,
-  );
+  const { askSite: ask, checkStandbys } = deps;
+  const sites = createSiteLoop({ ...env, state, propose, ask, checkStandbys }, term);
   const ha: HaLoop = createHaLoop({
     env,
     machine,
@@ -262,7 +259,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     startPlanner(deps, 'backup schedules', ports, 'backup_schedules', createBackupScheduler),
     deps.services.start({ name: 'job archive', parts: ports, start: startArchiver, stop: (stop) => stop() }),
   ];
-  const trimHistory = createHistoryTrimmer({ state, propose, after, log, wall_s });
+  const trimHistory = createHistoryTrimmer({ ...env, state, propose });
   const unwatch = machine.onChanges((index, changes) => {
     trimHistory(index, changes);
     if (changes.some(({ table }) => table === 'nodes' || table === 'cluster' || table === 'groups'))

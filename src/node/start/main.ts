@@ -13,6 +13,7 @@ import type { StartGuard } from '../../keeper/start-guard/guard.ts';
 import { endStatus } from '../../runtime/fatal-error.ts';
 import { createRealEnv } from '../../runtime/real-env.ts';
 import { fatal_status } from '../../runtime/restart-policy.ts';
+import { createTaskRegistry } from '../../runtime/task-registry.ts';
 import { makeDirectories, parseAgentOptions, UsageError } from '../base/agent-options.ts';
 import { createCrashPoint } from '../base/host/crash-point.ts';
 import { keepReserve } from '../base/host/keep-reserve.ts';
@@ -46,7 +47,8 @@ async function startGuard(): Promise<StartGuard> {
 async function main(): Promise<void> {
   const given = parseAgentOptions(process.argv.slice(2), process.env);
   const level = process.env['SKEIN_LOG'] === 'debug' ? 'debug' : 'info';
-  const env = createRealEnv(given.name, level, createLogWriter(agentLogPath(given)));
+  const real_env = createRealEnv(given.name, level, createLogWriter(agentLogPath(given)));
+  const env = { ...real_env, tasks: createTaskRegistry(real_env) };
   const supervisor = new Supervisor(env);
   process.on('uncaughtException', (error) => {
     if (supervisor.absorb(error)) return;

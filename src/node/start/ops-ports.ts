@@ -11,8 +11,10 @@ import { infoOf } from '../../errors/error-info.ts';
 import { createPlacementQueue, type PlacementEngine } from '../../ops/planning/placement-queue.ts';
 import { type LiveNode, NodeCallError, type OpsPorts } from '../../ops/types.ts';
 import { type VerbName, verbTraits } from '../../ops/verbs/node-verbs.ts';
+import { backoffDelay } from '../../runtime/backoff.ts';
 import type { Env } from '../../runtime/env.ts';
 import { sleep } from '../../runtime/sleep.ts';
+import { startTask } from '../../runtime/task.ts';
 import type { Mesh } from '../base/typed-mesh.ts';
 import { forecastFailures } from '../cluster/ha/what-if.ts';
 import { CommandRefused } from '../cluster/leader/command-refused.ts';
@@ -75,13 +77,12 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
 
   /** A node that hangs answers nothing: evidence of its loss must end the wait. */
   function watchEvidence(node_uuid: string, lost: AbortController): () => void {
-    let cancel: () => void = () => undefined;
-    const look = () => {
-      if (deps.evidence(node_uuid) !== null) lost.abort();
-      else cancel = env.after(evidence_every_ms, look);
-    };
-    cancel = env.after(evidence_every_ms, look);
-    return () => cancel();
+    return startTask(env, null, {
+      every_ms: evidence_every_ms,
+      run() {
+        if (deps.evidence(node_uuid) !== null) lost.abort();
+      },
+    }).stop;
   }
 
   /** Repeats a call that got no answer, until the node is lost. @throws NodeCallError */
@@ -116,7 +117,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       } finally {
         unwatch();
       }
-      await sleep(env, Math.min(1000, 20 * 2 ** Math.min(attempt, 6)) * (0.5 + env.random()), signal);
+      await sleep(env, backoffDelay(20, 1000, attempt) * (0.5 + env.random()), signal);
     }
   }
 
@@ -188,6 +189,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     now_ms: env.now_ms,
     wall_s: env.wall_s,
     after: env.after,
+    tasks: env.tasks,
     uuid: env.uuid,
     random: env.random,
     log: env.log,

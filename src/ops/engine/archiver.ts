@@ -1,5 +1,6 @@
 /** Jobs that ended long ago leave the queue by themselves, as Ganeti's watcher has them do. */
 import type { StateView } from '../../config/api.ts';
+import { startTask } from '../../runtime/task.ts';
 import type { OpsPorts } from '../types.ts';
 
 /** Ganeti's. */
@@ -17,12 +18,13 @@ export function endedBefore(state: StateView, before_s: number): readonly number
   return ended.filter((id) => !needed.has(id));
 }
 
-export type ArchiverDeps = Pick<OpsPorts, 'state' | 'propose' | 'now_ms' | 'wall_s' | 'after' | 'log'>;
+export type ArchiverDeps = Pick<
+  OpsPorts,
+  'state' | 'propose' | 'now_ms' | 'wall_s' | 'after' | 'log' | 'tasks'
+>;
 
 /** On the leader, for one term. To what ends it. */
 export function startArchiver(deps: ArchiverDeps): () => void {
-  let cancel = deps.after(look_every_ms, look);
-  let stopped = false;
   /**
    * When this leader first saw that each job had ended. A job's own timestamp may come from a wrong clock.
    */
@@ -34,24 +36,18 @@ export function startArchiver(deps: ArchiverDeps): () => void {
     ended_ms = new Map(ended.map((id) => [id, ended_ms.get(id) ?? deps.now_ms()]));
   }
 
-  function look(): void {
+  async function look(): Promise<void> {
     const time = deps.wall_s();
     noteEnded();
     const jobs = [...ended_ms].flatMap(([id, at_ms]) =>
       deps.now_ms() - at_ms >= archive_after_s * 1000 ? id : [],
     );
-    const done = jobs.length === 0 ? Promise.resolve() : deps.propose({ type: 'job-archive', time, jobs });
-    done
-      .catch((error: Error) =>
-        deps.log('info', 'cannot archive old jobs; retrying later', { error: error.message }),
-      )
-      .finally(() => {
-        if (!stopped) cancel = deps.after(look_every_ms, look);
-      });
+    if (jobs.length > 0) await deps.propose({ type: 'job-archive', time, jobs });
   }
 
-  return () => {
-    stopped = true;
-    cancel();
-  };
+  return startTask(deps, 'job-archiving', {
+    every_ms: look_every_ms,
+    on_failure: ['info', 'cannot archive old jobs; retrying later'],
+    run: look,
+  }).stop;
 }

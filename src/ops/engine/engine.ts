@@ -1,3 +1,5 @@
+import { Backoff } from '../../runtime/backoff.ts';
+import { startTask, type Task } from '../../runtime/task.ts';
 import type { JobEngine, JobProgress, Opcode, OpsPorts } from '../types.ts';
 import { createScheduler, type Scheduler } from './scheduler.ts';
 import { createSession, isRefusal, messageOf, type Session } from './session.ts';
@@ -12,7 +14,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
   /** The last session, until the fate of what it proposed is known. */
   let unsettled: Session | null = null;
   let wake_pending = false;
-  let cancel_settling: (() => void) | null = null;
+  let settling: Task | null = null;
 
   function open(): void {
     const session = createSession(ports, {
@@ -39,29 +41,27 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
   }
 
   /** Finds out, by an entry of our own, that everything proposed before is decided; then goes on. */
-  function settle(delay_ms: number): void {
-    const of_term = term;
-    const still = (): boolean => term === of_term && scheduler === null && of_term !== 0;
-    cancel_settling = ports.after(delay_ms, () => {
-      ports.propose({ type: 'batch', time: ports.wall_s(), commands: [] }).then(
-        () => {
-          if (still()) reopen();
-        },
-        (error: unknown) => {
-          if (!still()) return;
-          if (isRefusal(error)) return reopen();
+  function settle(first_ms: number): void {
+    const backoff = new Backoff(2 * first_ms, settle_most_ms);
+    async function run(signal: AbortSignal): Promise<number | null> {
+      try {
+        await ports.propose({ type: 'batch', time: ports.wall_s(), commands: [] });
+      } catch (error) {
+        if (!signal.aborted && !isRefusal(error)) {
           ports.log(
             'warn',
-            `job engine of term ${of_term} is still waiting for the Raft log: ${messageOf(error)}`,
+            `job engine of term ${term} is still waiting for the Raft log: ${messageOf(error)}`,
           );
-          settle(Math.min(settle_most_ms, delay_ms * 2));
-        },
-      );
-    });
+          return backoff.next();
+        }
+      }
+      if (!signal.aborted) reopen();
+      return null;
+    }
+    settling = startTask(ports, null, { first_ms, run });
   }
 
   function reopen(): void {
-    cancel_settling = null;
     unsettled?.releaseBars();
     unsettled = null;
     open();
@@ -80,8 +80,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
 
   function stop(): void {
     term = 0;
-    cancel_settling?.();
-    cancel_settling = null;
+    settling?.stop();
     const ending = scheduler;
     scheduler = null;
     if (!ending) return;

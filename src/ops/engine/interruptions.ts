@@ -8,6 +8,7 @@ import type { StateView } from '../../config/api.ts';
 import { type Command, levelHasCommand } from '../../config/commands.ts';
 import { cluster_key, jobKey } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
+import { startTask } from '../../runtime/task.ts';
 import { memberText } from '../members/member-text.ts';
 import { diskLocks, findInstance } from '../opcodes/common/lookup.ts';
 import {
@@ -75,7 +76,6 @@ export function createInterruptions(
   const since_ms = new WeakMap<Waiting, number>();
   /** Jobs with a proposal under way. */
   const asked = new Set<number>();
-  let is_armed = false;
 
   function cancel(holder: Job, repair: Job): Promise<unknown> {
     const time = ports.wall_s();
@@ -127,21 +127,20 @@ export function createInterruptions(
     }
   }
 
-  function look(): void {
-    is_armed = false;
-    if (!session.live) return;
+  function look(): number | null {
+    if (!session.live) return null;
     const repairs = [...waiting.values()].filter(({ urgent, place }) => urgent && place === 'queue');
-    if (repairs.length === 0) return;
+    if (repairs.length === 0) return null;
     const now_ms = ports.now_ms();
     for (const repair of repairs) {
       if (!since_ms.has(repair)) since_ms.set(repair, now_ms);
       if (now_ms - since_ms.get(repair)! >= patience_ms) clearWay(repair);
     }
-    is_armed = true;
-    ports.after(look_every_ms, look);
+    return look_every_ms;
   }
 
+  const task = startTask(ports, null, { run: look });
   return () => {
-    if (!is_armed) look();
+    if (task.isIdle()) task.wake();
   };
 }

@@ -2,6 +2,7 @@ import type { StateView } from '../../config/api.ts';
 import type { Step } from '../../config/model.ts';
 import { because, infoOf } from '../../errors/error-info.ts';
 import { receivedInfo } from '../../errors/received.ts';
+import { backoffDelay } from '../../runtime/backoff.ts';
 import { NodeCallError, OpError, type Progress, type StepKey, type StepOptions } from '../types.ts';
 import { type NodeVerbs, type VerbName, verbTraits } from '../verbs/node-verbs.ts';
 import { toPlain } from './args-hash.ts';
@@ -55,7 +56,8 @@ async function call(
     } catch (error) {
       const again = error instanceof NodeCallError && error.code === 'refused' && attempt < refused_retries;
       if (!again) throw error;
-      await session.pause(250 * 2 ** attempt, signal === session.signal ? undefined : journal.canceled);
+      const pause_ms = backoffDelay(250, Infinity, attempt);
+      await session.pause(pause_ms, signal === session.signal ? undefined : journal.canceled);
     } finally {
       hush();
     }

@@ -8,6 +8,7 @@
 
 import type { Command } from '../../config/commands.ts';
 import { infoOf } from '../../errors/error-info.ts';
+import { backoffDelay } from '../../runtime/backoff.ts';
 import type { JobProgress, OpsPorts } from '../types.ts';
 import { CommandRefused, EngineStopped } from './op-result.ts';
 
@@ -119,7 +120,7 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
           session.halt(false, `${command.type}: the Raft log was busy for too long`);
           throw new EngineStopped();
         }
-        await session.pause(Math.min(2_000, 20 * 2 ** attempt));
+        await session.pause(backoffDelay(20, 2_000, attempt));
       }
     },
     async wait(promise) {

@@ -3,6 +3,7 @@
  * often: a job must end. Which step it is for, and what is recorded of it, is the caller's.
  */
 
+import { backoffDelay } from '../../runtime/backoff.ts';
 import { NodeCallError, type StepKey } from '../types.ts';
 import type { VerbName } from '../verbs/node-verbs.ts';
 import { EngineStopped } from './op-result.ts';
@@ -33,7 +34,7 @@ export async function callUndo(
       const lost = error instanceof NodeCallError && error.code === 'node-lost';
       if (lost || attempt >= undo_tries)
         return { status: lost ? 'node-lost' : 'failed', why: messageOf(error) };
-      await session.pause(250 * 2 ** (attempt - 1));
+      await session.pause(backoffDelay(250, Infinity, attempt - 1));
     }
   }
 }

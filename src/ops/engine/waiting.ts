@@ -3,6 +3,7 @@
  * recorded.
  */
 
+import { startTask } from '../../runtime/task.ts';
 import type { OpsPorts, Progress } from '../types.ts';
 import type { NodeVerbs, VerbName } from '../verbs/node-verbs.ts';
 
@@ -35,10 +36,8 @@ export function tellWait(
   const again = (): void => {
     waited_ms += tell_wait_every_ms;
     tell(waitProgress(wait, waited_ms));
-    cancel = ports.after(tell_wait_every_ms, again);
   };
-  let cancel = ports.after(tell_wait_every_ms, again);
-  return () => cancel();
+  return startTask(ports, null, { every_ms: tell_wait_every_ms, run: again }).stop;
 }
 
 /** @param node as in `node n2` */

@@ -3,10 +3,11 @@
 import type { BackupSchedule } from '../../config/backups/backup-schedule.ts';
 import { isFinal } from '../../config/jobs/job-status.ts';
 import { jobKey } from '../../config/keys.ts';
+import { startTask } from '../../runtime/task.ts';
 import { nextRun } from '../opcodes/schedule/calendar.ts';
 import type { OpsPorts } from '../types.ts';
 
-export type SchedulerDeps = Pick<OpsPorts, 'state' | 'propose' | 'wall_s' | 'after' | 'log'>;
+export type SchedulerDeps = Pick<OpsPorts, 'state' | 'propose' | 'wall_s' | 'after' | 'log' | 'tasks'>;
 
 export interface BackupScheduler {
   /** A schedule has changed. */
@@ -35,52 +36,32 @@ export function decideRun(
 
 export function createBackupScheduler(deps: SchedulerDeps): BackupScheduler {
   const { state } = deps;
-  let stopped = false;
-  let looking = false;
-  let cancel: (() => void) | null = null;
 
-  async function look(): Promise<void> {
+  async function look(signal: AbortSignal): Promise<void> {
     for (const schedule of state.list('backup_schedules')) {
       const { name, due: if_due, last_run } = schedule;
       const last = last_run && state.get('jobs', jobKey(last_run.job));
       const time = deps.wall_s();
       const decision = decideRun(schedule, time, last ? !isFinal(last.status) : false);
-      if (decision === null || stopped) continue;
+      if (decision === null || signal.aborted) continue;
       await deps
         .propose({ type: 'backup-schedule-due', time, name, if_due, ...decision })
-        .catch((error: Error) =>
-          deps.log('warn', 'cannot start a scheduled backup', { schedule: name, error: error.message }),
-        );
+        .catch((error: Error) => task.fail(error, { schedule: name }));
     }
   }
 
-  function sleep(): void {
-    cancel?.();
-    cancel = null;
+  function pauseMs(): number | null {
     const active = state.list('backup_schedules').filter(({ paused }) => !paused);
-    if (stopped || active.length === 0) return;
+    if (active.length === 0) return null;
     const left_s = Math.min(longest_sleep_s, ...active.map(({ due }) => due - deps.wall_s()));
-    cancel = deps.after(left_s > 0 ? left_s * 1000 + 10 : 5_000, () => {
-      looking = true;
-      look()
-        .catch((error: Error) =>
-          deps.log('error', 'cannot evaluate the backup schedules', { error: error.message }),
-        )
-        .finally(() => {
-          looking = false;
-          sleep();
-        });
-    });
+    return left_s > 0 ? left_s * 1000 + 10 : 5_000;
   }
 
-  sleep();
-  return {
-    wake() {
-      if (!looking) sleep();
-    },
-    stop() {
-      stopped = true;
-      cancel?.();
-    },
-  };
+  const task = startTask(deps, 'backup-schedules', {
+    every_ms: pauseMs,
+    on_failure: ['warn', 'cannot start a scheduled backup'],
+    no_problem: 'A schedule that is late is reported as work-stalled.',
+    run: look,
+  });
+  return { wake: task.reschedule, stop: task.stop };
 }

@@ -13,6 +13,8 @@
 import type { StateView } from '../../config/api.ts';
 import type { Balancing, Job } from '../../config/model.ts';
 import type { BalancePlan } from '../../placement/balance/balance-plan.ts';
+import { backoffDelay } from '../../runtime/backoff.ts';
+import { startTask } from '../../runtime/task.ts';
 import { counted } from '../../text/quantities.ts';
 import { isFinal } from '../engine/job-runner.ts';
 import { troubleOf } from '../maintenance/trouble.ts';
@@ -21,7 +23,7 @@ import type { OpsPorts } from '../types.ts';
 
 export type BalancerDeps = Pick<
   OpsPorts,
-  'state' | 'propose' | 'placement' | 'live' | 'wall_s' | 'after' | 'log'
+  'state' | 'propose' | 'placement' | 'live' | 'wall_s' | 'after' | 'log' | 'tasks'
 >;
 
 export interface Balancer {
@@ -35,14 +37,12 @@ const looks_per_slot = 4;
 const most_between_looks_ms = 60_000;
 /** Enough to know what is to be gained; only the first is made. */
 const moves_looked_at = 20;
-const most_doublings = 6;
+const most_skipped_slots = 64;
 
 export function createBalancer(deps: BalancerDeps): Balancer {
-  let stopped = false;
-  let looking = false;
-  let cancel: (() => void) | null = null;
-
-  async function look(settings: Balancing): Promise<void> {
+  async function look(signal: AbortSignal): Promise<void> {
+    const settings = settingsOf(deps.state);
+    if (settings === null) return;
     const slot_s = slotSeconds(settings);
     const slot = Math.floor(deps.wall_s() / slot_s);
     if (mayMove(deps, settings, slot) === null) return;
@@ -54,7 +54,7 @@ export function createBalancer(deps: BalancerDeps): Balancer {
       ...limits,
     });
     // It may have taken long: another leader, other parameters, or a job of an operator.
-    if (stopped || settingsOf(deps.state) !== settings) return;
+    if (signal.aborted || settingsOf(deps.state) !== settings) return;
     const begun = mayMove(deps, settings, slot);
     if (begun === null) return;
     const gain = gainOf(plan);
@@ -70,35 +70,15 @@ export function createBalancer(deps: BalancerDeps): Balancer {
     });
   }
 
-  function schedule(): void {
-    cancel?.();
-    cancel = null;
-    const settings = settingsOf(deps.state);
-    if (stopped || settings === null) return;
-    const between_ms = Math.min((slotSeconds(settings) * 1000) / looks_per_slot, most_between_looks_ms);
-    cancel = deps.after(between_ms, () => {
-      looking = true;
-      look(settings)
-        .catch((error: Error) =>
-          deps.log('info', 'could not compute a balancing plan', { error: error.message }),
-        )
-        .finally(() => {
-          looking = false;
-          schedule();
-        });
-    });
-  }
-
-  schedule();
-  return {
-    wake() {
-      if (!looking) schedule();
+  const task = startTask(deps, 'balancing', {
+    every_ms() {
+      const settings = settingsOf(deps.state);
+      return settings && Math.min((slotSeconds(settings) * 1000) / looks_per_slot, most_between_looks_ms);
     },
-    stop() {
-      stopped = true;
-      cancel?.();
-    },
-  };
+    on_failure: ['info', 'could not compute a balancing plan'],
+    run: look,
+  });
+  return { wake: task.reschedule, stop: task.stop };
 }
 
 const settingsOf = (state: StateView): Balancing | null => state.get('cluster', 'cluster')?.balancing ?? null;
@@ -126,7 +106,7 @@ function mayMove(
   const slots_since = Math.abs(slot - Math.floor(last.received_timestamp / slot_s));
   const good = own.findIndex(({ status }) => status === 'success');
   const failures = good < 0 ? own.length : good;
-  if (failures > 0 && slots_since < 2 ** Math.min(failures, most_doublings)) return null;
+  if (failures > 0 && slots_since < backoffDelay(1, most_skipped_slots, failures)) return null;
   return { going_on: slots_since <= 2 && moved(last) };
 }
 

@@ -13,6 +13,7 @@ import { answerAsk } from '../../placement/answer-ask.ts';
 import type { PlacementAnswer, PlacementAsk, PlacementView } from '../../placement/placement-ask.ts';
 import { makeReport, type Report, type ReportOf } from '../../placement/reports.ts';
 import { joinView, type ViewInParts } from '../../placement/view-parts.ts';
+import { createQueue } from '../../runtime/turns.ts';
 import type { Choice, ChoiceOf, PlacementQueue } from '../placement-types.ts';
 import { type LiveNode, OpError } from '../types.ts';
 import { plan_step, recordedChoices } from './choices.ts';
@@ -55,8 +56,7 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
   const scopeOf = createScope(state);
   /** By job: it runs one op at a time. New instances add up; any other choice replaces the one before. */
   const on_their_way = new Map<number, readonly [Choice, ...Choice[]]>();
-  let waiting = 0;
-  let last: Promise<unknown> = Promise.resolve();
+  const queue = createQueue();
 
   function choices(): readonly Choice[] {
     for (const [job, [choice]] of on_their_way) if (!isOnItsWay(state, choice)) on_their_way.delete(job);
@@ -99,17 +99,11 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
       }
     },
     choose(ask, choiceOf) {
-      if (waiting >= most_waiting) {
-        const text = `too many jobs are waiting for placement (${waiting}); try again later`;
+      if (queue.size() >= most_waiting) {
+        const text = `too many jobs are waiting for placement (${queue.size()}); try again later`;
         return Promise.reject(new OpError('OpExecError', text, 'temp_insufficient_resources'));
       }
-      waiting += 1;
-      const served = last.then(() => serve(withoutFullPools(state, live, ask), choiceOf));
-      last = served.then(
-        () => (waiting -= 1),
-        () => (waiting -= 1),
-      );
-      return served;
+      return queue.take(() => serve(withoutFullPools(state, live, ask), choiceOf));
     },
   };
 }

@@ -2,7 +2,7 @@
  * {@link Replication} on a simulated host. It makes the same checks as the real driver, and leaves the rest
  * to the model.
  */
-import { createTurns } from '../../../../src/drivers/process/turns.ts';
+
 import { sharedSecret } from '../../../../src/drivers/storage/drbd/options.ts';
 import type {
   ReplicaLink,
@@ -11,6 +11,7 @@ import type {
 } from '../../../../src/drivers/storage/replication.ts';
 import type { StorageHost } from '../../../../src/drivers/storage/types.ts';
 import { DriverError } from '../../../../src/drivers/types.ts';
+import { createTurns } from '../../../../src/runtime/turns.ts';
 import type { SimProcess } from '../sim-process.ts';
 import type { Device } from './device.ts';
 import { type Addresses, type DrbdHost, type DrbdNet, handler_timeout_ms } from './net.ts';

@@ -4,8 +4,9 @@
  * client at a time.
  */
 import { hasReason } from '../../../errors/error-info.ts';
+
+import { createTurns, type Turns } from '../../../runtime/turns.ts';
 import { isBlocked } from '../../process/is-blocked.ts';
-import { createTurns, type Turns } from '../../process/turns.ts';
 import type { KeptProcess, ProcessKeeper, ProcessSpec } from '../../process/types.ts';
 import { notRunning } from '../errors.ts';
 import { type GuestFiles, type GuestRecord, guestFiles, readGuestRecord } from './guest-directory.ts';

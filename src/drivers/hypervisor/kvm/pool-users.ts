@@ -1,6 +1,6 @@
 /** `security_model=pool`: each guest of a host runs as a user that no other process there has. */
 import { readdir, readFile } from 'node:fs/promises';
-import { createTurns } from '../../process/turns.ts';
+import { createTurns } from '../../../runtime/turns.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
 

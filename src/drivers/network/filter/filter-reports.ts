@@ -3,7 +3,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { stat } from 'node:fs/promises';
-import { createTurns } from '../../process/turns.ts';
+import { createTurns } from '../../../runtime/turns.ts';
 import { DriverError } from '../../types.ts';
 import { DropCapture } from './drop-capture.ts';
 import type { FilteredNics, KnownNic } from './filtered-nics.ts';

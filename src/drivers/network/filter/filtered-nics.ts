@@ -3,8 +3,8 @@
  * are read at the moment at which they are applied, so an older one never replaces a newer one.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { createTurns } from '../../../runtime/turns.ts';
 import { requireProgram } from '../../process/program-path.ts';
-import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { interfaceExists, run } from '../host-commands.ts';
 import { host_network, type NetworkNamespace, namespacesIn } from '../namespace.ts';

@@ -1,7 +1,7 @@
 /** Keeps this host's namespaces of networks, and the services in them, as their plans say. */
 import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { createTurns } from '../../process/turns.ts';
+import { createTurns } from '../../../runtime/turns.ts';
 import { host_network, namespacesIn } from '../namespace.ts';
 import type { NetworkProblems } from '../problems.ts';
 import { Listing } from '../restore/listing.ts';

@@ -4,9 +4,9 @@
  */
 
 import { randomBytes } from 'node:crypto';
+import { createTurns } from '../../../runtime/turns.ts';
 import { requireProgram } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';
-import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { withBlockDevice } from '../block-device.ts';
 import { createLogicalVolumeDriver } from '../lvm/logical-volumes.ts';

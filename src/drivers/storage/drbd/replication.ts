@@ -3,7 +3,7 @@
  * question.
  */
 
-import { createTurns } from '../../process/turns.ts';
+import { createTurns } from '../../../runtime/turns.ts';
 import { DriverError } from '../../types.ts';
 import type { ReplicatedDisk, Replication, ReplicationStatus } from '../replication.ts';
 import type { StorageHost } from '../types.ts';

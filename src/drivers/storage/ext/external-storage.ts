@@ -5,8 +5,8 @@
 
 import { join } from 'node:path';
 import { volumePath } from '../../../config/disk-templates.ts';
+import { createTurns } from '../../../runtime/turns.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
-import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
 import { deactivateGuestVolumes } from '../guest-volume-groups.ts';

@@ -6,9 +6,9 @@
 
 import { constants } from 'node:fs';
 import { basename, join } from 'node:path';
+import { createTurns } from '../../../runtime/turns.ts';
 import { findProgram } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';
-import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { generationText, parseGeneration } from '../generations.ts';
 import type { DiskSpec, Generation, Generations } from '../types.ts';

@@ -7,8 +7,8 @@
  */
 
 import type { Params } from '../../../config/model.ts';
+import { createTurns } from '../../../runtime/turns.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
-import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
 import type { DiskSpec, SnapshotPair, Snapshots, StorageDriver } from '../types.ts';

@@ -3,8 +3,8 @@
  * through the kernel. The agent's own reads and writes always go through QEMU's tools.
  */
 
+import { createTurns } from '../../../runtime/turns.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
-import { createTurns } from '../../process/turns.ts';
 import { type Capabilities, DriverError } from '../../types.ts';
 import type { DiskSpec, PoolUsage, StorageDriver, StorageHost } from '../types.ts';
 import { copyToUri, createUriIo, withFencedUriWrites } from '../uri/uri-io.ts';

@@ -1,6 +1,6 @@
 /** Reads, writes and copies volumes that have a URI and no path. */
 
-import { createTurns } from '../../process/turns.ts';
+import { createTurns } from '../../../runtime/turns.ts';
 import { DriverError } from '../../types.ts';
 import { withSource } from '../copy-source.ts';
 import type { DiskAccess, DiskCopyOptions, DiskSpec, StorageDriver, VolumeIo } from '../types.ts';

@@ -3,6 +3,7 @@
 import { shownJob } from '../../../config/jobs/secrets.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { Job } from '../../../config/model.ts';
+import { startTask } from '../../../runtime/task.ts';
 import type { Member } from '../member-types.ts';
 import { endWithCluster, isDestroyed } from '../store/destroyed.ts';
 import type { JobEvent } from './api-data.ts';
@@ -33,32 +34,27 @@ export async function watchJob(
 ): Promise<Job> {
   let shown: Job | null = null;
   jobOf(member, id);
-  const progress = new AbortController();
-  const follow = () => {
-    if (progress.signal.aborted) return;
-    member.leader
-      .call(
-        'lead.progress',
-        { job: id, until_end: true },
-        {
-          timeout_ms: 24 * 3600 * 1000,
-          repeat: true,
-          onNote: (note) => show({ type: 'progress', ...note }),
-          signal: progress.signal,
-        },
-      )
-      // A non-voter of a large cluster gets the job's end at once only if it asks for it.
-      .then((ended) => ended && member.replica.waitApplied(ended.index, end_timeout_ms))
-      .then(
-        () => 'the leader changed',
-        (error: Error) => error.message,
-      )
-      .then((reason) => {
-        if (progress.signal.aborted) return;
-        member.env.log('debug', 'job progress stream ended', { job: id, reason });
-        member.env.after(progress_retry_ms, follow);
-      });
-  };
+  async function follow(signal: AbortSignal): Promise<void> {
+    const ended = await member.leader.call(
+      'lead.progress',
+      { job: id, until_end: true },
+      {
+        timeout_ms: 24 * 3600 * 1000,
+        repeat: true,
+        onNote: (note) => show({ type: 'progress', ...note }),
+        signal,
+      },
+    );
+    // A non-voter of a large cluster gets the job's end at once only if it asks for it.
+    if (ended) await member.replica.waitApplied(ended.index, end_timeout_ms);
+  }
+  const progress = startTask(member.env, null, {
+    first_ms: null,
+    every_ms: progress_retry_ms,
+    on_failure: ({ message }) =>
+      member.env.log('debug', 'job progress stream ended', { job: id, reason: message }),
+    run: follow,
+  });
   try {
     return await new Promise<Job>((resolve, reject) => {
       const check = () => {
@@ -87,9 +83,9 @@ export async function watchJob(
         reject(new Error('the client disconnected'));
       });
       check();
-      if (shown && (shown as Job).end_timestamp === null) follow();
+      if (shown && (shown as Job).end_timestamp === null) progress.wake();
     });
   } finally {
-    progress.abort();
+    progress.stop();
   }
 }

@@ -4,6 +4,7 @@
  */
 import type { Writable } from 'node:stream';
 import type { Env } from '../../../runtime/env.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { isSmall, piece_bytes } from './paced.ts';
 import type { Pace } from './request-scheduler.ts';
@@ -43,8 +44,7 @@ export function* jsonPieces(value: unknown): Generator<string, void, void> {
 export class JsonWriter {
   readonly #out: Writable;
   readonly #env: Pick<Env, 'after'>;
-  /** Settles when the large values that have been begun are written. */
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #large_values = createQueue();
   #is_in_line = false;
   /** Lines that wait for the end of a large one. */
   #backlog = '';
@@ -69,9 +69,7 @@ export class JsonWriter {
    */
   async sendPaced(value: unknown, pace: Pace): Promise<void> {
     if (isSmall(value)) return this.send(value);
-    const written = this.#queue.then(() => this.#writeLine(value, pace));
-    this.#queue = Promise.allSettled([written]);
-    return written;
+    return this.#large_values.take(() => this.#writeLine(value, pace));
   }
 
   async #writeLine(value: unknown, pace: Pace): Promise<void> {

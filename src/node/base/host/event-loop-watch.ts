@@ -5,6 +5,7 @@
  */
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 
 export interface EventLoopWatchDeps {
   now_ms(): number;
@@ -22,18 +23,16 @@ export const lags_running = 3;
 /** Returns what ends it. */
 export function watchEventLoop(deps: EventLoopWatchDeps): () => void {
   let lags = 0;
-  let cancel: () => void = () => undefined;
-  const arm = () => {
-    const due_ms = deps.now_ms() + watch_every_ms;
-    cancel = deps.after(watch_every_ms, () => {
+  let due_ms = deps.now_ms() + watch_every_ms;
+  return startTask(deps, null, {
+    every_ms: watch_every_ms,
+    run() {
       const lag_ms = deps.now_ms() - due_ms;
       lags = lag_ms > most_lag_ms ? lags + 1 : 0;
-      arm();
       if (lags >= lags_running) deps.stalled(lag_ms);
-    });
-  };
-  arm();
-  return () => cancel();
+      due_ms = deps.now_ms() + watch_every_ms;
+    },
+  }).stop;
 }
 
 /**

@@ -2,6 +2,7 @@
 import { fillReserve, useReserveOf } from '../../../drivers/process/data-reserve.ts';
 import { runCommand } from '../../../drivers/process/run-command.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 
 const every_ms = 60_000;
 
@@ -12,16 +13,10 @@ export const allocate = (path: string, bytes: number): Promise<unknown> =>
 /** It runs in the background until the process ends. */
 export function keepReserve(env: Pick<Env, 'after' | 'log'>, data_dir: string): void {
   useReserveOf(data_dir);
-  let reported = '';
-  async function refill(): Promise<void> {
-    const error = await fillReserve(allocate).then(
-      () => '',
-      ({ message }: Error) => message,
-    );
-    if (error !== '' && error !== reported)
-      env.log('warn', 'cannot set space aside for a full disk', { error });
-    reported = error;
-    env.after(every_ms, () => void refill());
-  }
-  void refill();
+  startTask(env, 'disk-reserve', {
+    every_ms,
+    on_failure: ['warn', 'cannot set space aside for a full disk'],
+    no_problem: 'A full disk has its own problem, and some file systems cannot hold a reserve.',
+    run: async () => void (await fillReserve(allocate)),
+  }).wake();
 }

@@ -1,5 +1,6 @@
 /** Values for the facts of a lease renewal that are read from storage, which may hang or fail. */
 import type { Env } from '../../../runtime/env.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import { within } from '../../../runtime/within.ts';
 
 /**
@@ -16,19 +17,14 @@ export function lastKnown<A extends readonly unknown[], T>(
 ): (...args: A) => Promise<T> {
   if (patience_ms === undefined) return read;
   let value = first;
-  let reading = false;
+  const readings = createQueue();
   let failed = false;
   return async (...args) => {
-    if (reading) return value;
-    reading = true;
-    const done = read(...args)
-      .then((found) => {
-        value = found;
-        failed = false;
-      })
-      .finally(() => {
-        reading = false;
-      });
+    if (readings.size() > 0) return value;
+    const done = readings.take(async () => {
+      value = await read(...args);
+      failed = false;
+    });
     await within(env.after, done, patience_ms, 'reading').catch((error: Error) => {
       if (!failed) env.log('warn', `cannot read ${what}`, { error: error.message });
       failed = true;

@@ -5,9 +5,9 @@
  */
 
 import { usesDiskGate } from '../../../config/disk-templates.ts';
-import { createTurns } from '../../../drivers/process/turns.ts';
 import type { StorageDriver } from '../../../drivers/storage/types.ts';
 import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
+import { createTurns } from '../../../runtime/turns.ts';
 import { type Drivers, storageOf } from './drivers.ts';
 
 export interface VolumeGuard {

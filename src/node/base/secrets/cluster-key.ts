@@ -21,6 +21,7 @@ import { cluster_key } from '../../../config/keys.ts';
 import { limits, most_secret_bytes } from '../../../config/limits.ts';
 import type { Node, OpInput } from '../../../config/model.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 import type { Sealer } from '../host/host.ts';
 
 export interface ClusterKeyDeps {
@@ -54,10 +55,8 @@ const needsDomainSecret = ({ OP_ID, mode }: OpInput): boolean =>
 export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
   const { env, state, sealer, node_uuid } = deps;
   let making: Promise<void> | null = null;
-  let giving = false;
   /** The list of nodes in which none lacked the key. It is the same array until a node changes. */
   let all_have_key: readonly Node[] | null = null;
-  let cancel: () => void = () => undefined;
 
   const publicKey = () => state.get('cluster', cluster_key)?.secrets_key;
 
@@ -122,40 +121,34 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
   }
 
   /** The first that has the key gives it to whoever lacks it; two who both think so do no harm. */
-  function wake(): void {
-    if (giving || publicKey() === undefined) return;
+  function recipients(): readonly Node[] {
+    if (publicKey() === undefined) return [];
     const nodes = state.list('nodes');
-    if (nodes === all_have_key) return;
+    if (nodes === all_have_key) return [];
     const lacking = nodes.filter((node) => node.secrets_key === undefined);
     if (lacking.length === 0) {
       all_have_key = nodes;
-      return;
+      return [];
     }
     const [giver] = nodes
       .filter((node) => node.secrets_key !== undefined && node.health === 'member')
       .sort((a, b) => a.member - b.member);
-    if (giver?.uuid !== node_uuid) return;
-    giving = true;
-    Promise.resolve()
-      .then(() => {
-        const key = privateKey();
-        const commands = lacking.map((node) => giveTo(node, key));
-        return deps.propose({ type: 'batch', time: env.wall_s(), commands });
-      })
-      .then(
-        () => {
-          giving = false;
-          wake();
-        },
-        (error: Error) => {
-          env.log('info', 'cannot send the cluster encryption key to a node', { error: error.message });
-          cancel = env.after(retry_ms, () => {
-            giving = false;
-            wake();
-          });
-        },
-      );
+    return giver?.uuid === node_uuid ? lacking : [];
   }
+
+  const task = startTask(env, 'cluster-key', {
+    first_ms: null,
+    every_ms: () => (recipients().length > 0 ? 0 : null),
+    retry_ms,
+    on_failure: ['info', 'cannot send the cluster encryption key to a node'],
+    no_problem: 'It also fails while there is no leader.',
+    async run() {
+      // The task is woken while entries are applied, which is no time to propose one.
+      await Promise.resolve();
+      const commands = recipients().map((node) => giveTo(node, privateKey()));
+      if (commands.length > 0) await deps.propose({ type: 'batch', time: env.wall_s(), commands });
+    },
+  });
 
   return {
     async sealJobs(jobs) {
@@ -180,11 +173,10 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
       // SHA-3 has no length extension, so it needs no HMAC around a key of fixed length.
       return createHash('sha3-256').update(privateKey()).update(purpose).digest();
     },
-    wake,
-    stop() {
-      giving = true;
-      cancel();
+    wake() {
+      if (task.isIdle() && recipients().length > 0) task.wake();
     },
+    stop: task.stop,
   };
 }
 

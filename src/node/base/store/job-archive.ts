@@ -10,6 +10,8 @@ import { join } from 'node:path';
 import { StringDecoder } from 'node:string_decoder';
 import type { Job } from '../../../config/model.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import { within } from '../../../runtime/within.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { ApiFailure } from '../api/api-server.ts';
@@ -62,27 +64,22 @@ export function openJobArchive(
   const pathOf = (file: number) => join(dir, `${file}.jsonl`);
   const countAges = countFileAges(join(dir, 'ages.json'), env.now_ms);
   const unwritten: Job[] = [];
-  let writes = Promise.resolve();
-  let reads: Promise<unknown> = Promise.resolve();
+  const writes = createQueue();
+  // Reads take turns piece by piece, so that a long search does not hold up the request for one job.
+  const inTurn: InTurn = createQueue().take;
   let waiting_reads = 0;
   let unpruned_chars = 0;
   let next_warning_ms = 0;
-  let closed = false;
-  let cancel = env.after(prune_every_ms, tend);
+  const pruning = startTask(env, 'job-archive-pruning', {
+    every_ms: prune_every_ms,
+    on_failure: warn,
+    run: () => writes.take(prune),
+  });
 
   function warn({ message }: Error): void {
     if (env.now_ms() < next_warning_ms) return;
     next_warning_ms = env.now_ms() + prune_every_ms;
     env.log('warn', 'the job archive is incomplete', { dir, error: message });
-  }
-
-  function tend(): void {
-    writes = writes
-      .then(prune)
-      .catch(warn)
-      .then(() => {
-        if (!closed) cancel = env.after(prune_every_ms, tend);
-      });
   }
 
   /** The newest first. */
@@ -112,7 +109,7 @@ export function openJobArchive(
     const { bavail, bsize } = await statfs(dir);
     let room_bytes = bavail * bsize - limits.spare_bytes;
     for (const job of jobs) {
-      if (closed) return;
+      if (pruning.signal.aborted) return;
       // The break comes first: it ends a line that a crash has torn.
       const line = `\n${lineOf(job, limits.job_chars)}`;
       room_bytes -= Buffer.byteLength(line);
@@ -123,15 +120,8 @@ export function openJobArchive(
     }
   }
 
-  // Reads take turns piece by piece, so that a long search does not hold up the request for one job.
-  const inTurn: InTurn = (act) => {
-    const turn = reads.then(act);
-    reads = Promise.allSettled([turn]).then(() => undefined);
-    return turn;
-  };
-
   async function scan(ids: readonly number[] | null, wanted: Wanted, until_ms: number, pace: Pace) {
-    await writes;
+    await writes.settled();
     const named = ids && new Set(ids);
     const found = new Map<number, Job>();
     let chars = 0;
@@ -160,9 +150,9 @@ export function openJobArchive(
 
   return {
     add(job) {
-      if (closed) return;
+      if (pruning.signal.aborted) return;
       if (unwritten.length >= limits.unwritten_jobs) return warn(new Error('the disk is too slow'));
-      if (unwritten.push(job) === 1) writes = writes.then(write).catch(warn);
+      if (unwritten.push(job) === 1) writes.take(write).catch(warn);
     },
     async read(ids, wanted, pace = unpaced) {
       if (waiting_reads >= limits.waiting_reads)
@@ -178,9 +168,8 @@ export function openJobArchive(
       return within(env.after, found, read_timeout_ms, 'reading the job archive');
     },
     async close() {
-      await within(env.after, writes, close_timeout_ms, 'writing').catch(warn);
-      closed = true;
-      cancel();
+      await within(env.after, writes.settled(), close_timeout_ms, 'writing').catch(warn);
+      pruning.stop();
     },
   };
 }

@@ -19,6 +19,7 @@ import type {
   StateMachine,
 } from '../../../consensus/types.ts';
 import { sleep } from '../../../runtime/sleep.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import { damagedImage, type Image, type ImageError, type ImageMeta, image_version } from './image.ts';
 import { readSnapshot, writeSnapshot } from './snapshot-stream.ts';
 
@@ -92,7 +93,7 @@ class ImageMachine implements Machine {
   #term: number;
   #configuration: Configuration;
   /** One write at a time, in the order of the calls. */
-  #writes: Promise<unknown> = Promise.resolve();
+  readonly #writes = createQueue();
   #hashing: Promise<void> | null = null;
 
   constructor(image: Image, env: MachineEnv) {
@@ -125,7 +126,7 @@ class ImageMachine implements Machine {
   }
 
   async flush(): Promise<SnapshotMeta> {
-    return this.#inTurn(async () => {
+    return this.#writes.take(async () => {
       if (!this.state.prepareHash(hashed_per_turn)) await this.#hashInTurns();
       // Only now: a snapshot may have been installed while this waited for its turn.
       const meta = this.#imageMeta();
@@ -190,7 +191,7 @@ class ImageMachine implements Machine {
       if (table === 'cluster') needKnownLevel((value as Cluster | null)?.feature_level, this.#env.levels);
     const { index, term, configuration } = meta;
     const before = this.state.index;
-    await this.#inTurn(async () => {
+    await this.#writes.take(async () => {
       await this.#image.replace(
         { version: image_version, index, term, configuration, hash: header.hash },
         objects,
@@ -216,7 +217,7 @@ class ImageMachine implements Machine {
 
   async close(): Promise<void> {
     this.#handlers.clear();
-    await this.#inTurn(() => this.#image.close());
+    await this.#writes.take(() => this.#image.close());
   }
 
   #load(meta: ImageMeta, objects: readonly Change[]): void {
@@ -287,13 +288,6 @@ class ImageMachine implements Machine {
 
   #imageMeta(): ImageMeta {
     return { version: image_version, ...this.#meta(), hash: this.state.hash() };
-  }
-
-  async #inTurn<T>(write: () => Promise<T>): Promise<T> {
-    const turn = this.#writes.then(write);
-    // The next one in turn must run whatever became of this one, whose caller is told.
-    this.#writes = turn.catch(() => undefined);
-    return await turn;
   }
 }
 

@@ -9,6 +9,7 @@
  */
 import type { Command } from '../../../config/commands.ts';
 import { consensusOutcome, isRefusal } from '../../../ops/engine/session.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import { CommandRefused } from '../leader/command-refused.ts';
 
 export interface ProposeWithBarDeps {
@@ -31,14 +32,14 @@ export async function proposeWithBar(
   command: Command,
   release: () => void,
 ): Promise<{ index: number; value: unknown }> {
-  function settle(delay_ms: number): void {
-    deps.after(delay_ms, () => {
+  function settle(step: number): void {
+    deps.after(backoffDelay(first_delay_ms, last_delay_ms, step), () => {
       if (deps.stopped()) return;
       deps.propose({ type: 'batch', time: command.time, commands: [] }).then(release, (error: unknown) => {
         // A refused entry was still committed, so all earlier entries are decided. Any other error, even
         // `not-proposed`, proves nothing about earlier entries, so the empty entry is proposed again.
         if (error instanceof CommandRefused || isRefusal(error)) release();
-        else settle(Math.min(last_delay_ms, delay_ms * 2));
+        else settle(step + 1);
       });
     });
   }
@@ -48,7 +49,7 @@ export async function proposeWithBar(
     return applied;
   } catch (error) {
     if (isDecided(error)) release();
-    else settle(first_delay_ms);
+    else settle(0);
     throw error;
   }
 }

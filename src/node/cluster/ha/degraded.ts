@@ -12,6 +12,7 @@ import { autorepairPolicy, permitsMigration } from '../../../config/ha/protected
 import { instancePriority } from '../../../config/ha/start-order.ts';
 import type { Ailing, Instance, Job, Node } from '../../../config/model.ts';
 import { canMigrate } from '../../../ops/planning/can-migrate.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import { isHealthy } from './evidence.ts';
 import { calmMs } from './observe.ts';
 import { isReportedDown } from './repair/attempts.ts';
@@ -178,7 +179,7 @@ function failuresInARow(repairs: readonly Job[], name: string, wall_s: number): 
   const good = own.findIndex(({ status }) => status === 'success');
   const count = good < 0 ? own.length : good;
   if (count === 0) return 0;
-  const wait_s = Math.min(first_retry_s * 2 ** Math.min(count - 1, 20), last_retry_s);
+  const wait_s = backoffDelay(first_retry_s, last_retry_s, count - 1);
   // The absolute value is used because an earlier leader may have recorded a time that is far in the future.
   return Math.abs(wall_s - (own[0]!.end_timestamp ?? 0)) < wait_s ? null : count;
 }

@@ -12,6 +12,7 @@ import { matchMachines } from '../../../config/nodes/machine.ts';
 import type { Machine as NodeMachine } from '../../../config/nodes/tables.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 import type { Machine } from '../../base/store/machine.ts';
 import { CommandRefused } from '../leader/command-refused.ts';
 import type { LeaseGranter } from '../lease/lease-granter.ts';
@@ -129,9 +130,19 @@ const tick_ms = 250;
 export function createHaLoop(deps: HaLoopDeps): HaLoop {
   const { env, granter, self_member, since_ms, clocksOff } = deps;
   const { state } = deps.machine;
-  let stopped = false;
+  const task = startTask(env, 'ha', {
+    every_ms: tick_ms,
+    on_failure: ['error', 'the HA loop failed'],
+    run: pass,
+  });
+  const { signal } = task;
   let memory: HaMemory = no_memory;
-  const ports: HaPorts = { env, state, propose: (command) => deps.propose(command), stopped: () => stopped };
+  const ports: HaPorts = {
+    env,
+    state,
+    propose: (command) => deps.propose(command),
+    stopped: () => signal.aborted,
+  };
   const jobs = createRepairJobs(ports, deps.term);
   const cold_start = deps.cold_start && createColdStartWatch(ports, deps.cold_start);
   const admit = createRepairWaves();
@@ -159,7 +170,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     powerOff: deps.powerOff,
     wanted() {
       const cluster = state.get('cluster', 'cluster');
-      if (stopped || cluster?.ha.power_off !== 'yes') return [];
+      if (signal.aborted || cluster?.ha.power_off !== 'yes') return [];
       const seen: HaWorld = { ...view.world(cluster), failures: new Map() };
       return nodesToPowerOff({ ...seen, memory: observe(memory, seen) }, view.silentNodes(cluster));
     },
@@ -227,11 +238,11 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     power_off.look();
     if (!actions.some((action) => action.type === 'hold')) holdEnded();
     const perform = (action: HaAction): Promise<void> => attempt(ports, action.type, () => act(action));
-    if (stopped) return;
+    if (signal.aborted) return;
     // These actions start together, so that each lost node is barred from new leases in the same event-loop
     // turn in which it was judged lost. Otherwise it could renew its lease in between.
     await Promise.all(actions.filter((action) => !('instance' in action)).map(perform));
-    if (stopped) return;
+    if (signal.aborted) return;
     // During the wait above, another job may have moved an instance, which makes its repair obsolete.
     const wanted = actions
       .filter((action) => 'instance' in action)
@@ -251,25 +262,10 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     await handleReturned(seen);
     await handleDegraded({ ...seen, memory, busy: view.occupied() });
     await jobs.replaceSecondaries({ ...seen, memory, busy: view.occupied() });
-    if (!stopped) noteNodes(seen);
+    if (!signal.aborted) noteNodes(seen);
   }
 
-  let acting = false;
-  let cancel: () => void = () => undefined;
-  function run(): void {
-    if (stopped || acting) return;
-    acting = true;
-    cancel();
-    pass()
-      .catch((error: Error) => {
-        if (!stopped) env.log('error', 'the HA loop failed', { error: error.message });
-      })
-      .finally(() => {
-        acting = false;
-        if (!stopped) cancel = env.after(tick_ms, run);
-      });
-  }
-  run();
+  task.wake();
 
   return {
     confirmationRefusal(node) {
@@ -315,9 +311,6 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       env.log('warn', 'an operator resumed automatic failover', { lost });
       return lost;
     },
-    stop() {
-      stopped = true;
-      cancel();
-    },
+    stop: task.stop,
   };
 }

@@ -5,6 +5,7 @@
  */
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import { RpcError } from '../../../mesh/mesh-types.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import type { PeerMethod, PeerNote, PeerParams, PeerResult } from '../../base/peer-calls.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import type { LeaseGrant } from '../ha/ha-types.ts';
@@ -149,7 +150,7 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
             last = (error as Error).message;
           }
         }
-        const back_off_ms = Math.min(500, 10 * 2 ** Math.min(attempt, 6)) * (0.5 + deps.random());
+        const back_off_ms = backoffDelay(10, 500, attempt) * (0.5 + deps.random());
         await nextChance(Math.min(back_off_ms, Math.max(1, left_ms)), options.signal);
       }
     },

@@ -3,6 +3,7 @@
  * decides when.
  */
 import type { MasterIpDriver, MasterIpParams } from '../../../drivers/master-ip/types.ts';
+import { Backoff } from '../../../runtime/backoff.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { within } from '../../../runtime/within.ts';
 
@@ -63,7 +64,7 @@ export function createMasterAddress(
   let start_trouble = '';
   let stop_trouble = '';
   let retry_at_ms = 0;
-  let retry_ms = first_retry_ms;
+  const backoff = new Backoff(first_retry_ms, last_retry_ms);
   /**
    * A start under way: it must not keep the address up beside the next leader's, however long its script
    * hangs.
@@ -79,8 +80,7 @@ export function createMasterAddress(
   }
 
   function tryLater(): void {
-    retry_at_ms = env.now_ms() + retry_ms;
-    retry_ms = Math.min(2 * retry_ms, last_retry_ms);
+    retry_at_ms = env.now_ms() + backoff.next();
   }
 
   async function takeDown(params: MasterIpParams): Promise<void> {
@@ -145,7 +145,7 @@ export function createMasterAddress(
     starting = { params, abort };
     try {
       await driver.start(params, abort.signal);
-      retry_ms = first_retry_ms;
+      backoff.reset();
       start_trouble = '';
     } catch (error) {
       if (abort.signal.aborted) {
@@ -181,7 +181,8 @@ export function createMasterAddress(
     takeDown,
     starts: () => starts,
     resetBackoff() {
-      [retry_at_ms, retry_ms] = [0, first_retry_ms];
+      retry_at_ms = 0;
+      backoff.reset();
     },
     abortUnwantedStart() {
       if (starting !== null && !same(starting.params, wanted())) starting.abort.abort();

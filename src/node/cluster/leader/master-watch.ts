@@ -14,6 +14,7 @@ import type { MemberId } from '../../../consensus/types.ts';
 import type { MasterIpDriver, MasterIpParams, NetdevState } from '../../../drivers/master-ip/types.ts';
 import type { PortDriver } from '../../../drivers/paths/types.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 import { who_port } from '../../base/host/ports.ts';
 import type { MasterIpAnswer } from '../../base/peer-calls.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
@@ -83,7 +84,6 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
   const nodeOf = (id: MemberId): Node | undefined => state.list('nodes').find(({ member }) => member === id);
   let tenure: Tenure | null = null;
   let failed: { readonly params: MasterIpParams; readonly until_ms: number } | null = null;
-  let is_stopped = false;
 
   /**
    * Those of these members that answer on the interface's network. Null if no address of the node is in that
@@ -195,14 +195,6 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
     if (lasting !== null && now.view!.able.size > 0) deps.wakeVoters();
   }
 
-  async function repeat(): Promise<void> {
-    await look().catch((error: Error) => {
-      if (tenure !== null) tenure.view = undefined;
-      env.log('warn', 'cannot check the master IP', { error: error.message });
-    });
-    if (!is_stopped) cancel = env.after(look_ms, repeat);
-  }
-
   mesh.handle('master-ip.can-serve', async (_from, { members, is_on_interface }) => {
     const params = deps.params();
     if (params === null) return { problem: 'it knows no master IP', reached: null, has_failed: false };
@@ -216,7 +208,15 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
     };
   });
 
-  let cancel = env.after(look_ms, repeat);
+  const task = startTask(env, 'master-ip', {
+    every_ms: look_ms,
+    on_failure: ['warn', 'cannot check the master IP'],
+    run: () =>
+      look().catch((error: Error) => {
+        if (tenure !== null) tenure.view = undefined;
+        throw error;
+      }),
+  });
   const current = (): Tenure | null =>
     tenure?.term === deps.leadsIn() && same(tenure.params, deps.params()) ? tenure : null;
   return {
@@ -225,9 +225,6 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
       const trouble = current()?.trouble;
       return trouble?.kind === 'interface' && !trouble.may_be_intended ? trouble.text : '';
     },
-    stop() {
-      is_stopped = true;
-      cancel();
-    },
+    stop: task.stop,
   };
 }

@@ -6,6 +6,7 @@ import { jobKey } from '../../../config/keys.ts';
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import { tell_wait_every_ms } from '../../../ops/engine/waiting.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 import type { RequestScheduler } from '../../base/api/request-scheduler.ts';
 import type { PeerNote, PeerParams } from '../../base/peer-calls.ts';
 import type { ClusterKey } from '../../base/secrets/cluster-key.ts';
@@ -128,9 +129,8 @@ function streamProgress(
     const reportQueued = (): void => {
       const text = engine.why(job)?.replace(/^waits /, 'waiting ');
       if (text) ctx.note({ op: 0, step: '', text, done: null, total: null, unit: '', eta_s: null });
-      cancelTimer = env.after(tell_wait_every_ms, reportQueued);
     };
-    let cancelTimer = env.after(tell_wait_every_ms, reportQueued);
+    const reports = startTask(env, null, { every_ms: tell_wait_every_ms, run: reportQueued });
     const offRole = replica.on('role', () => {
       // Duties of a later term have another engine: the caller asks again.
       if (duties()?.engine !== engine) finish();
@@ -142,7 +142,7 @@ function streamProgress(
     function finish(): void {
       off();
       offApplied();
-      cancelTimer();
+      reports.stop();
       offRole();
       resolve(hasEnded() ? { index: state.index } : null);
     }

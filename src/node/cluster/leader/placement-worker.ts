@@ -10,7 +10,9 @@
 import { Worker } from 'node:worker_threads';
 import type { PlacementAnswer, PlacementView } from '../../../placement/placement-ask.ts';
 import type { Report, ReportOf } from '../../../placement/reports.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import {
   createMirrorSender,
   type MirrorSender,
@@ -65,8 +67,7 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
   let not_before_ms = 0;
   let closed = false;
   /** One report at a time. */
-  let last_report: Promise<void> = Promise.resolve();
-  let waiting_reports = 0;
+  const reports = createQueue();
 
   function start(): Thread {
     const worker = new Worker(options.entry ?? entry, {
@@ -108,7 +109,7 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
     choosing = null;
     if (closed) return;
     deaths += 1;
-    const pause_ms = Math.min(longest_pause_ms, first_pause_ms * 2 ** (deaths - 1));
+    const pause_ms = backoffDelay(first_pause_ms, longest_pause_ms, deaths - 1);
     not_before_ms = env.now_ms() + pause_ms;
     env.log('error', 'placement', { error: why, pause_ms });
   }
@@ -170,17 +171,11 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
       return (await send(thread, request, options.timeout_ms ?? answer_timeout_ms)) as PlacementAnswer;
     },
     report(view, ask) {
-      if (waiting_reports >= most_reports)
+      if (reports.size() >= most_reports)
         return Promise.reject(
           new Error(`${most_reports} reports are already being computed; try again later`),
         );
-      waiting_reports += 1;
-      const made = last_report.then(() => reportOnNewThread(view, ask));
-      const over = (): void => {
-        waiting_reports -= 1;
-      };
-      last_report = made.then(over, over);
-      return made;
+      return reports.take(() => reportOnNewThread(view, ask));
     },
     async close() {
       closed = true;

@@ -12,6 +12,7 @@ import type { Lifetime } from '../../../config/lifetimes/tables.ts';
 import { tagged_tables, timedRecords } from '../../../config/lifetimes/timed-records.ts';
 import { endOfTag } from '../../../config/lifetimes/timed-tags.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { type Pause, startTask } from '../../../runtime/task.ts';
 
 export interface LifetimeCounterDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'now_ms' | 'wall_s'>;
@@ -43,9 +44,6 @@ function intervalOf(lifetime: Lifetime): number {
 export function countLifetimes(deps: LifetimeCounterDeps): LifetimeCounter {
   const { env, state } = deps;
   const seen = new Map<string, { readonly lifetime: Lifetime; readonly at_ms: number }>();
-  let cancel: () => void = () => undefined;
-  let busy = false;
-  let stopped = false;
 
   /** The seconds since this member first saw the present count. */
   function uncounted(lifetime: Lifetime): number {
@@ -65,39 +63,20 @@ export function countLifetimes(deps: LifetimeCounterDeps): LifetimeCounter {
     );
   }
 
-  function lookIn(delay_ms: number): void {
-    cancel();
-    if (!stopped && !busy && deps.leads()) cancel = env.after(delay_ms, look);
-  }
-
-  function look(): void {
+  function look(): Pause | Promise<void> {
     const level = state.get('cluster', cluster_key)?.feature_level ?? 1;
-    if (!deps.leads() || !levelHasCommand(level, 'lifetimes-count')) return;
+    if (!deps.leads() || !levelHasCommand(level, 'lifetimes-count')) return null;
     const all = state
       .list('lifetimes')
       .map((lifetime) => ({ lifetime, more_s: uncounted(lifetime), interval_s: intervalOf(lifetime) }));
     const wait_s = Math.min(...all.map(({ more_s, interval_s }) => interval_s - more_s));
-    if (wait_s > 0 && !needsSweep()) {
-      if (Number.isFinite(wait_s)) lookIn(Math.ceil(wait_s * 1000));
-      return;
-    }
+    if (wait_s > 0 && !needsSweep()) return Number.isFinite(wait_s) ? Math.ceil(wait_s * 1000) : null;
     // Those that are due soon come along, so that many lifetimes share one entry.
     const counts = all
       .filter(({ more_s, interval_s }) => more_s >= interval_s / 2)
       .slice(0, max_counts)
       .map(({ lifetime: { key, index, passed_s }, more_s }) => ({ key, index, passed_s: passed_s + more_s }));
-    busy = true;
-    deps.propose({ type: 'lifetimes-count', time: env.wall_s(), counts }).then(
-      () => {
-        busy = false;
-        lookIn(0);
-      },
-      (error: Error) => {
-        env.log('debug', 'cannot record the age of tokens and sessions; retrying', { error: error.message });
-        busy = false;
-        lookIn(retry_ms);
-      },
-    );
+    return deps.propose({ type: 'lifetimes-count', time: env.wall_s(), counts }).then(() => undefined);
   }
 
   /** A tag may come with a new object, and a new feature level finds records that have no lifetime yet. */
@@ -108,7 +87,12 @@ export function countLifetimes(deps: LifetimeCounterDeps): LifetimeCounter {
   }
 
   for (const lifetime of state.list('lifetimes')) uncounted(lifetime);
-  lookIn(0);
+  const task = startTask(env, 'lifetimes', {
+    every_ms: () => (deps.leads() ? 0 : null),
+    retry_ms,
+    on_failure: ['debug', 'cannot record the age of tokens and sessions; retrying'],
+    run: look,
+  });
   return {
     changed(changes) {
       const own = changes.filter(({ table }) => table === 'lifetimes');
@@ -117,12 +101,9 @@ export function countLifetimes(deps: LifetimeCounterDeps): LifetimeCounter {
         if (lifetime) uncounted(lifetime);
         else seen.delete(key);
       }
-      if (own.length > 0 || changes.some(mayNeedLifetime)) lookIn(0);
+      if (own.length > 0 || changes.some(mayNeedLifetime)) task.reschedule();
     },
-    wake: () => lookIn(0),
-    stop() {
-      stopped = true;
-      cancel();
-    },
+    wake: task.reschedule,
+    stop: task.stop,
   };
 }

@@ -2,6 +2,7 @@
 
 import type { AddressProblem } from '../../../ops/verbs/host-verbs.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 import type { AgentOptions } from '../../base/agent-options.ts';
 import type { Host } from '../../base/host/host.ts';
 import { type AddressCheckDeps, addressProblems } from './address-check.ts';
@@ -28,8 +29,6 @@ const interval_ms = 60_000;
 export function watchAddresses(deps: AddressWatchDeps): AddressWatch {
   const { env, options, host } = deps;
   let logged: readonly string[] = [];
-  let is_stopped = false;
-  let cancel: () => void = () => undefined;
 
   async function check(): Promise<void> {
     const problems = await addressProblems(deps);
@@ -38,30 +37,16 @@ export function watchAddresses(deps: AddressWatchDeps): AddressWatch {
     if (options.given_listen === undefined) return;
     const wanted = await listenAddresses(options.given_listen, host);
     const added = wanted.find((address) => !options.listen.includes(address));
-    if (added === undefined || is_stopped) return;
-    is_stopped = true;
+    if (added === undefined || task.signal.aborted) return;
+    task.stop();
     deps.restart(`it has to listen on ${added}`);
   }
 
-  function checkIn(delay_ms: number): void {
-    cancel();
-    if (is_stopped) return;
-    cancel = env.after(delay_ms, () => {
-      check()
-        .catch((error: Error) =>
-          env.log('warn', 'cannot check the addresses of this host', { error: error.message }),
-        )
-        .finally(() => checkIn(logged.length > 0 ? problem_interval_ms : interval_ms));
-    });
-  }
-  checkIn(problem_interval_ms);
-
-  return {
-    problems: () => addressProblems(deps),
-    wake: () => checkIn(0),
-    stop() {
-      is_stopped = true;
-      cancel();
-    },
-  };
+  const task = startTask(env, 'host-addresses', {
+    first_ms: problem_interval_ms,
+    every_ms: () => (logged.length > 0 ? problem_interval_ms : interval_ms),
+    on_failure: ['warn', 'cannot check the addresses of this host'],
+    run: check,
+  });
+  return { problems: () => addressProblems(deps), wake: () => task.wake(0), stop: task.stop };
 }

@@ -3,6 +3,7 @@
  * it was in. Never believes a stop: it looks again until nothing is left.
  */
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 
@@ -41,7 +42,6 @@ export async function endGuests(deps: EndGuestsDeps, tries: number): Promise<voi
     if (left.length === 0) return;
     deps.env.log('error', 'cannot stop all guests', { left });
     if (attempt >= tries) throw new Error(`cannot stop these guests: ${left.join('; ')}`);
-    const pause_ms = Math.min(last_pause_ms, first_pause_ms * 2 ** Math.min(attempt, 8));
-    await sleep(deps.env, pause_ms);
+    await sleep(deps.env, backoffDelay(first_pause_ms, last_pause_ms, attempt));
   }
 }

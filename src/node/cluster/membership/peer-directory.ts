@@ -22,6 +22,7 @@ import type { ReplicaStatus } from '../../../consensus/api.ts';
 import type { Configuration } from '../../../consensus/types.ts';
 import type { MeshPeer } from '../../../mesh/mesh-types.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import { timeoutFactor } from '../lease/timeout-factor.ts';
 
@@ -92,7 +93,6 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   let questions = 0;
   let dials = 0;
   let without_leader = 0;
-  let stopped = false;
   /** It is set while this node is disconnected on purpose. */
   let cancelReconnect: (() => void) | null = null;
   const tried = new Map<string, readonly string[]>();
@@ -144,7 +144,7 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   function disconnect(duration_ms: number): string | null {
     const { id, leader } = deps.status();
     if (leader === id) return 'it is the leader';
-    if (stopped || cancelReconnect || voters.some((voter) => voter !== id && !mesh.isUp(voter)))
+    if (task.signal.aborted || cancelReconnect || voters.some((voter) => voter !== id && !mesh.isUp(voter)))
       return 'it is not connected to every voter';
     cancelReconnect = env.after(duration_ms, () => {
       cancelReconnect = null;
@@ -164,7 +164,7 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   });
 
   function take({ index, peers: theirs }: Answer): void {
-    if (stopped || theirs === null || index <= Math.max(told.index, state.index)) return;
+    if (task.signal.aborted || theirs === null || index <= Math.max(told.index, state.index)) return;
     const self = theirs.find((peer) => peer.peer_id === mesh.peer_id);
     if (self === undefined) return;
     told = { index, peers: theirs };
@@ -203,15 +203,20 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     take(answered.parse(await mesh.call(peer.member, 'member.peers', params, { timeout_ms: ask_every_ms })));
   }
 
-  function tick(): void {
-    if (stopped) return;
-    cancel = env.after(ask_every_ms, tick);
+  async function tick(): Promise<void> {
+    // A peer that does not answer must not delay the question to the next one.
+    task.wake(ask_every_ms);
     const { id, faulty, leader } = deps.status();
     without_leader = leader === 0 ? without_leader + 1 : 0;
     if (without_leader < polls_without_leader && !faulty.some((of) => of.id === id)) return;
-    ask().catch((error: Error) => env.log('debug', 'cannot fetch the peer list', { error: error.message }));
+    await ask();
   }
-  let cancel = env.after(ask_every_ms, tick);
+  const task = startTask(env, 'peer-list', {
+    first_ms: ask_every_ms,
+    on_failure: ['debug', 'cannot fetch the peer list'],
+    no_problem: 'It asks only while there is no leader or this replica is damaged.',
+    run: tick,
+  });
   setTopology();
   setPeers();
 
@@ -234,10 +239,9 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
       setTopology();
     },
     stop() {
-      stopped = true;
+      task.stop();
       cancelReconnect?.();
       cancelTried();
-      cancel();
     },
   };
 }

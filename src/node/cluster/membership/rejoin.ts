@@ -17,6 +17,8 @@ import type { ReplicaStatus } from '../../../consensus/api.ts';
 import { bootstrapLog } from '../../../consensus/index.ts';
 import type { MeshPeer } from '../../../mesh/mesh-types.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import type { Host } from '../../base/host/host.ts';
 import { type MemberFile, writeMemberFile } from './member-file.ts';
 
@@ -69,15 +71,16 @@ const poll_for_each_peer_ms = 100;
  */
 export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
   const { env, replica, state, file } = deps;
-  let over = false;
   let peers_changed = true;
   let saved = JSON.stringify(file.peers);
-  let writes: Promise<void> = Promise.resolve();
+  const writes = createQueue();
 
   function write(next: MemberFile, then: () => void = () => undefined): void {
-    writes = writes
-      .then(() => writeMemberFile(deps.host.membership, next))
-      .then(then, (error: Error) => env.fatal(`cannot write member.json: ${error.message}`, error));
+    void writes.take(() =>
+      writeMemberFile(deps.host.membership, next).then(then, (error: Error) =>
+        env.fatal(`cannot write member.json: ${error.message}`, error),
+      ),
+    );
   }
 
   const peersNow = (own: number) =>
@@ -101,8 +104,8 @@ export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
   }
 
   function take(member: number): void {
-    if (over || member <= file.member) return;
-    over = true;
+    if (task.signal.aborted || member <= file.member) return;
+    task.stop();
     env.log('warn', 'this host rejoins with an empty Raft log', { member, was: file.member });
     write({ ...file, member, peers: peersNow(member), begin_anew: true }, () =>
       deps.restart(`the member ID changed from ${file.member} to ${member}`),
@@ -110,25 +113,22 @@ export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
   }
 
   /** Polls only while a change is waiting to be saved. */
-  function tick(): void {
-    if (over) return;
-    savePeers();
-    if (peers_changed) cancel = env.after(poll_every_ms, tick);
-  }
-  let cancel = env.after(poll_every_ms, tick);
+  const task = startTask(env, 'member-file', {
+    every_ms: () => (peers_changed ? poll_every_ms : null),
+    run: savePeers,
+  });
 
   return {
     take,
     wake() {
       const delay_ms = Math.max(poll_every_ms, poll_for_each_peer_ms * deps.peers().length);
-      if (!peers_changed && !over) cancel = env.after(delay_ms, tick);
+      if (!peers_changed) task.wake(delay_ms);
       peers_changed = true;
       take(state.get('nodes', file.node_uuid)?.member ?? 0);
     },
     stop() {
-      over = true;
-      cancel();
-      return writes;
+      task.stop();
+      return writes.settled();
     },
   };
 }

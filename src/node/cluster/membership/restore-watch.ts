@@ -13,6 +13,8 @@ import type { KeeperClient } from '../../../keeper/keeper-client.ts';
 import { isBoundToBoot } from '../../../keeper/keeper-file.ts';
 import type { HostProblem } from '../../../ops/host-problems.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { type Pause, startTask, type Task } from '../../../runtime/task.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import type { Host } from '../../base/host/host.ts';
 import type { MemberFile } from './member-file.ts';
 import { damageOf, type RestoreRecord, restoreDamage, writeRestoreRecord } from './restore-record.ts';
@@ -64,19 +66,21 @@ export class RestoreWatch {
   #was_accepted: boolean;
   /** The keeper has a new boot number, which only the next agent gets. */
   #is_replaced = false;
-  #is_stopped = false;
-  #writes: Promise<void> = Promise.resolve();
-  #cancel: () => void = () => undefined;
+  readonly #writes = createQueue();
+  readonly #replacement: Task;
 
   constructor(deps: RestoreWatchDeps, record: RestoreRecord | null) {
     this.#deps = deps;
     this.#record = record;
     this.#was_accepted = deps.keeper.processes_at_start.some(isBoundToBoot);
+    this.#replacement = startTask(deps.env, null, {
+      run: (signal) => this.#replaceBoot(this.#member!, signal),
+    });
   }
 
   start(member: RunningMember): void {
     this.#member = member;
-    if (this.#record?.needs_boot) void this.#replaceBoot(member);
+    if (this.#record?.needs_boot) this.#replacement.wake();
     this.checkBoot();
   }
 
@@ -91,7 +95,7 @@ export class RestoreWatch {
     const member = this.#member!;
     member.replica.markFaulty(describeFault({ ...restoreDamage(proof), offset: 0, index: 0 }));
     const was_waiting = this.#needsBoot();
-    if (this.#is_stopped || (was_waiting && damageOf(this.#record, file))) return;
+    if (this.#replacement.signal.aborted || (was_waiting && damageOf(this.#record, file))) return;
     env.log('error', restore_message, {
       proof,
       next: 'this host rejoins automatically; see skein raft status',
@@ -104,7 +108,7 @@ export class RestoreWatch {
       boot_id: keeper.boot_id,
       found_ms: env.now_ms(),
     });
-    if (!was_waiting) void this.#replaceBoot(member);
+    if (!was_waiting) this.#replacement.wake();
   }
 
   /** Returns why no guest may start now, or null. `lease_refusal` is the same answer from the lease. */
@@ -140,9 +144,8 @@ export class RestoreWatch {
 
   /** Resolves when nothing is being written any more. */
   stop(): Promise<void> {
-    this.#is_stopped = true;
-    this.#cancel();
-    return this.#writes;
+    this.#replacement.stop();
+    return this.#writes.settled();
   }
 
   #needsBoot(): boolean {
@@ -160,29 +163,28 @@ export class RestoreWatch {
   #store(record: RestoreRecord): void {
     const { env, host } = this.#deps;
     this.#record = record;
-    this.#writes = this.#writes
-      .then(() => writeRestoreRecord(host.membership, record))
-      .catch((error: Error) => env.fatal(`cannot write restored.json: ${error.message}`, error));
+    void this.#writes.take(() =>
+      writeRestoreRecord(host.membership, record).catch((error: Error) =>
+        env.fatal(`cannot write restored.json: ${error.message}`, error),
+      ),
+    );
   }
 
   /**
    * The number is replaced even if it does not conflict with the record. The record may lack the kernel's ID,
    * and the old directory may lack epochs that the keeper has released under this number.
    */
-  async #replaceBoot(member: RunningMember): Promise<void> {
+  async #replaceBoot(member: RunningMember, signal: AbortSignal): Promise<Pause> {
     const { env, keeper } = this.#deps;
-    const retry = (delay_ms: number): void => {
-      if (!this.#is_stopped) this.#cancel = env.after(delay_ms, () => void this.#replaceBoot(member));
-    };
     try {
       // A new number would hide the conflict from the next agent, so the finding must be on disk first.
-      await this.#writes;
+      await this.#writes.settled();
       // An old state does not have the highest number that was used.
       await member.catchUp();
     } catch {
-      return retry(retry_ms);
+      return retry_ms;
     }
-    if (this.#is_stopped) return;
+    if (signal.aborted) return null;
     try {
       // Guests that already run under an undisputed number are not killed for the sake of a new one.
       if (this.#conflict() !== null || !(await keeper.list()).some(isBoundToBoot)) {
@@ -193,11 +195,12 @@ export class RestoreWatch {
       env.log('error', 'cannot get a new boot number; restart skeind on this host', {
         error: (error as Error).message,
       });
-      return retry(keeper_retry_ms);
+      return keeper_retry_ms;
     }
-    if (this.#is_stopped) return;
+    if (signal.aborted) return null;
     this.#store({ ...this.#record!, needs_boot: false });
-    await this.#writes;
+    await this.#writes.settled();
     if (this.#is_replaced) this.#deps.restart('this host has a new boot number');
+    return null;
   }
 }

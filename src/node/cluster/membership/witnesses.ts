@@ -9,6 +9,8 @@
 import * as z from 'zod';
 import type { ReplicaApi, Transport } from '../../../consensus/index.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask, type Task } from '../../../runtime/task.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import type { Records } from '../../base/host/host.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import { type MemberFile, witness_file } from './member-file.ts';
@@ -72,13 +74,14 @@ export class Witnesses {
   readonly #calls = new Map<number, (() => void)[]>();
   #replica: Pick<ReplicaApi, 'status'> | null = null;
   #witnesses: readonly number[] = [];
-  #cancelTell: (() => void) | null = null;
-  #cancelSave: (() => void) | null = null;
-  #writes: Promise<void> = Promise.resolve();
-  #is_stopped = false;
+  readonly #telling: Task;
+  readonly #saving: Task;
+  readonly #writes = createQueue();
 
   constructor(deps: WitnessDeps, witnessed: readonly Statement[]) {
     this.#deps = deps;
+    this.#telling = startTask(deps.env, null, { run: () => this.#tell() });
+    this.#saving = startTask(deps.env, null, { run: () => this.#save() });
     this.#witnessed = new Map(witnessed.map((one) => [one.member, one]));
     const { raft } = deps.mesh;
     this.transport = {
@@ -112,10 +115,10 @@ export class Witnesses {
 
   /** Resolves when nothing is being written any more. */
   stop(): Promise<void> {
-    this.#is_stopped = true;
-    this.#cancelTell?.();
-    if (this.#cancelSave !== null) this.#save();
-    return this.#writes;
+    if (!this.#saving.isIdle()) this.#saving.wake();
+    this.#saving.stop();
+    this.#telling.stop();
+    return this.#writes.settled();
   }
 
   #chooseWitnesses(): void {
@@ -126,7 +129,7 @@ export class Witnesses {
   }
 
   #pass(peer: number, must_ask: boolean, deliver: () => void): void {
-    if (!must_ask || this.#asked.has(peer) || this.#is_stopped) {
+    if (!must_ask || this.#asked.has(peer) || this.#telling.signal.aborted) {
       deliver();
       return;
     }
@@ -136,19 +139,19 @@ export class Witnesses {
   }
 
   #tellSoon(): void {
-    if (this.#is_stopped || this.#witnesses.length === 0) return;
-    this.#cancelTell ??= this.#deps.env.after(tell_every_ms, () => {
-      this.#cancelTell = null;
-      const { applied } = this.#replica!.status();
-      for (const peer of this.#witnesses)
-        if (this.#deps.mesh.isUp(peer) && (this.#told.get(peer) ?? 0) < applied) void this.#call(peer);
-    });
+    if (this.#witnesses.length > 0) this.#telling.wake(tell_every_ms);
+  }
+
+  #tell(): void {
+    const { applied } = this.#replica!.status();
+    for (const peer of this.#witnesses)
+      if (this.#deps.mesh.isUp(peer) && (this.#told.get(peer) ?? 0) < applied) void this.#call(peer);
   }
 
   /** The first call to a peer only asks. If its answer is lost, the peer must still have what it knew. */
   async #call(peer: number): Promise<void> {
     const { mesh, file, life, start_index } = this.#deps;
-    if (this.#is_stopped || this.#calls.has(peer)) return;
+    if (this.#telling.signal.aborted || this.#calls.has(peer)) return;
     const held: (() => void)[] = [];
     this.#calls.set(peer, held);
     const is_first = !this.#told.has(peer);
@@ -185,21 +188,19 @@ export class Witnesses {
   #note(told: Statement): number {
     const last = this.#witnessed.get(told.member);
     const before = last === undefined || last.life === told.life ? 0 : last.index;
-    if (told.index <= (last?.index ?? 0) || this.#is_stopped) return before;
+    if (told.index <= (last?.index ?? 0) || this.#telling.signal.aborted) return before;
     this.#witnessed.delete(told.member);
     this.#witnessed.set(told.member, told);
     if (this.#witnessed.size > most_members) this.#witnessed.delete(this.#witnessed.keys().next().value!);
-    this.#cancelSave ??= this.#deps.env.after(save_every_ms, () => this.#save());
+    this.#saving.wake(save_every_ms);
     return before;
   }
 
   #save(): void {
     const { env, records, file } = this.#deps;
-    this.#cancelSave?.();
-    this.#cancelSave = null;
     const { cluster_uuid, generation } = file;
-    this.#writes = this.#writes
-      .then(() =>
+    this.#writes
+      .take(() =>
         records.write(witness_file, { cluster_uuid, generation, statements: [...this.#witnessed.values()] }),
       )
       .catch((error: Error) => env.log('warn', `cannot write ${witness_file}`, { error: error.message }));

@@ -4,6 +4,7 @@
  */
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { MemberId } from '../../../consensus/types.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import { adjustVoters } from './adjust.ts';
 import { admitMembers } from './admit.ts';
 import { MemberWatch } from './member-watch.ts';
@@ -51,22 +52,10 @@ const leaving_for_ms = 30_000;
 /** So many leases pass before a node is given a new number again. */
 const renewal_rest_leases = 60;
 
-class Backoff {
-  #delay_ms = 0;
-  #until_ms = 0;
-
-  refused(now_ms: number): void {
-    this.#delay_ms = Math.min(30_000, Math.max(500, 2 * this.#delay_ms));
-    this.#until_ms = now_ms + this.#delay_ms;
-  }
-
-  accepted(): void {
-    this.#delay_ms = 0;
-  }
-
-  holds(now_ms: number): boolean {
-    return now_ms < this.#until_ms;
-  }
+/** The refusals in a row of one kind of change, and the time until which it is not tried again. */
+interface Refusals {
+  count: number;
+  until_ms: number;
 }
 
 export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
@@ -74,9 +63,9 @@ export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
   const began_ms = env.now_ms();
   const watch = new MemberWatch(voterLimits(deps.leaseMs()).caught_up_entries);
   const leaving = new Map<MemberId, number>();
-  const admissions = new Backoff();
-  const voters = new Backoff();
-  const renewals = new Backoff();
+  const admissions: Refusals = { count: 0, until_ms: 0 };
+  const voters: Refusals = { count: 0, until_ms: 0 };
+  const renewals: Refusals = { count: 0, until_ms: 0 };
   /** When a node was last given a new number, by its name: the number changes. */
   const renewed = new Map<string, number>();
   let changed_ms = began_ms;
@@ -125,13 +114,13 @@ export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
   }
 
   /** @returns whether there was something to do */
-  async function attempt(backoff: Backoff, what: string, act: () => Promise<void>): Promise<boolean> {
-    if (backoff.holds(env.now_ms())) return false;
+  async function attempt(refusals: Refusals, what: string, act: () => Promise<void>): Promise<boolean> {
+    if (env.now_ms() < refusals.until_ms) return false;
     try {
       await act();
-      backoff.accepted();
+      refusals.count = 0;
     } catch (error) {
-      backoff.refused(env.now_ms());
+      refusals.until_ms = env.now_ms() + backoffDelay(500, 30_000, refusals.count++);
       env.log('info', `${what} failed; retrying later`, { error: (error as Error).message });
     }
     return true;

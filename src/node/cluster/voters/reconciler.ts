@@ -6,6 +6,8 @@
  */
 import { ConsensusError } from '../../../consensus/api.ts';
 import type { MemberId } from '../../../consensus/types.ts';
+import { startTask } from '../../../runtime/task.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import { leaveStep } from './adjust.ts';
 import { createGroupChanges, type VoterReconcilerDeps } from './group-changes.ts';
 import { type MemberStanding, memberStandings } from './standing.ts';
@@ -32,76 +34,53 @@ const debounce_ms = 50;
 export function createVoterReconciler(deps: VoterReconcilerDeps): VoterReconciler {
   const { env, replica } = deps;
   const { leaving, takeView, perform, admit, renew, adjust, reason } = createGroupChanges(deps);
-  let stopped = false;
-  let busy: Promise<void> | null = null;
+  /** Nothing else is changed while a poll or the removal of a member is under way. */
+  const changes = createQueue();
   let again = false;
-  let cancel: () => void = () => undefined;
 
   /** One poll: hosts that came or went first, and in a poll of their own. */
-  async function act(): Promise<void> {
-    if (stopped) return;
-    const acted = (await admit()) || (!stopped && (await renew())) || (!stopped && (await adjust()));
+  async function act(signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return;
+    again = false;
+    const acted =
+      (await admit()) || (!signal.aborted && (await renew())) || (!signal.aborted && (await adjust()));
     again = acted || again;
   }
 
-  function poll(): void {
-    if (stopped) return;
-    cancel();
-    if (busy !== null) {
-      again = true;
-      return;
+  const task = startTask(env, 'voters', {
+    every_ms: () => (again ? debounce_ms : deps.leaseMs() / (reason() !== '' ? 20 : 2)),
+    on_failure: ['warn', 'reconciling the voters failed'],
+    run: (signal) => changes.take(() => act(signal)),
+  });
+
+  async function takeLeaveSteps(member: MemberId): Promise<void> {
+    for (;;) {
+      const step = leaveStep(takeView(), member);
+      if (step.type === 'none') {
+        if (step.reason === '') return;
+        throw new ConsensusError('busy', step.reason, 'not-proposed', deps.self);
+      }
+      await perform(step).finally(task.reschedule);
+      if (step.type === 'hand-over')
+        throw new ConsensusError('lost', step.reason, 'unknown', replica.status().leader);
     }
-    again = false;
-    hold(act()).catch((error: Error) =>
-      env.log('warn', 'reconciling the voters failed', { error: error.stack }),
-    );
-  }
-
-  /** Nothing else is changed until `work` is over. */
-  function hold(work: Promise<void>): Promise<void> {
-    const over = () => {
-      busy = null;
-      schedule();
-    };
-    busy = work.then(over, over);
-    return work;
-  }
-
-  function schedule(): void {
-    if (stopped) return;
-    cancel();
-    const lease_ms = deps.leaseMs();
-    const calm_ms = lease_ms / 2;
-    const delay_ms = again ? debounce_ms : reason() !== '' ? calm_ms / 10 : calm_ms;
-    cancel = env.after(delay_ms, poll);
   }
 
   async function removeMember(member: MemberId): Promise<void> {
     leaving.set(member, env.now_ms());
     try {
-      for (;;) {
-        while (busy !== null) await busy;
-        const step = leaveStep(takeView(), member);
-        if (step.type === 'none') {
-          if (step.reason === '') return;
-          throw new ConsensusError('busy', step.reason, 'not-proposed', deps.self);
-        }
-        await hold(perform(step));
-        if (step.type === 'hand-over')
-          throw new ConsensusError('lost', step.reason, 'unknown', replica.status().leader);
-      }
+      await changes.take(() => takeLeaveSteps(member));
     } catch (error) {
       leaving.delete(member);
       throw error;
     }
   }
 
-  poll();
+  task.wake();
   return {
     wake() {
-      if (stopped) return;
       again = true;
-      if (busy === null) schedule();
+      task.reschedule();
     },
     removeMember,
     reason,
@@ -110,9 +89,6 @@ export function createVoterReconciler(deps: VoterReconcilerDeps): VoterReconcile
         takeView(),
         new Map(replica.status().faulty.map(({ id, reason: fault }) => [id, fault])),
       ),
-    stop() {
-      stopped = true;
-      cancel();
-    },
+    stop: task.stop,
   };
 }

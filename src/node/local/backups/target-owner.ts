@@ -7,6 +7,7 @@ import { levelHasCommand } from '../../../config/commands.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Cluster } from '../../../config/model.ts';
 import type { BackupStore } from '../../../drivers/backup-store/types.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import type { Actions, ActionWorld } from '../../base/steps/types.ts';
 import { type Catalog, entriesOf } from './catalog.ts';
@@ -74,7 +75,7 @@ export async function claimTarget(world: ActionWorld, series: OpenSeries): Promi
       // The first backups of several instances write the same file at the same time, and remove each other's
       // drafts. A random delay lets one of them finish.
       if (attempt < claim_attempts) {
-        await sleep(world.env, retry_ms * 2 ** attempt * world.env.random());
+        await sleep(world.env, backoffDelay(retry_ms, Infinity, attempt) * world.env.random());
         continue;
       }
       // The node that has the directory may run an earlier release, which lets no other node write this file.

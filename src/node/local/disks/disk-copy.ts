@@ -7,6 +7,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
 import { RpcError } from '../../../mesh/mesh-types.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Drivers, storageOf } from '../../base/host/drivers.ts';
 import type { ReadAsk } from '../../base/peer-calls.ts';
@@ -111,7 +112,7 @@ export async function askAgain<T>(
   isOver: () => boolean,
 ): Promise<T> {
   const begun_ms = options.now_ms();
-  for (let delay_ms = 100; ; delay_ms = Math.min(5_000, delay_ms * 2)) {
+  for (let step = 0; ; step += 1) {
     try {
       return await ask();
     } catch (error) {
@@ -120,7 +121,7 @@ export async function askAgain<T>(
         code ?? '',
       );
       if (!again || isOver() || options.now_ms() - begun_ms > patience_ms) throw error;
-      await options.pause(delay_ms);
+      await options.pause(backoffDelay(100, 5_000, step));
     }
   }
 }

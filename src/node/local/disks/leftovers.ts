@@ -26,6 +26,7 @@ import type { StateView } from '../../../config/api.ts';
 import { cluster_key, jobKey, meta_key } from '../../../config/keys.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask, type Task } from '../../../runtime/task.ts';
 import { type Drivers, storageOf } from '../../base/host/drivers.ts';
 import type { VolumeGuard } from '../../base/host/volume-guard.ts';
 import type { Journal, Undo } from '../../base/steps/journal.ts';
@@ -93,8 +94,7 @@ class NotYet extends Error {}
 export function createLeftovers(deps: LeftoversDeps): Leftovers {
   const { env, journal, state, drivers } = deps;
   /** Jobs that are being tidied up after, or wait for another try. */
-  const busy = new Set<number>();
-  const cancels = new Map<number, () => void>();
+  const tasks = new Map<number, Task>();
   let stopped = false;
 
   function isOver(job: number): boolean {
@@ -171,45 +171,42 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
       });
   }
 
-  async function tidyAfter(job: number): Promise<void> {
+  async function tidyAfter(job: number): Promise<number | null> {
     try {
       // A guest must close a volume before it is removed.
       const rank = ({ verb }: Undo): number => (verb === 'disk.settle' ? 0 : 1);
       for (const undo of journal.undos(job).toSorted((a, b) => rank(a) - rank(b))) await takeBack(undo);
     } catch (error) {
-      if (error instanceof NotYet) return again(job, wait_ms);
-      env.log('warn', 'cannot remove the leftovers of a job', { job, error: (error as Error).message });
-      again(job, retry_ms);
-      return;
+      if (error instanceof NotYet) return wait_ms;
+      tasks.get(job)!.fail(error, { job });
+      return retry_ms;
     }
     const gone = await journal
       .forget(job)
       .catch((error: Error) => env.fatal(`the step journal cannot be written: ${error.message}`, error));
-    if (gone) busy.delete(job);
-    else again(job, still_running_ms);
-  }
-
-  function again(job: number, delay_ms: number): void {
-    if (stopped) return;
-    const cancel = env.after(delay_ms, () => {
-      cancels.delete(job);
-      void tidyAfter(job);
-    });
-    cancels.set(job, cancel);
+    if (!gone) return still_running_ms;
+    tasks.get(job)!.stop();
+    tasks.delete(job);
+    return null;
   }
 
   return {
     tidy() {
       if (stopped) return;
       for (const job of journal.jobs()) {
-        if (busy.has(job) || !isOver(job)) continue;
-        busy.add(job);
-        void tidyAfter(job);
+        if (tasks.has(job) || !isOver(job)) continue;
+        const task = startTask(env, 'job-leftovers', {
+          retry_ms,
+          on_failure: ['warn', 'cannot remove the leftovers of a job'],
+          run: () => tidyAfter(job),
+        });
+        tasks.set(job, task);
+        task.wake();
       }
     },
     stop() {
       stopped = true;
-      for (const cancel of cancels.values()) cancel();
+      for (const task of tasks.values()) task.stop();
     },
   };
 }

@@ -14,7 +14,9 @@ import { copyPatienceMs } from '../../../config/ha/ha-settings.ts';
 import { secondaryLeaves } from '../../../config/ha/planned-shutdown.ts';
 import type { ReplicationStatus } from '../../../drivers/storage/replication.ts';
 import type { DiskSpec, DiskUse } from '../../../drivers/storage/types.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import { sleep } from '../../../runtime/sleep.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import type { MirrorLeft } from '../mirror/disk-memory.ts';
 import { type Failing, failedAgain, keepsFailing } from '../mirror/failing.ts';
 import { decide, isConnected, type ReplicaView, type Step } from './decide.ts';
@@ -43,8 +45,7 @@ export class DrbdDevice {
   };
   /** The disk, if a job has used it before the Raft log had it. */
   #unrecorded: DiskSpec | null = null;
-  #queue: Promise<unknown> = Promise.resolve();
-  #turns = 0;
+  readonly #queue = createQueue();
   /** Calls of the fence-peer handler that are not answered yet. */
   #questions = 0;
   #status: ReplicationStatus | null = null;
@@ -56,7 +57,7 @@ export class DrbdDevice {
    */
   #failing: Failing | null = null;
   /** Steps that were taken since the device was last settled, and when each may be repeated. */
-  readonly #retries = new Map<string, { readonly at_ms: number; readonly wait_ms: number }>();
+  readonly #retries = new Map<string, { readonly at_ms: number; readonly repeats: number }>();
 
   constructor(deps: ReplicaDeps, uuid: string) {
     this.#deps = deps;
@@ -65,21 +66,16 @@ export class DrbdDevice {
 
   /** Nothing is under way, and no job is preparing the disk. */
   get is_idle(): boolean {
-    return this.#turns === 0 && this.#questions === 0 && this.#unrecorded === null;
+    return this.#queue.size() === 0 && this.#questions === 0 && this.#unrecorded === null;
   }
 
   inTurn<T>(act: () => Promise<T>): Promise<T> {
-    this.#turns += 1;
-    const result = this.#queue.then(act).finally(() => {
-      this.#turns -= 1;
-    });
-    this.#queue = result.catch(() => undefined);
-    return result;
+    return this.#queue.take(act);
   }
 
   /** Starts a pass, unless something is under way. */
   check(): void {
-    if (this.#turns === 0) void this.inTurn(() => this.#pass(null));
+    if (this.#queue.size() === 0) void this.inTurn(() => this.#pass(null));
   }
 
   /** Call it when the volumes were created, or with null before they are removed. */
@@ -276,8 +272,9 @@ export class DrbdDevice {
       up: retry_max_ms,
       connect: retry_max_ms,
     };
-    const wait_ms = Math.min(limits[step.kind] ?? retry_min_ms, last ? last.wait_ms * 2 : retry_min_ms);
-    this.#retries.set(key, { at_ms: now_ms + wait_ms, wait_ms });
+    const repeats = last ? last.repeats + 1 : 0;
+    const wait_ms = backoffDelay(retry_min_ms, limits[step.kind] ?? retry_min_ms, repeats);
+    this.#retries.set(key, { at_ms: now_ms + wait_ms, repeats });
     return true;
   }
 

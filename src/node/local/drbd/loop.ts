@@ -7,6 +7,7 @@ import { templatesWhere, usesDrbd } from '../../../config/disk-templates.ts';
 import { isKeptOn } from '../../../config/disks/kept-replicas.ts';
 import type { Disk } from '../../../config/model.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
+import { startTask } from '../../../runtime/task.ts';
 import type { MirrorLeft } from '../mirror/disk-memory.ts';
 import type { DrbdLoopDeps, ReplicaDeps } from './deps.ts';
 import { DrbdDevice } from './device.ts';
@@ -37,15 +38,14 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
       wake: () => undefined,
       stop: () => undefined,
     };
-  let stopped = false;
-  let cancel: (() => void) | null = null;
+  const task = startTask(env, 'drbd', { run: tick });
   let unregister: (() => void) | null = null;
   const deps: ReplicaDeps = {
     ...given,
     template,
     storage,
     replication: storage.replication,
-    isStopped: () => stopped,
+    isStopped: () => task.signal.aborted,
   };
   const devices = new Map<string, DrbdDevice>();
   const localDisks = (): readonly Disk[] =>
@@ -57,17 +57,18 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
   function deviceOf(uuid: string): DrbdDevice {
     // The listener for DRBD's fence-peer handler starts with the first device, so a host without DRBD disks
     // has none.
-    if (!stopped) unregister ??= deps.replication.onPeerLost((disk) => deviceOf(disk).mayWriteAlone());
+    if (!task.signal.aborted)
+      unregister ??= deps.replication.onPeerLost((disk) => deviceOf(disk).mayWriteAlone());
     const device = devices.get(uuid) ?? new DrbdDevice(deps, uuid);
     devices.set(uuid, device);
     return device;
   }
 
-  function tick(): void {
+  function tick(): number | null {
     const uuids = new Set(localDisks().map(({ uuid }) => uuid));
     for (const [uuid, device] of devices) if (!uuids.has(uuid) && device.is_idle) devices.delete(uuid);
     for (const uuid of uuids) deviceOf(uuid).check();
-    cancel = uuids.size === 0 ? null : env.after(tick_ms, tick);
+    return uuids.size === 0 ? null : tick_ms;
   }
 
   return {
@@ -80,8 +81,8 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
       return (await Promise.all(found)).flat();
     },
     wake() {
-      if (stopped) return;
-      if (cancel === null) tick();
+      if (task.signal.aborted) return;
+      if (task.isIdle()) task.wake();
       // Migrating disks are checked without waiting for the next tick, because the target waits until the
       // source allows two primaries.
       else
@@ -89,8 +90,7 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
           if (state.get('instances', instance)?.migration) deviceOf(uuid).check();
     },
     stop() {
-      stopped = true;
-      cancel?.();
+      task.stop();
       unregister?.();
     },
   };

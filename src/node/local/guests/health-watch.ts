@@ -4,6 +4,7 @@
  */
 import type { HealthDriver, HealthProblem } from '../../../drivers/health/types.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 
 export interface HealthWatch {
   /**
@@ -29,41 +30,31 @@ const looks_again_after = 1;
 const most_chars = 400;
 
 export function createHealthWatch({ env, driver, ...deps }: HealthWatchDeps): HealthWatch {
-  let stopped = false;
-  let cancel: () => void = () => undefined;
   /** The faults that the last check found, by their source. */
   let found: ReadonlyMap<string, HealthProblem> = new Map();
   let told: ReadonlyMap<string, HealthProblem> = new Map();
 
-  async function look(): Promise<void> {
+  async function look(): Promise<number> {
     const before = found;
     const seen = await driver.look(deps.name(), deps.directories());
     found = new Map(seen.map((one) => [one.source, told.get(one.source) ?? one]));
     told = new Map([...found].filter(([source]) => before.has(source)));
     const is_new = [...found.keys()].some((source) => !told.has(source));
-    schedule((is_new ? looks_again_after : looks_every) * deps.leaseMs());
+    return (is_new ? looks_again_after : looks_every) * deps.leaseMs();
   }
 
-  function schedule(delay_ms: number): void {
-    if (stopped) return;
-    cancel = env.after(delay_ms, () => {
-      look().catch((error: Error) => {
-        env.log('error', 'the host health check failed', { error: error.message });
-        schedule(looks_every * deps.leaseMs());
-      });
-    });
-  }
-
-  schedule(looks_again_after * deps.leaseMs());
+  const task = startTask(env, 'host-health', {
+    first_ms: looks_again_after * deps.leaseMs(),
+    retry_ms: () => looks_every * deps.leaseMs(),
+    on_failure: ['error', 'the host health check failed'],
+    run: look,
+  });
   return {
     ailing: () =>
       [...told.values()]
         .map(({ text }) => text)
         .join('; ')
         .slice(0, most_chars),
-    stop() {
-      stopped = true;
-      cancel();
-    },
+    stop: task.stop,
   };
 }

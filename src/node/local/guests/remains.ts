@@ -6,11 +6,12 @@
 import type { StateView } from '../../../config/api.ts';
 import type { GuestRemains, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import { deactivateInstance } from './disk-activation.ts';
 
 export interface RemainsDeps {
-  readonly env: Pick<Env, 'log' | 'now_ms'>;
+  readonly env: Pick<Env, 'after' | 'log' | 'now_ms'>;
   readonly state: Pick<StateView, 'get' | 'list'>;
   readonly drivers: Pick<Drivers, 'hypervisors' | 'storage' | 'images'>;
   readonly node_uuid: string;
@@ -46,7 +47,6 @@ export function createRemainsLoop(deps: RemainsDeps): RemainsLoop {
   const drivers = [...deps.drivers.hypervisors.values()].filter((driver) => driver.remains !== undefined);
   let entries: readonly Entry[] = [];
   let must_list = drivers.length > 0;
-  let is_busy = false;
   let not_before_ms = 0;
 
   /**
@@ -121,8 +121,13 @@ export function createRemainsLoop(deps: RemainsDeps): RemainsLoop {
     }
   }
 
+  const releasing = startTask(env, 'guest-remains', {
+    on_failure: ['warn', 'cannot release what a guest has left on this host'],
+    run: () => run().catch(failed),
+  });
+
   function failed(error: Error, guest?: string): void {
-    env.log('warn', 'cannot release what a guest has left on this host', { guest, error: error.message });
+    releasing.fail(error, { guest });
     must_list = true;
     not_before_ms = env.now_ms() + retry_ms;
   }
@@ -144,16 +149,11 @@ export function createRemainsLoop(deps: RemainsDeps): RemainsLoop {
       must_list = true;
     },
     wake() {
-      if (is_busy || env.now_ms() < not_before_ms) return;
-      if (!must_list && entries.every((entry) => nextTask(entry) === null)) return;
-      is_busy = true;
-      run()
-        .catch(failed)
-        .finally(() => {
-          is_busy = false;
-        });
+      if (!releasing.isIdle() || env.now_ms() < not_before_ms) return;
+      if (must_list || entries.some((entry) => nextTask(entry) !== null)) releasing.wake();
     },
     stop() {
+      releasing.stop();
       entries = [];
       drivers.length = 0;
     },

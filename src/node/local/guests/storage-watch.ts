@@ -7,6 +7,7 @@ import type { StorageDir } from '../../../config/cluster/storage-dirs.ts';
 import type { StorageProbe } from '../../../drivers/health/types.ts';
 import { because, type ErrorInfo } from '../../../errors/error-info.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 
 export type StorageProblem = ErrorInfo & { readonly text: string };
 
@@ -29,13 +30,11 @@ const every_ms = 15_000;
 
 export function createStorageWatch({ env, probe, directories, onChange }: StorageWatchDeps): StorageWatch {
   const problems = new Map<string, StorageProblem>();
-  let stopped = false;
-  let cancel: () => void = () => undefined;
 
   async function test({ path, label, needed, shared }: StorageDir): Promise<void> {
     const problem = await probe?.problemOf(path);
     const text = problem && (needed || problem.kind === 'hangs') ? `${label} ${problem.text}` : undefined;
-    if (stopped || text === problems.get(path)?.text) return;
+    if (task.signal.aborted || text === problems.get(path)?.text) return;
     if (text === undefined) problems.delete(path);
     else
       problems.set(path, { text, ...because(shared && problem?.kind === 'hangs' ? 'share-hangs' : 'other') });
@@ -49,15 +48,8 @@ export function createStorageWatch({ env, probe, directories, onChange }: Storag
     const now = directories();
     for (const path of problems.keys()) if (!now.some((each) => each.path === path)) problems.delete(path);
     for (const directory of now) void test(directory);
-    cancel = env.after(every_ms, tick);
   }
 
-  if (probe !== undefined) cancel = env.after(every_ms, tick);
-  return {
-    problems: () => [...problems.values()],
-    stop() {
-      stopped = true;
-      cancel();
-    },
-  };
+  const task = startTask(env, 'storage-tests', { every_ms: () => (probe ? every_ms : null), run: tick });
+  return { problems: () => [...problems.values()], stop: task.stop };
 }

@@ -8,6 +8,7 @@ import type { HookDriver } from '../../../drivers/hooks/types.ts';
 import type { MasterIpParams } from '../../../drivers/master-ip/types.ts';
 import { type Environment, named, newNodeEnvironment } from '../../../ops/hooks/hook-environment.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import type { LeaderClient } from '../../cluster/leader/leader-client.ts';
 import type { JoinAnswer } from '../../cluster/membership/join-server.ts';
 
@@ -39,7 +40,7 @@ const never = new AbortController().signal;
 
 export function createEventHooks({ env, state, driver, leader, ...deps }: EventHooksDeps): EventHooks {
   /** One after the other: an address that goes is told of after it came. */
-  let last: Promise<void> = Promise.resolve();
+  const queue = createQueue();
 
   const general = (hook: string, op: string, target: string, master: string): Environment => ({
     HOOKS_PATH: hook,
@@ -60,8 +61,7 @@ export function createEventHooks({ env, state, driver, leader, ...deps }: EventH
   }
 
   function tell(hook: string, phase: 'pre' | 'post', told: Environment): Promise<void> {
-    last = last.then(() => run(hook, phase, told));
-    return last;
+    return queue.take(() => run(hook, phase, told));
   }
 
   const ofAddress = (turn: 'up' | 'down', params: MasterIpParams): Environment => ({

@@ -6,6 +6,7 @@
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { cluster_key } from '../../../config/keys.ts';
+import { startTask, type Task } from '../../../runtime/task.ts';
 import type { Member } from '../../base/member-types.ts';
 import { ssconfOf } from './ssconf.ts';
 
@@ -34,9 +35,6 @@ export function keepSsconf(member: Member): () => void {
   let names: { readonly of: unknown; readonly text: string } | null = null;
   let master = '';
   let changed = false;
-  let busy = false;
-  let closed = false;
-  let cancel: () => void = () => undefined;
 
   async function write(): Promise<void> {
     // While nobody leads the last one stays.
@@ -64,43 +62,31 @@ export function keepSsconf(member: Member): () => void {
     sources = now;
   }
 
-  function run(): void {
-    busy = true;
-    changed = false;
-    write()
-      .then(
-        () =>
-          Math.max(
-            pause_ms,
-            pause_for_each_ms.node * state.count('nodes') +
-              pause_for_each_ms.instance * state.count('instances'),
-          ),
-        (error: Error) => {
-          env.log('warn', 'cannot update the ssconf files', { dir, error: error.message });
-          changed = true;
-          return retry_ms;
-        },
-      )
-      .then((delay_ms) => {
-        if (closed) return;
-        cancel = env.after(delay_ms, () => {
-          busy = false;
-          if (changed) run();
-        });
-      });
-  }
+  const pauseMs = (): number =>
+    Math.max(
+      pause_ms,
+      pause_for_each_ms.node * state.count('nodes') + pause_for_each_ms.instance * state.count('instances'),
+    );
+  const task: Task = startTask(env, 'ssconf-files', {
+    retry_ms,
+    on_failure: ['warn', 'cannot update the ssconf files'],
+    run() {
+      if (!changed && task.failures() === 0) return null;
+      changed = false;
+      return write().then(pauseMs);
+    },
+  });
 
   function wake(): void {
     changed = true;
-    if (!busy && !closed) run();
+    if (task.isIdle()) task.wake();
   }
 
   const offApplied = member.onApplied(wake);
   const offRole = replica.on('role', wake);
   wake();
   return () => {
-    closed = true;
-    cancel();
+    task.stop();
     offApplied();
     offRole();
   };

@@ -5,6 +5,7 @@
 import type { Job } from '../../../config/model.ts';
 import type { Upload } from '../../../drivers/image/upload-store.ts';
 import { projectByUuid } from '../../../ops/members/scope.ts';
+import { startTask } from '../../../runtime/task.ts';
 import type { Member } from '../../base/member-types.ts';
 import { imageDriver } from './images.ts';
 
@@ -78,16 +79,9 @@ export async function sweepUploads(world: World): Promise<void> {
 
 /** Sweeps regularly, until the returned function is called. */
 export function keepSweepingUploads(world: World): () => void {
-  let stopped = false;
-  let cancel = world.env.after(sweep_ms, sweep);
-  async function sweep(): Promise<void> {
-    await sweepUploads(world).catch((error: Error) =>
-      world.env.log('warn', 'cannot remove old uploads', { error: error.message }),
-    );
-    if (!stopped) cancel = world.env.after(sweep_ms, sweep);
-  }
-  return () => {
-    stopped = true;
-    cancel();
-  };
+  return startTask(world.env, 'old-uploads', {
+    every_ms: sweep_ms,
+    on_failure: ['warn', 'cannot remove old uploads'],
+    run: () => sweepUploads(world),
+  }).stop;
 }

@@ -4,9 +4,9 @@
  */
 import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
-import { createTurns } from '../../../drivers/process/turns.ts';
 import { balloonPolicy } from '../../../ops/planning/ballooning.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { createTurns } from '../../../runtime/turns.ts';
 import {
   type Change,
   decide,

@@ -3,6 +3,7 @@
 import { recordedGeneration } from '../../../config/disks/generations.ts';
 import { featureOf } from '../../../drivers/hypervisor/features.ts';
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { FollowAsk } from '../../base/peer-calls.ts';
@@ -70,7 +71,7 @@ export async function carryOut(
       });
       if (memory.problem !== '') {
         memory.ask_at_ms = env.now_ms() + memory.rest_ms;
-        memory.rest_ms = Math.min(2 * memory.rest_ms, rest_max_ms);
+        memory.rest_ms = backoffDelay(memory.rest_ms, rest_max_ms, 1);
       }
       const disks = [{ uuid, if_epoch: mirror.epoch }];
       return deps.propose({
@@ -134,7 +135,7 @@ async function askToFollow(deps: MirrorLoopDeps, target: MirrorTarget): Promise<
   const { mirrored, memory } = target;
   const { disk, mirror } = mirrored;
   memory.ask_at_ms = env.now_ms() + memory.ask_wait_ms;
-  memory.ask_wait_ms = Math.min(2 * memory.ask_wait_ms, ask_again_max_ms);
+  memory.ask_wait_ms = backoffDelay(memory.ask_wait_ms, ask_again_max_ms, 1);
   const { fingerprint } = await drivers.mirror.identity();
   const failed = memory.problem === '' ? {} : ({ failed: true } as const);
   const generation = recordedGeneration(deps.state, disk.uuid, otherNode(mirrored, deps.node_uuid));

@@ -6,6 +6,7 @@ import { nodesInSync } from '../../../config/ha/protected.ts';
 import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
 import { sleep } from '../../../runtime/sleep.ts';
+import { startTask } from '../../../runtime/task.ts';
 import { type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { mirroredDisks, mirrorSpec } from './disks.ts';
 
@@ -53,22 +54,17 @@ function killIfItHangs(
   to: string,
 ): () => void {
   const { env, state } = world;
-  let is_over = false;
-  async function check(): Promise<void> {
+  async function check(signal: AbortSignal): Promise<number | null> {
     const now = (await driver.list()).find((one) => one.uuid === uuid && one.pid === pid);
-    if (is_over) return;
-    if (now?.storage_hang && nodesInSync(mirroredDisks(state, instanceOf(world, uuid)))?.has(to))
-      await driver.stop(name, 0, false);
-    else cancel = checkSoon();
+    if (signal.aborted) return null;
+    if (!now?.storage_hang || !nodesInSync(mirroredDisks(state, instanceOf(world, uuid)))?.has(to))
+      return shutdown_check_ms;
+    await driver.stop(name, 0, false);
+    return null;
   }
   const log = ({ message }: Error): void =>
     env.log('info', 'a guest has not stopped yet', { guest: name, error: message });
-  const checkSoon = (): (() => void) => env.after(shutdown_check_ms, () => void check().catch(log));
-  let cancel = checkSoon();
-  return () => {
-    is_over = true;
-    cancel();
-  };
+  return startTask(env, null, { first_ms: shutdown_check_ms, on_failure: log, run: check }).stop;
 }
 
 /** Whether the process runs no code and has no network, or has exited after all. */

@@ -17,6 +17,7 @@ import { mirrorJobs } from '../../../drivers/hypervisor/features.ts';
 import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { MirrorJob, MirrorStatus } from '../../../drivers/mirror/types.ts';
 import { copiesNoDisks } from '../../../ops/opcodes/disk/secondary-replica.ts';
+import { startTask } from '../../../runtime/task.ts';
 import { within } from '../../../runtime/within.ts';
 import type { MirrorView } from './decide.ts';
 import { type DiskMemory, isNewlyFailed, type MirrorLeft, newDiskMemory, progressOf } from './disk-memory.ts';
@@ -58,13 +59,16 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
   const memories = new Map<string, DiskMemory>();
   /** Instances whose secondary replicas may resync now. */
   let turns: ReadonlySet<string> = new Set();
-  let stopped = false;
-  let polling = false;
-  let again = false;
-  let cancel: () => void = () => undefined;
+  const task = startTask(env, 'mirrors', {
+    first_ms: null,
+    every_ms: () => (hasWork() ? tick_ms : null),
+    on_failure: ['warn', 'cannot check mirrored disks'],
+    run: poll,
+  });
+  const { signal } = task;
   const control: LoopControl = {
     mayResync: (instance) => turns.has(instance),
-    isStopped: () => stopped,
+    isStopped: () => signal.aborted,
     wake,
   };
 
@@ -80,8 +84,9 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     within(env.after, drivers.mirror.status(), poll_timeout_ms, 'querying the disk gate');
 
   async function poll(): Promise<void> {
+    // The replica may be on a failed disk, which has its own problem.
     await removeStaleReplicas(deps).catch((error: Error) => {
-      if (!stopped) env.log('warn', 'cannot remove a stale replica yet', { error: error.message });
+      if (!signal.aborted) env.log('warn', 'cannot remove a stale replica yet', { error: error.message });
     });
     const owned = ownMirrored(deps);
     const known = new Set(owned.flatMap(({ disks }) => disks));
@@ -139,24 +144,18 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
    * writes are therefore handled without it, until the returned function is called.
    */
   function watchGate(driver: HypervisorDriver, { uuid, owner }: Instance): () => void {
-    let is_watching = true;
-    async function check(): Promise<void> {
+    async function check(watch: AbortSignal): Promise<number | null> {
       const statuses = await gateStatuses();
       const instance = state.get('instances', uuid);
-      if (!is_watching || stopped || instance?.owner.epoch !== owner.epoch) return;
+      if (watch.aborted || signal.aborted || instance?.owner.epoch !== owner.epoch) return null;
       for (const mirrored of mirroredDisks(state, instance)) {
         const gate = gateOf(mirrored.disk.uuid, statuses);
         if (gate === null || gate.waiting_ms <= silent_ms) continue;
         reconcileDisk(deps, control, { driver, mirrored, memory: memoryOf(gate.disk) }, { gate, jobs: null });
       }
-      cancelCheck = checkSoon();
+      return silent_ms;
     }
-    const checkSoon = (): (() => void) => env.after(silent_ms, () => void check().catch(logFailure));
-    let cancelCheck = checkSoon();
-    return () => {
-      is_watching = false;
-      cancelCheck();
-    };
+    return startTask(env, null, { first_ms: silent_ms, on_failure: task.fail, run: check }).stop;
   }
 
   /**
@@ -174,35 +173,13 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       poll_timeout_ms,
       `querying the mirror jobs of ${name}`,
     ).catch((error: Error) => {
-      if (!stopped) env.log('info', 'cannot query mirror jobs', { instance: name, error: error.message });
+      if (!signal.aborted)
+        env.log('info', 'cannot query mirror jobs', { instance: name, error: error.message });
       return null;
     });
 
-  function logFailure(error: Error): void {
-    if (!stopped) env.log('warn', 'cannot check mirrored disks', { error: error.message });
-  }
-
-  function run(): void {
-    if (stopped) return;
-    if (polling) {
-      again = true;
-      return;
-    }
-    polling = true;
-    again = false;
-    cancel();
-    poll()
-      .catch(logFailure)
-      .finally(() => {
-        polling = false;
-        if (stopped) return;
-        if (again) run();
-        else if (hasWork()) cancel = env.after(tick_ms, run);
-      });
-  }
-
   function wake(): void {
-    if (hasWork()) run();
+    if (hasWork()) task.wake();
   }
   wake();
 
@@ -217,10 +194,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
         });
     },
     wake,
-    stop() {
-      stopped = true;
-      cancel();
-    },
+    stop: task.stop,
   };
 }
 

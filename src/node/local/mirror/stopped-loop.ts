@@ -5,6 +5,8 @@
  */
 
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
+import { startTask } from '../../../runtime/task.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { MirrorLeft } from './disk-memory.ts';
 import { type MirroredDisk, mirroredDisks } from './disks.ts';
@@ -27,15 +29,13 @@ interface Attempt extends CopyPosition {
   readonly epoch: number;
   problem: string;
   retry_at_ms: number;
-  retry_ms: number;
+  failures: number;
 }
 
 export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoop {
   const { env, state, drivers, volumes, node_uuid } = deps;
   const attempts = new Map<string, Attempt>();
   let copying: string | null = null;
-  let cancel: (() => void) | null = null;
-  let stopped = false;
 
   function outOfSync(uuid: string): MirroredDisk | null {
     const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
@@ -71,7 +71,7 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
     const { instance, disk, mirror } = mirrored;
     const mayGoOn = (): boolean => {
       const now = outOfSync(disk.uuid);
-      if (stopped || now?.mirror.epoch !== mirror.epoch) return false;
+      if (task.signal.aborted || now?.mirror.epoch !== mirror.epoch) return false;
       return deps.mayStart() === null && !isUsedByJob(state, now.instance);
     };
     if (!(await blockWriters(mirrored, mayGoOn))) return;
@@ -98,16 +98,15 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
     if (mirrored === null) return;
     const { epoch } = mirrored.mirror;
     if (attempts.get(uuid)?.epoch !== epoch)
-      attempts.set(uuid, { epoch, done_bytes: 0, problem: '', retry_at_ms: 0, retry_ms: tick_ms });
+      attempts.set(uuid, { epoch, done_bytes: 0, problem: '', retry_at_ms: 0, failures: 0 });
     const attempt = attempts.get(uuid)!;
     if (env.now_ms() < attempt.retry_at_ms) return;
     await synchronize(mirrored, attempt).catch(({ message }: Error) => {
       const fields = { instance: mirrored.instance.name, disk: uuid, error: message };
-      if (!stopped && outOfSync(uuid)?.mirror.epoch === epoch)
+      if (!task.signal.aborted && outOfSync(uuid)?.mirror.epoch === epoch)
         env.log('warn', 'cannot resync a disk of a stopped instance yet', fields);
       attempt.problem = message.slice(0, 200);
-      attempt.retry_at_ms = env.now_ms() + attempt.retry_ms;
-      attempt.retry_ms = Math.min(2 * attempt.retry_ms, retry_max_ms);
+      attempt.retry_at_ms = env.now_ms() + backoffDelay(tick_ms, retry_max_ms, attempt.failures++);
     });
     copying = null;
   }
@@ -116,14 +115,12 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
     for (const [uuid, { epoch }] of attempts)
       if (state.get('disks', uuid)?.mirror?.epoch !== epoch) attempts.delete(uuid);
     for (const uuid of work()) await attemptDisk(uuid);
-    cancel = null;
-    wake();
   }
 
-  function wake(): void {
-    if (!stopped && cancel === null && work().length > 0) cancel = env.after(tick_ms, () => void pass());
-  }
-  wake();
+  const task = startTask(env, 'stopped-mirrors', {
+    every_ms: () => (work().length > 0 ? tick_ms : null),
+    run: pass,
+  });
 
   return {
     progress: () =>
@@ -133,10 +130,7 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
         const left_bytes = mirrored.disk.size * bytes_per_mib - done_bytes;
         return [{ disk, left_bytes, ...(problem !== '' && { problem }) }];
       }),
-    wake,
-    stop() {
-      stopped = true;
-      cancel?.();
-    },
+    wake: task.resume,
+    stop: task.stop,
   };
 }

@@ -6,6 +6,7 @@ import { cluster_key } from '../../../config/keys.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { MirrorJob } from '../../../drivers/mirror/types.ts';
 import type { WritePath } from '../../../ops/types.ts';
+import { startTask } from '../../../runtime/task.ts';
 import { within } from '../../../runtime/within.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 
@@ -24,7 +25,6 @@ export function watchWritePaths(deps: Deps): () => Readonly<Record<string, Write
   /** By disk and epoch. A job is replaced only in a new epoch, and before the gate relays in it. */
   let jobs = new Map<string, MirrorJob>();
   let [due_ms, probe_due_ms] = [0, 0];
-  let last_error = '';
 
   async function observe(): Promise<void> {
     const [found, known]: [Record<string, WritePath>, typeof jobs] = [{}, new Map()];
@@ -52,18 +52,15 @@ export function watchWritePaths(deps: Deps): () => Readonly<Record<string, Write
     await Promise.all([...probes.values()].map((probe) => probe()));
   }
 
-  return () => {
-    if (env.now_ms() < due_ms) return paths;
-    due_ms = Infinity;
-    void within(env.after, observe(), timeout_ms, 'querying the disk gate and QEMU')
-      .catch(({ message }: Error) => {
-        if (message !== last_error)
-          env.log('warn', 'cannot determine the write path of mirrored disks', { error: message });
-        last_error = message;
-      })
-      .finally(() => {
+  const task = startTask(env, null, {
+    on_failure: ['warn', 'cannot determine the write path of mirrored disks'],
+    run: () =>
+      within(env.after, observe(), timeout_ms, 'querying the disk gate and QEMU').finally(() => {
         due_ms = env.now_ms() + refresh_ms;
-      });
+      }),
+  });
+  return () => {
+    if (task.isIdle() && env.now_ms() >= due_ms) task.wake();
     return paths;
   };
 }

@@ -72,7 +72,8 @@ test('the NICs of running guests are adopted and restored before the first lease
   const world = start(t);
   const adoptions = t.mock.method(world.networks, 'adopt').mock;
   for (const rounds of [1, 2]) {
-    await Promise.all(world.tick());
+    world.tick();
+    await settled();
     assert.deepEqual([adoptions.callCount(), world.restorations.callCount()], [1, rounds]);
   }
   assert.equal(world.updates.callCount(), 0);

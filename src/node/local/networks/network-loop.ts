@@ -5,6 +5,8 @@ import type { AttachedNic } from '../../../drivers/network/filter/types.ts';
 import { type GuestNetworks, no_plans } from '../../../drivers/network/guest-networks.ts';
 import type { EnforcedNic } from '../../../drivers/network/types.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask, type Task } from '../../../runtime/task.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import type { Machine } from '../../base/store/machine.ts';
 import { createPlans } from './plans.ts';
@@ -47,17 +49,13 @@ export interface NetworkLoop {
  * run.
  */
 function coalesced(act: () => Promise<void>): () => Promise<void> {
-  let last = Promise.resolve();
-  let is_queued = false;
-  return () => {
-    if (is_queued) return last;
-    is_queued = true;
-    last = last.then(() => {
-      is_queued = false;
+  const queue = createQueue();
+  let waiting: Promise<void> | null = null;
+  return () =>
+    (waiting ??= queue.take(() => {
+      waiting = null;
       return act();
-    });
-    return last;
-  };
+    }));
 }
 
 export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks): NetworkLoop {
@@ -66,7 +64,6 @@ export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks)
   let leader = replica.status().leader;
   let is_adopted = false;
   let is_following = false;
-  let is_stopped = false;
   networks.follow(
     createPlans({
       state,
@@ -93,34 +90,32 @@ export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks)
   const updates = [() => networks.updateNetworks(), () => networks.updateFilters()].map(coalesced);
 
   async function update(): Promise<void> {
-    if (!is_following && !is_stopped) await begin();
-    if (is_following && !is_stopped) await Promise.all(updates.map((each) => each()));
+    if (!is_following && !services.signal.aborted) await begin();
+    if (is_following && !services.signal.aborted) await Promise.all(updates.map((each) => each()));
   }
 
-  const timers = new Set<() => void>();
-  /** Runs `act`, which must not reject, until it resolves with true or the loop stops. */
-  function repeat(first_ms: number, pause_ms: number, act: () => Promise<unknown>): void {
-    const cancel = env.after(first_ms, async () => {
-      timers.delete(cancel);
-      if ((await act()) !== true && !is_stopped) repeat(pause_ms, pause_ms, act);
-    });
-    timers.add(cancel);
-  }
-
-  repeat(0, leftovers_retry_ms, () =>
-    networks.removeLeftovers().then(
-      () => true,
-      () => false,
-    ),
-  );
-  // The NICs have a timer of their own, so that a slow service does not keep guests cut off.
-  repeat(0, repair_ms, async () => {
-    if (!is_adopted) await begin().then(() => void update());
-    await networks.restoreNics(runningNics);
+  const leftovers: Task = startTask(env, 'network-leftovers', {
+    first_ms: 0,
+    retry_ms: leftovers_retry_ms,
+    on_failure: ['debug', 'cannot remove leftover ports yet'],
+    no_problem: 'Open vSwitch may be installed, but not in use.',
+    run: () => networks.removeLeftovers().then(leftovers.stop),
   });
-  repeat(repair_ms, repair_ms, () => {
-    if (!is_following || networks.problems.hasFailures()) void update();
-    return is_following ? networks.repair() : networks.repairHost();
+  // The NICs have a task of their own, so that a slow service does not keep guests cut off.
+  const nics = startTask(env, 'nic-repair', {
+    first_ms: 0,
+    every_ms: repair_ms,
+    async run() {
+      if (!is_adopted) await begin().then(() => void update());
+      await networks.restoreNics(runningNics);
+    },
+  });
+  const services = startTask(env, 'network-repair', {
+    every_ms: repair_ms,
+    run() {
+      if (!is_following || networks.problems.hasFailures()) void update();
+      return is_following ? networks.repair() : networks.repairHost();
+    },
   });
   machine.onChanges((_index, changes) => {
     if (changes.some(({ table }) => inputs.has(table))) void update();
@@ -131,8 +126,7 @@ export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks)
   });
 
   function stop(): void {
-    is_stopped = true;
-    for (const cancel of timers) cancel();
+    for (const task of [leftovers, nics, services]) task.stop();
     offRole();
   }
 

@@ -5,6 +5,7 @@
 import { sameData } from '../../../config/store/canonical.ts';
 import type { HostProblem, ProbeReport } from '../../../ops/host-problems.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask, type Task } from '../../../runtime/task.ts';
 import { within } from '../../../runtime/within.ts';
 import { redactSecrets } from '../../../text/redact.ts';
 import type { Probe } from './probe.ts';
@@ -68,13 +69,17 @@ class RepeatedProbe {
   #last_found: readonly HostProblem[] = [];
   #running: Promise<void> | null = null;
   #refreshing: Promise<void> | null = null;
-  #cancel: () => void = () => undefined;
-  #is_stopped = false;
+  #pause_ms = after_change_ms;
+  /** It has no name, because a probe reports its own failure and the time of its last result. */
+  readonly #task: Task;
 
   constructor(probe: Probe, deps: ProbeLoopDeps) {
     this.probe = probe;
     this.#deps = deps;
-    this.#schedule(after_change_ms);
+    this.#task = startTask(deps.env, null, {
+      every_ms: () => this.#pause_ms * deps.scale(),
+      run: () => this.#run(false),
+    });
   }
 
   refresh(): Promise<void> {
@@ -101,8 +106,7 @@ class RepeatedProbe {
   }
 
   stop(): void {
-    this.#is_stopped = true;
-    this.#cancel();
+    this.#task.stop();
     this.probe.stop?.();
   }
 
@@ -110,16 +114,11 @@ class RepeatedProbe {
     return this.#last_found.length > this.problems.length;
   }
 
-  #schedule(delay_ms: number): void {
-    this.#cancel();
-    if (this.#is_stopped) return;
-    this.#cancel = this.#deps.env.after(delay_ms * this.#deps.scale(), () => void this.#run(false));
-  }
-
   #run(is_requested: boolean): Promise<void> {
     this.#running ??= this.#runOnce(is_requested).then((pause_ms) => {
       this.#running = null;
-      this.#schedule(Math.min(pause_ms, this.probe.every_ms));
+      this.#pause_ms = Math.min(pause_ms, this.probe.every_ms);
+      this.#task.reschedule();
     });
     return this.#running;
   }
@@ -128,7 +127,7 @@ class RepeatedProbe {
   async #runOnce(is_requested: boolean): Promise<number> {
     const { probe } = this;
     const { env, mayRun } = this.#deps;
-    if (this.#is_stopped || !mayRun()) {
+    if (this.#task.signal.aborted || !mayRun()) {
       this.checked_s = null;
       // Guests must not be moved for a fault that may have ended meanwhile.
       this.guest_networks = undefined;
@@ -139,8 +138,7 @@ class RepeatedProbe {
       this.checked_s = null;
       return [...this.problems.filter(({ id }) => id !== failure.id), failure];
     };
-    this.#cancel();
-    this.#cancel = env.after(hangs_after_ms, () =>
+    const cancelHang = env.after(hangs_after_ms, () =>
       this.#publish(withFailure(`the probe has not ended within ${hangs_after_ms / 1000} s`)),
     );
     const earlier = new Set(this.#last_found.map(({ id }) => id));
@@ -160,6 +158,7 @@ class RepeatedProbe {
     } catch (error) {
       this.#last_found = withFailure((error as Error).message);
     }
+    cancelHang();
     this.#publish(this.#last_found.filter(({ id }) => earlier.has(id)));
     if (is_outdated || this.#hasUnconfirmed()) return confirm_ms;
     return this.problems.length > 0 ? while_failing_ms : probe.every_ms;
@@ -171,7 +170,10 @@ class RepeatedProbe {
     const networks_before = this.guest_networks;
     const has_failed = problems.some(({ id }) => id === noResult(this.probe, '').id);
     this.guest_networks = has_failed ? undefined : this.probe.guestNetworks?.();
-    if (this.#is_stopped || sameData([before, networks_before ?? null], [now, this.guest_networks ?? null]))
+    if (
+      this.#task.signal.aborted ||
+      sameData([before, networks_before ?? null], [now, this.guest_networks ?? null])
+    )
       return;
     for (const { id, text } of problems)
       if (!before!.includes(id)) this.#deps.env.log('warn', `this node ${text}`);
@@ -192,10 +194,13 @@ export function startProbeLoop(probes: readonly Probe[], deps: ProbeLoopDeps): P
   const repeated = probes.map(
     (probe) => new RepeatedProbe(probe, { ...deps, changed: () => hostChanged(probe) }),
   );
-  let cancelWake: (() => void) | null = null;
+  function followChanges(): void {
+    for (const each of repeated) each.followChanges();
+  }
+  const changes = startTask(env, null, { run: followChanges });
   function report(): ProbeReport {
     // A result says nothing about a guest that was added or changed since.
-    if (cancelWake !== null) for (const each of repeated) each.followChanges();
+    if (!changes.isIdle()) followChanges();
     const guest_networks = repeated.find((each) => each.guest_networks)?.guest_networks;
     return {
       ...(guest_networks && { guest_networks }),
@@ -211,14 +216,9 @@ export function startProbeLoop(probes: readonly Probe[], deps: ProbeLoopDeps): P
         report,
         report,
       ),
-    wake() {
-      cancelWake ??= env.after(after_change_ms, () => {
-        cancelWake = null;
-        for (const each of repeated) each.followChanges();
-      });
-    },
+    wake: () => changes.wake(after_change_ms),
     stop() {
-      cancelWake?.();
+      changes.stop();
       for (const each of repeated) each.stop();
     },
   };

@@ -3,6 +3,7 @@
  * address that failed, never to a name alone: a stranger at another address cannot lock a user out.
  */
 import { isIPv6 } from 'node:net';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 
 export interface LoginEvent {
   /**
@@ -41,7 +42,7 @@ export function clientNetwork(address: string): string {
 }
 
 function waitOf({ count, last_ms }: Failures, free: number, now_ms: number): number {
-  return count < free ? 0 : last_ms + Math.min(max_wait_ms, first_wait_ms * 2 ** (count - free)) - now_ms;
+  return count < free ? 0 : last_ms + backoffDelay(first_wait_ms, max_wait_ms, count - free) - now_ms;
 }
 
 export class LoginLimits {

@@ -1,5 +1,6 @@
 /** An event stream or a console does not outlast the right to it. */
 import type { Env } from '../../../runtime/env.ts';
+import { startTask } from '../../../runtime/task.ts';
 
 /** Long before a proxy or the server's own limit takes a stream for dead. */
 const beat_ms = 15_000;
@@ -22,14 +23,13 @@ export interface Watch {
 
 /** Checks the local replica after every change, and calls `admit` with every beat. Returns what stops it. */
 export function watchAccess(deps: WatchDeps, { client, admit, beat, onLost }: Watch): () => void {
-  let cancel: () => void = () => undefined;
-  const again = () => {
-    cancel = deps.env.after(beat_ms, () => {
+  const task = startTask(deps.env, null, {
+    every_ms: beat_ms,
+    run() {
       admit().catch(onLost);
-      again();
-    });
-    beat();
-  };
+      beat();
+    },
+  });
   const unwatch = deps.onApplied?.(() => {
     try {
       client.recheck();
@@ -37,9 +37,9 @@ export function watchAccess(deps: WatchDeps, { client, admit, beat, onLost }: Wa
       onLost(error);
     }
   });
-  again();
+  beat();
   return () => {
-    cancel();
+    task.stop();
     unwatch?.();
   };
 }

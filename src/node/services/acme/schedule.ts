@@ -1,5 +1,6 @@
 /** When the next order is due. Pure. */
 import type { Acme, AcmeCertificate } from '../../../config/acme/acme-schemas.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 
 const first_retry_s = 120;
 const longest_retry_s = 6 * 3_600;
@@ -31,7 +32,7 @@ export function retryTime(
   { certificate, failure }: Pick<Acme, 'certificate' | 'failure'>,
   now_s: number,
 ): number {
-  const wait_s = Math.min(first_retry_s * 2 ** (failure?.count ?? 0), longest_retry_s);
+  const wait_s = backoffDelay(first_retry_s, longest_retry_s, failure?.count ?? 0);
   if (certificate === null || certificate.ends <= now_s) return now_s + wait_s;
   return now_s + Math.max(shortest_wait_s, Math.min(wait_s, (certificate.ends - certificate.starts) / 30));
 }

@@ -7,6 +7,7 @@ import type { AlertTarget } from '../../../config/alerts/alert-schemas.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Message, Notify } from '../../../drivers/notify/types.ts';
+import { startTask } from '../../../runtime/task.ts';
 import type { ApiHandler } from '../../base/api/api-server.ts';
 import { manualUrl } from '../../base/api/manual-url.ts';
 import { bindMethods } from '../../base/api/method.ts';
@@ -29,31 +30,26 @@ export interface Alerting {
 const look_every_ms = 2_000;
 
 /** Calls `look` again and again while there are targets. Returns what stops it. */
-function whileTargets({ env, state, onApplied }: Member, look: () => Promise<void>): () => void {
-  let stopped = false;
-  /** null while there are no targets. */
-  let cancel: (() => void) | null = null;
-  const hasTargets = () => state.count('alert_targets') > 0;
-  async function run(): Promise<void> {
-    const cluster = hasTargets() ? state.get('cluster', cluster_key) : undefined;
-    if (cluster === undefined) {
-      cancel = null;
-      return;
-    }
-    await look().catch((error: Error) =>
-      env.log('info', 'cannot update the alerts; retrying', { error: error.message }),
-    );
-    if (!stopped) cancel = env.after(look_every_ms * timeScale(cluster), run);
-  }
+function whileTargets(
+  { env, state, onApplied }: Member,
+  name: string,
+  look: () => Promise<void>,
+): () => void {
+  const cluster = () => (state.count('alert_targets') > 0 ? state.get('cluster', cluster_key) : undefined);
+  const task = startTask(env, name, {
+    first_ms: null,
+    every_ms: () => (cluster() ? look_every_ms * timeScale(cluster()!) : null),
+    on_failure: ['info', 'cannot update the alerts; retrying'],
+    run: () => (cluster() ? look() : null),
+  });
   function wake(): void {
-    if (hasTargets()) cancel ??= env.after(look_every_ms, run);
+    if (task.isIdle() && cluster()) task.wake(look_every_ms);
   }
   const off = onApplied(wake);
   wake();
   return () => {
-    stopped = true;
+    task.stop();
     off();
-    cancel?.();
   };
 }
 
@@ -83,7 +79,10 @@ export function startAlerting(member: Member, notify: Notify): Alerting {
   }
 
   member.mesh.handle('alerts.failures', async () => leading?.courier.failures() ?? []);
-  const stops = [lead, createOutageWatch(member, collector, send)].map((look) => whileTargets(member, look));
+  const stops = [
+    whileTargets(member, 'alerts', lead),
+    whileTargets(member, 'quorum-alert', createOutageWatch(member, collector, send)),
+  ];
   return {
     methods: bindMethods(
       { ...health_methods, ...site_status_methods, ...alert_methods },

@@ -4,6 +4,7 @@
  * is still owed.
  */
 import type { Alert, AlertTarget } from '../../../config/alerts/alert-schemas.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { DeliveryFailure } from './alert-types.ts';
 import { owedTo } from './message.ts';
@@ -44,7 +45,7 @@ function toRepeat(target: AlertTarget, alerts: readonly Alert[]): readonly Alert
 }
 
 /** 5 s, doubling to 5 minutes. */
-export const retryMs = (attempts: number): number => Math.min(300_000, 5_000 * 2 ** (attempts - 1));
+export const retryMs = (attempts: number): number => backoffDelay(5_000, 300_000, attempts - 1);
 
 export class Courier {
   readonly #ports: CourierPorts;

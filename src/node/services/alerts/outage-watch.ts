@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { Alert } from '../../../config/alerts/alert-schemas.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { readJson, writeDurableJson } from '../../../drivers/process/durable-file.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import type { Member } from '../../base/member-types.ts';
 import type { FactCollector } from '../health/collect-facts.ts';
 import { Courier, type CourierPorts } from './courier.ts';
@@ -30,13 +31,13 @@ export function createOutageWatch(
   const path = join(member.options.data_dir, `quorum-alert-${member.node_uuid}.json`);
   let outage: Outage | null | undefined;
   let contact: { readonly led: boolean; readonly since_ms: number } | null = null;
-  let saving = Promise.resolve();
+  const saving = createQueue();
 
   /** A full or broken disk may be why the quorum is lost, so the alert does not depend on the file. */
   function save(next: Outage): void {
     outage = next;
-    saving = saving
-      .then(() => writeDurableJson(path, next))
+    saving
+      .take(() => writeDurableJson(path, next))
       .catch((error: Error) =>
         env.log('warn', 'cannot save the quorum alert', { path, error: error.message }),
       );

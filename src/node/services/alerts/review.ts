@@ -4,6 +4,7 @@
  */
 import type { Alert, NewAlert } from '../../../config/alerts/alert-schemas.ts';
 import { limits } from '../../../config/limits.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import type { Finding } from '../health/facts.ts';
 import { toProblem } from '../health/find-problems.ts';
 
@@ -51,7 +52,7 @@ const hour_ms = 3_600_000;
  * How long a problem must be gone before its alert is resolved: 1, 4, 16 and then 60 minutes if it keeps
  * coming back.
  */
-export const calmMs = (relapses: number): number => Math.min(hour_ms, 60_000 * 4 ** relapses);
+export const calmMs = (relapses: number): number => backoffDelay(60_000, hour_ms, relapses, 4);
 
 const clip = (text: string): string =>
   text.length <= limits.alert_chars ? text : `${text.slice(0, limits.alert_chars - 1).toWellFormed()}…`;

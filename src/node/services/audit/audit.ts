@@ -10,6 +10,7 @@ import { cluster_key } from '../../../config/keys.ts';
 import type { Cluster } from '../../../config/model.ts';
 import { SyslogSender, syslogLine } from '../../../drivers/syslog/syslog.ts';
 import { projectByUuid } from '../../../ops/members/scope.ts';
+import { startTask, type Task } from '../../../runtime/task.ts';
 import { within } from '../../../runtime/within.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { Member } from '../../base/member-types.ts';
@@ -49,7 +50,7 @@ export class Audit {
   );
   readonly #unwatch: readonly (() => void)[];
   readonly #countAges: FileAges;
-  #cancelPrune: () => void;
+  readonly #pruning: Task;
   #unpruned = 0;
   #is_holder = false;
 
@@ -61,7 +62,13 @@ export class Audit {
     this.#files = new TrailFiles(dir, () => this.#retention());
     this.#countAges = countFileAges(join(dir, 'ages.json'), env.now_ms);
     this.#refusals = aggregateRefusals(env.after, (event) => void this.#publish(event));
-    this.#cancelPrune = env.after(60_000, () => this.#prune());
+    this.#pruning = startTask(env, 'audit-pruning', {
+      first_ms: 60_000,
+      every_ms: prune_every_ms,
+      on_failure: (error) => this.#warn('cannot delete old audit records', error),
+      no_problem: 'It also fails while there is no leader, and readers of the trail are told of it.',
+      run: () => this.#prune(),
+    });
     mesh.handle('audit.add', (_from, { records }) => this.#write(records));
     mesh.handle('audit.files', () => this.#files.summaries());
     mesh.handle('audit.read', async (_from, filter, { signal }) => {
@@ -123,7 +130,7 @@ export class Audit {
     this.#copies.clear();
     for (const copy of copies) copy.stop();
     await this.#briefly(Promise.all([this.#local.settled, ...copies.map(({ outbox }) => outbox.settled)]));
-    this.#cancelPrune();
+    this.#pruning.stop();
     this.#syslog.close();
   }
 
@@ -183,19 +190,15 @@ export class Audit {
 
   async #write(records: readonly AuditRecord[]): Promise<Spent> {
     this.#unpruned += records.length;
-    if (this.#unpruned >= prune_every_records) this.#prune();
+    if (this.#unpruned >= prune_every_records) this.#pruning.wake();
     return this.#allowances.count(await this.#files.add(records));
   }
 
-  #prune(): void {
+  async #prune(): Promise<void> {
     const { env, readBarrier } = this.#member;
     this.#unpruned = 0;
-    this.#cancelPrune();
-    this.#cancelPrune = env.after(prune_every_ms, () => this.#prune());
     // A replica that is out of date may still have lower limits.
-    this.#files
-      .prune(env.wall_s(), () => readBarrier(barrier_timeout_ms, false), this.#countAges)
-      .catch((error: Error) => this.#warn('cannot delete old audit records', error));
+    await this.#files.prune(env.wall_s(), () => readBarrier(barrier_timeout_ms, false), this.#countAges);
   }
 
   #follow(changes: readonly Change[], is_snapshot: boolean): void {

@@ -4,6 +4,8 @@
  * those that differ.
  */
 import type { Node } from '../../../config/model.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
+import { startTask, type Task } from '../../../runtime/task.ts';
 import type { Member } from '../../base/member-types.ts';
 import type { Allowances } from './allowance.ts';
 import { Outbox } from './outbox.ts';
@@ -39,20 +41,31 @@ export class RemoteCopy {
    * Both digests of each file when it was last sent. A node that is no holder has only a part of each day.
    */
   readonly #sent = new Map<string, string>();
-  #retry_ms = first_retry_ms;
-  #due_ms = Infinity;
-  #cancel: () => void = () => undefined;
-  #comparing = false;
-  #stopped = false;
+  readonly #task: Task;
   readonly outbox = new Outbox(
     (records) => this.#send(records),
-    () => this.compareIn(this.#retry_ms),
+    () => this.compareIn(this.#retryMs()),
   );
 
   constructor(deps: Deps, member: number) {
     this.#deps = deps;
     this.#member = member;
-    this.compareIn();
+    this.#task = startTask(deps.env, 'audit-copies', {
+      first_ms: first_retry_ms,
+      every_ms: compare_every_ms,
+      retry_ms: () => this.#retryMs(),
+      on_failure: ({ message }) => {
+        // A node that restarts or awaits its upgrade is no reason for a warning at first.
+        const level = this.#retryMs(this.#task.failures() - 1) === last_retry_ms ? 'warn' : 'debug';
+        deps.env.log(level, 'cannot copy the audit trail to another node', { member, error: message });
+      },
+      no_problem: 'An unreachable node has its own problem.',
+      run: () => this.#compare(),
+    });
+  }
+
+  #retryMs(failures: number = this.#task.failures()): number {
+    return backoffDelay(first_retry_ms, last_retry_ms, failures);
   }
 
   async #send(records: readonly AuditRecord[]): Promise<void> {
@@ -62,31 +75,7 @@ export class RemoteCopy {
 
   /** Schedules a comparison, unless an earlier one is due. */
   compareIn(delay_ms: number = first_retry_ms): void {
-    const { env } = this.#deps;
-    if (this.#stopped || this.#due_ms <= env.now_ms() + delay_ms) return;
-    this.#cancel();
-    this.#due_ms = env.now_ms() + delay_ms;
-    this.#cancel = env.after(delay_ms, () => void this.#attempt());
-  }
-
-  async #attempt(): Promise<void> {
-    this.#due_ms = Infinity;
-    if (this.#comparing) return this.compareIn();
-    this.#comparing = true;
-    try {
-      await this.#compare();
-      this.#retry_ms = first_retry_ms;
-      this.compareIn(compare_every_ms);
-    } catch (error) {
-      // A node that restarts or awaits its upgrade is no reason for a warning at first.
-      const level = this.#retry_ms === last_retry_ms ? 'warn' : 'debug';
-      const fields = { member: this.#member, error: (error as Error).message };
-      this.#deps.env.log(level, 'cannot copy the audit trail to another node', fields);
-      this.#retry_ms = Math.min(2 * this.#retry_ms, last_retry_ms);
-      this.compareIn(this.#retry_ms);
-    } finally {
-      this.#comparing = false;
-    }
+    this.#task.wake(delay_ms);
   }
 
   async #compare(): Promise<void> {
@@ -105,7 +94,7 @@ export class RemoteCopy {
       if (digest === their_digest) this.#sent.delete(file);
       else if (kept.has(file) && this.#sent.get(file) !== pair) {
         for await (const records of files.pieces(file)) {
-          if (this.#stopped) return;
+          if (this.#task.signal.aborted) return;
           await this.#send(records);
         }
         if (their_digest !== undefined) this.#sent.set(file, pair);
@@ -114,7 +103,6 @@ export class RemoteCopy {
   }
 
   stop(): void {
-    this.#stopped = true;
-    this.#cancel();
+    this.#task.stop();
   }
 }

@@ -1,4 +1,6 @@
 /** A bounded queue of records for one destination, which gets one batch at a time. */
+
+import { createQueue } from '../../../runtime/turns.ts';
 import type { AuditRecord } from './record.ts';
 
 const max_queued = 10_000;
@@ -8,6 +10,7 @@ export class Outbox {
   readonly #deliver: (records: readonly AuditRecord[]) => Promise<unknown>;
   readonly #onError: (error: Error) => void;
   readonly #queued: AuditRecord[] = [];
+  readonly #batches = createQueue();
   /** Resolves when everything that was added so far is delivered or given up. */
   settled: Promise<void> = Promise.resolve();
 
@@ -22,7 +25,7 @@ export class Outbox {
   add(record: AuditRecord): Promise<void> {
     if (this.#queued.length >= max_queued) this.#onError(new Error('too many records are waiting'));
     else if (this.#queued.push(record) === 1)
-      this.settled = this.settled.then(() => this.#drain()).catch(this.#onError);
+      this.settled = this.#batches.take(() => this.#drain().catch(this.#onError));
     return this.settled;
   }
 

@@ -6,6 +6,7 @@
 
 import { appendFile, mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
+import { createQueue } from '../../../runtime/turns.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { FileAges } from '../../base/store/file-ages.ts';
 import { unlessGone } from '../../base/store/job-archive.ts';
@@ -35,24 +36,18 @@ function lineOf(record: AuditRecord): string {
 }
 
 /** Returns a function that runs tasks one after another. */
-function createQueue(): <T>(task: () => Promise<T>) => Promise<T> {
-  let last: Promise<unknown> = Promise.resolve();
-  let waiting = 0;
-  return async (task) => {
-    if (waiting >= max_waiting) throw new Error('the disk is too slow');
-    waiting += 1;
-    const turn = last.then(task);
-    last = Promise.allSettled([turn]).then(() => (waiting -= 1));
-    return turn;
-  };
+function boundedQueue(): <T>(task: () => Promise<T>) => Promise<T> {
+  const queue = createQueue();
+  return (task) =>
+    queue.size() >= max_waiting ? Promise.reject(new Error('the disk is too slow')) : queue.take(task);
 }
 
 export class TrailFiles {
   readonly #dir: string;
   readonly #retention: () => Retention;
   readonly #spare_bytes: number;
-  readonly #io = createQueue();
-  readonly #writes = createQueue();
+  readonly #io = boundedQueue();
+  readonly #writes = boundedQueue();
   readonly #digests = new Map<string, { readonly version: string; readonly digest: string }>();
   /** The IDs in the last file of each sort that was written. */
   readonly #known = new Map<boolean, { readonly version: string; readonly ids: Set<string> }>();

@@ -1,5 +1,6 @@
 /** Wrappers for sources of figures that may hang, fail or be expensive. */
 import type { Env } from '../../../runtime/env.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import { within } from '../../../runtime/within.ts';
 
 /** Longer than a hypervisor waits for one guest, and shorter than a node waits for another. */
@@ -15,16 +16,12 @@ export function guardCollector<T>(
   read: () => Promise<T>,
   patience_ms = default_patience_ms,
 ): () => Promise<T | null> {
-  let reading = false;
+  const readings = createQueue();
   let warned = false;
   return async () => {
-    if (reading) return null;
-    reading = true;
-    const done = Promise.try(read).finally(() => {
-      reading = false;
-    });
+    if (readings.size() > 0) return null;
     try {
-      const value = await within(env.after, done, patience_ms, 'the reading');
+      const value = await within(env.after, readings.take(read), patience_ms, 'the reading');
       warned = false;
       return value;
     } catch (error) {

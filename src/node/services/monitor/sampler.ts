@@ -5,6 +5,7 @@
 import type { HostCounters } from '../../../drivers/host/host-counters.ts';
 import type { GuestCounters } from '../../../drivers/hypervisor/usage-types.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { startTask, type Task } from '../../../runtime/task.ts';
 import { guardCollector } from './collector.ts';
 import { fine_step_s } from './history.ts';
 import { guestRates, nodeRates } from './rates.ts';
@@ -64,7 +65,6 @@ export function startSampler({ env, readHost, readGuests, onStep }: SamplerDeps)
   let last: Sample | undefined;
   let fresh_until_ms = Number.NEGATIVE_INFINITY;
   let last_step: Sample | undefined;
-  let cancel: () => void = () => undefined;
 
   async function take(): ReturnType<Sampler['latest']> {
     const [at_ms, wall_s, host] = [env.now_ms(), env.wall_s(), readHost()];
@@ -86,18 +86,17 @@ export function startSampler({ env, readHost, readGuests, onStep }: SamplerDeps)
     return pair;
   }
 
-  function step(): void {
-    const time_s = Math.round(env.wall_s() / fine_step_s) * fine_step_s;
-    // Steps follow the wall clock, so that the histories of all hosts fit together.
-    cancel = env.after((time_s + fine_step_s - env.wall_s()) * 1000, step);
-    latest()
-      .then(({ now }) => {
-        onStep(time_s, last_step, now);
-        last_step = now;
-      })
-      .catch((error: Error) => env.log('warn', 'cannot record the history', { error: error.message }));
-  }
-  step();
-
-  return { latest, stop: () => cancel() };
+  const task: Task = startTask(env, 'usage-history', {
+    on_failure: ['warn', 'cannot record the history'],
+    async run() {
+      const time_s = Math.round(env.wall_s() / fine_step_s) * fine_step_s;
+      // Steps follow the wall clock, so that the histories of all hosts fit together.
+      task.wake((time_s + fine_step_s - env.wall_s()) * 1000);
+      const { now } = await latest();
+      onStep(time_s, last_step, now);
+      last_step = now;
+    },
+  });
+  task.wake();
+  return { latest, stop: task.stop };
 }

@@ -5,6 +5,8 @@
 
 import { join } from 'node:path';
 import type { CertificateReport } from '../../../ops/verbs/host-verbs.ts';
+import { Backoff } from '../../../runtime/backoff.ts';
+import { startTask } from '../../../runtime/task.ts';
 import type { RapiOptions } from '../../base/agent-options.ts';
 import type { ApiHandler } from '../../base/api/api-server.ts';
 import { readState } from '../../base/api/read-state.ts';
@@ -67,7 +69,6 @@ export function runRapi(
   };
   let server: RapiServer | null = null;
   let shown = '';
-  let closed = false;
   const cluster = () => member.state.get('cluster', 'cluster');
   const source = () => cluster()?.rapi_pem ?? cluster()?.rapi_authority ?? '';
   /** Changes whenever another certificate is due. */
@@ -76,19 +77,23 @@ export function runRapi(
   /** The source when the last look began, and when the last one did that went well. */
   let seen = '';
   let taken = '';
-  let refreshing = false;
-  let cancel: () => void = () => undefined;
+  const backoff = new Backoff(first_retry_ms, poll_ms);
+  let retry_ms = first_retry_ms;
 
-  async function refresh(): Promise<void> {
+  async function refresh(signal: AbortSignal): Promise<void> {
+    seen_inputs = inputs();
+    seen = source();
     const pair = await certificates();
-    if (closed) return;
+    if (signal.aborted) return;
     if (server === null) {
       server = await startRapiServer({ host, port }, pair, deps, acmeContexts(member));
-      if (closed) return server.close();
+      if (signal.aborted) return server.close();
       env.log('info', 'the remote API is up', { host, port: server.port, ssl });
     } else if (pair && pair.cert !== shown) server.useCertificate(pair);
     shown = pair?.cert ?? '';
     taken = seen;
+    backoff.reset();
+    onObstacle?.(null);
   }
 
   /** What the chain that is shown should end with. */
@@ -97,35 +102,26 @@ export function runRapi(
     return taken === source() ? shown : '';
   }
 
-  function again(delay_ms: number, retry_ms: number): void {
-    if (closed) return;
-    refreshing = false;
-    cancel();
-    cancel = env.after(inputs() === seen_inputs ? delay_ms : 0, () => {
-      refreshing = true;
-      seen_inputs = inputs();
-      seen = source();
-      refresh().then(
-        () => {
-          onObstacle?.(null);
-          again(poll_ms, first_retry_ms);
-        },
-        (error: Error) => {
-          // A host that has just joined knows nothing yet.
-          const level = retry_ms > quiet_retry_ms ? 'warn' : 'debug';
-          env.log(level, 'cannot start the remote API', { error: error.message, again_ms: retry_ms });
-          if (level === 'warn') onObstacle?.(error);
-          again(retry_ms, Math.min(poll_ms, 2 * retry_ms));
-        },
-      );
-    });
-  }
-  again(0, first_retry_ms);
+  const task = startTask(env, 'remote-api', {
+    first_ms: 0,
+    every_ms: poll_ms,
+    retry_ms: () => retry_ms,
+    on_failure(error) {
+      retry_ms = backoff.next();
+      // A host that has just joined knows nothing yet.
+      const level = retry_ms > quiet_retry_ms ? 'warn' : 'debug';
+      env.log(level, 'cannot start the remote API', { error: error.message, again_ms: retry_ms });
+      if (level === 'warn') onObstacle?.(error);
+    },
+    no_problem: 'The obstacle is already a problem.',
+    run: refresh,
+  });
   const stopSweeping = keepSweepingUploads(member);
   const unwatch = member.onApplied(() => {
-    if (refreshing || inputs() === seen_inputs) return;
+    if (inputs() === seen_inputs) return;
     seen_inputs = inputs();
-    again(0, first_retry_ms);
+    backoff.reset();
+    task.wake(0);
   });
 
   return {
@@ -133,8 +129,7 @@ export function runRapi(
     async close() {
       unwatch();
       stopSweeping();
-      closed = true;
-      cancel();
+      task.stop();
       await server?.close();
     },
   };

@@ -8,6 +8,7 @@ import type { ExternalUser, Realm } from '../../../config/access/realm-schemas.t
 import { clock_tolerance_s } from '../../../config/lifetimes/lifetime.ts';
 import { askProvider } from '../../../drivers/sign-on/ask-provider.ts';
 import type { Answer, Question } from '../../../drivers/sign-on/types.ts';
+import { startTask, type Task } from '../../../runtime/task.ts';
 import { propose } from '../../base/api/member-calls.ts';
 import { readState } from '../../base/api/read-state.ts';
 import type { Member } from '../../base/member-types.ts';
@@ -81,15 +82,12 @@ async function renewBatch(member: Member, realm: Realm, users: readonly External
 /** Returns what stops it. A cluster without users of realms has no timer for this. */
 export function keepConfirmingUsers(member: Member): () => void {
   const { env, state, replica } = member;
-  const timers = new Map<string, () => void>();
-  let stopped = false;
-  const leads = (): boolean => !stopped && replica.status().leader === member.file.member;
-  const warn = (realm: string) => (error: Error) =>
-    env.log('warn', 'cannot confirm the users of a realm', { realm, error: error.message });
+  const tasks = new Map<string, Task>();
 
-  async function renew(name: string): Promise<void> {
+  async function renew(name: string, task: Task): Promise<void> {
+    const fail = (error: Error): void => task.fail(error, { realm: name });
     const asked = new Set<string>();
-    while (leads()) {
+    while (!task.signal.aborted && replica.status().leader === member.file.member) {
       // A refresh token may be valid only once, so it must come from the current state.
       await readState(member, false);
       const realm = state.get('realms', name);
@@ -99,31 +97,34 @@ export function keepConfirmingUsers(member: Member): () => void {
         .slice(0, batch_size);
       if (users.length === 0) return;
       for (const { id } of users) asked.add(id);
-      await renewBatch(member, realm, users).catch(warn(name));
+      await renewBatch(member, realm, users).catch(fail);
     }
   }
 
-  async function round(name: string): Promise<void> {
-    await renew(name).catch(warn(name));
-    timers.delete(name);
-    schedule();
+  function startFor(name: string): Task {
+    const task: Task = startTask(env, 'realm-users', {
+      every_ms() {
+        const realm = state.count('external_users') > 0 ? state.get('realms', name) : undefined;
+        return realm ? 1000 * Math.min(max_pause_s, realm.valid_s / 10) : null;
+      },
+      on_failure: ['warn', 'cannot confirm the users of a realm'],
+      run: () => renew(name, task).catch((error: Error) => task.fail(error, { realm: name })),
+    });
+    return task;
   }
 
   function schedule(): void {
-    if (stopped || state.count('external_users') === 0) return;
-    for (const { name, valid_s } of state.list('realms'))
-      if (!timers.has(name))
-        timers.set(
-          name,
-          env.after(1000 * Math.min(max_pause_s, valid_s / 10), () => void round(name)),
-        );
+    for (const { name } of state.list('realms')) if (!tasks.has(name)) tasks.set(name, startFor(name));
+    for (const [name, task] of tasks) {
+      if (state.get('realms', name)) task.resume();
+      else if (tasks.delete(name)) task.stop();
+    }
   }
 
   const unwatch = member.onApplied(schedule);
   schedule();
   return () => {
-    stopped = true;
     unwatch();
-    for (const cancel of timers.values()) cancel();
+    for (const task of tasks.values()) task.stop();
   };
 }

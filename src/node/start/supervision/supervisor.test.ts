@@ -4,6 +4,9 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { InvariantError } from '../../../consensus/invariant.ts';
+import { startTask } from '../../../runtime/task.ts';
+import { createTaskRegistry } from '../../../runtime/task-registry.ts';
+import { createTestEnv } from '../../../runtime/testing/env.ts';
 import { Supervisor } from './supervisor.ts';
 
 const program = fileURLToPath(new URL('./testing/failing-service.ts', import.meta.url));
@@ -133,4 +136,34 @@ test('a broken invariant passes through a service, whatever its text', () => {
     });
   assert.throws(throwing(new InvariantError('two leaders')), InvariantError);
   assert.doesNotThrow(throwing(new Error('invariant broken: two leaders')));
+});
+
+test('a task of a service that keeps failing is a problem until it succeeds or stops', async () => {
+  const clock = createTestEnv();
+  const env = { ...clock, tasks: createTaskRegistry(clock) };
+  const supervisor = new Supervisor(env);
+  let is_broken = true;
+  const run = async (): Promise<void> => assert.ok(!is_broken, 'no luck');
+  const service = supervisor.start({
+    name: 'sweeper',
+    parts: { env },
+    start: (parts) =>
+      startTask(parts.env, 'sweep', { every_ms: 60_000, on_failure: ['warn', 'cannot sweep'], run }),
+    stop: (task) => task.stop(),
+  });
+  const problems = () => supervisor.problems().map(({ id, kind, text }) => [id, kind, text]);
+  await clock.advance(300_000);
+  assert.deepEqual(problems(), []);
+  await clock.advance(60_000);
+  assert.deepEqual(problems(), [
+    ['task/sweep', 'service-failing', 'has a background task "sweep" that keeps failing: no luck'],
+  ]);
+  is_broken = false;
+  await clock.advance(60_000);
+  assert.deepEqual(problems(), []);
+  is_broken = true;
+  await clock.advance(360_000);
+  assert.equal(problems().length, 1);
+  await service.stop();
+  assert.deepEqual(problems(), []);
 });

@@ -6,10 +6,10 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
-import { UnknownLevel } from '../../../config/levels.ts';
-import { InvariantError } from '../../../consensus/invariant.ts';
 import type { HostProblem } from '../../../ops/host-problems.ts';
+import { Backoff } from '../../../runtime/backoff.ts';
 import type { Env } from '../../../runtime/env.ts';
+import { endsAgent } from '../../../runtime/task.ts';
 import { within } from '../../../runtime/within.ts';
 import { type Border, type Callable, viewOf } from './service-view.ts';
 import type { Service, ServiceSpec, Services } from './services.ts';
@@ -41,7 +41,7 @@ interface Failure {
 }
 
 export class Supervisor implements Services {
-  readonly #env: Pick<Env, 'after' | 'now_ms' | 'log'>;
+  readonly #env: Pick<Env, 'after' | 'now_ms' | 'log' | 'tasks'>;
   readonly #context = new AsyncLocalStorage<Scope | undefined>();
   readonly #failures = new Map<string, Failure>();
   /** The obstacles that services have reported themselves. */
@@ -49,7 +49,7 @@ export class Supervisor implements Services {
   /** The current handler of each peer call, because the mesh accepts only one registration. */
   readonly #handlers = new Map<string, Callable>();
 
-  constructor(env: Pick<Env, 'after' | 'now_ms' | 'log'>) {
+  constructor(env: Pick<Env, 'after' | 'now_ms' | 'log' | 'tasks'>) {
     this.#env = env;
     // Node gives a connection that a server accepts no context.
     subscribe('net.server.socket', (message) => {
@@ -98,13 +98,25 @@ export class Supervisor implements Services {
     const messages = new Map(this.#obstacles);
     for (const [name, { message, until_ms }] of this.#failures)
       if (now_ms < until_ms) messages.set(name, message);
-    return [...messages].map(([name, message]) => ({
+    const found = [...messages].map(([name, message]) => ({
       id: name.replaceAll(' ', '-'),
+      text: `has a failure in its service "${name}": ${message}`,
+      effect: 'Guests are not affected, and the agent keeps trying.',
+    }));
+    // Tasks share the kind of services, because a leader of an earlier release knows no other.
+    for (const { name, problem } of this.#env.tasks?.reports() ?? [])
+      if (problem !== null)
+        found.push({
+          id: `task/${name}`,
+          text: `has a background task "${name}" that keeps failing: ${problem}`,
+          effect: 'The agent keeps trying.',
+        });
+    return found.map(({ id, text, effect }) => ({
+      id,
       kind: 'service-failing',
       severity: 'warning',
-      text: `has a failure in its service "${name}": ${message}`,
-      remedy:
-        'Guests are not affected, and the agent keeps trying. Read the details with "skein logs" on that host.',
+      text,
+      remedy: `${effect} Read the details with "skein logs" on that host.`,
     }));
   }
 
@@ -115,7 +127,7 @@ export class Supervisor implements Services {
     let end: () => Promise<void> = async () => undefined;
     let cancel: () => void = () => undefined;
     let is_stopped = false;
-    let delay_ms = first_delay_ms;
+    const backoff = new Backoff(first_delay_ms, most_delay_ms);
 
     const begin = (): void => {
       const begun_ms = env.now_ms();
@@ -137,9 +149,8 @@ export class Supervisor implements Services {
         })());
       const failed = (): void => {
         if (ended !== null || (started !== null && spec.keeps_running)) return;
-        if (env.now_ms() - begun_ms >= stable_ms) delay_ms = first_delay_ms;
-        const wait_ms = delay_ms;
-        delay_ms = Math.min(2 * delay_ms, most_delay_ms);
+        if (env.now_ms() - begun_ms >= stable_ms) backoff.reset();
+        const wait_ms = backoff.next();
         this.#extend(name, wait_ms);
         void endOnce().then(() => {
           if (!is_stopped) cancel = env.after(wait_ms, begin);
@@ -232,8 +243,4 @@ export class Supervisor implements Services {
     const failure = this.#failures.get(name)!;
     this.#failures.set(name, { ...failure, until_ms: this.#env.now_ms() + wait_ms + stable_ms });
   }
-}
-
-function endsAgent(error: unknown): boolean {
-  return error instanceof InvariantError || error instanceof UnknownLevel;
 }

@@ -7,6 +7,7 @@
 import { detachedInTheWay } from '../../../config/disks/apply-detached.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../../config/ha/fencing.ts';
+import { backoffDelay } from '../../../runtime/backoff.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { consensusOutcome, messageOf } from '../../engine/session.ts';
@@ -113,7 +114,7 @@ async function removeMember(ctx: RunContext, member: number): Promise<null> {
       // Leadership lost or in doubt: not for this function to judge.
       if (consensusOutcome(error) === 'unknown' || attempt >= member_tries) throw error;
       await ctx.log(`could not remove Raft member ${member} yet: ${messageOf(error)}`, 'warning');
-      await ctx.pause(Math.min(8_000, 250 * 2 ** attempt));
+      await ctx.pause(backoffDelay(250, 8_000, attempt));
     }
   }
 }

@@ -3,7 +3,7 @@
  * These are not the turns of the guest's monitor, so an agent that is silent delays nothing else.
  */
 import { join } from 'node:path';
-import { createTurns } from '../../../process/turns.ts';
+import { createTurns } from '../../../../runtime/turns.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestFiles } from '../guest-directory.ts';
 import { guestAddresses } from './addresses.ts';

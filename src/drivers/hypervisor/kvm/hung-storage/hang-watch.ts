@@ -6,6 +6,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { because } from '../../../../errors/error-info.ts';
+import { backoffDelay } from '../../../../runtime/backoff.ts';
 import { steadyMs } from '../../../process/steady-clock.ts';
 import { isStuck, readThread, readThreads } from '../../../process/threads.ts';
 import type { KeptProcess, ProcessKeeper } from '../../../process/types.ts';
@@ -119,8 +120,8 @@ export class HangWatch {
       return false;
     }
     const deadline_ms = steadyMs() + exit_timeout_ms;
-    for (let step_ms = 2; ; step_ms = Math.min(2 * step_ms, 100)) {
-      await pause(step_ms);
+    for (let step = 0; ; step += 1) {
+      await pause(backoffDelay(2, 100, step));
       const now = (await this.#deps.keeper.list()).find(({ pid }) => pid === kept.pid);
       if (now === undefined) return true;
       const { state, is_isolated } = this.observe(now, guest);

@@ -12,6 +12,7 @@ import {
   parseCpuMask,
   showCpuList,
 } from '../../../../config/hypervisors/cpu-mask.ts';
+import { createTurns } from '../../../../runtime/turns.ts';
 import {
   type CpuTopology,
   freeHugeMib,
@@ -22,7 +23,6 @@ import {
 } from '../../../process/cpu-topology.ts';
 import { requireProgram } from '../../../process/program-path.ts';
 import { steadyMs } from '../../../process/steady-clock.ts';
-import { createTurns } from '../../../process/turns.ts';
 import type { Cpuset } from '../../../process/types.ts';
 import { DriverError } from '../../../types.ts';
 import type { Assignment, GuestSpec } from '../../types.ts';

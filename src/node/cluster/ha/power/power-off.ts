@@ -11,6 +11,7 @@
  */
 import type { Command } from '../../../../config/commands.ts';
 import type { Node } from '../../../../config/model.ts';
+import { backoffDelay } from '../../../../runtime/backoff.ts';
 import { isMovable } from '../decide.ts';
 import { evidenceFor, isSuspect, silentMs } from '../evidence.ts';
 import { stormThreshold } from '../observe.ts';
@@ -119,7 +120,7 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
   function mayTry({ uuid, boot, power_off: last }: Node): boolean {
     if (last === undefined || last.boot !== boot) return true;
     if (last.state === 'done') return false;
-    return sinceMs(uuid) >= Math.min(last_retry_ms, first_retry_ms * 2 ** Math.min(last.tries - 1, 20));
+    return sinceMs(uuid) >= backoffDelay(first_retry_ms, last_retry_ms, last.tries - 1);
   }
 
   /**

@@ -7,6 +7,8 @@
  * queried. The answer for a node that becomes reachable again is dropped, because its program may be
  * reporting on another machine.
  */
+import { Backoff } from '../../../../runtime/backoff.ts';
+
 export interface SilentNode {
   readonly uuid: string;
   readonly name: string;
@@ -48,7 +50,7 @@ const most_pause_ms = 30_000;
 interface Asked {
   readonly node: SilentNode;
   running: boolean;
-  pause_ms: number;
+  readonly pauses: Backoff;
   next_at_ms: number;
   proof: PowerProof | null;
   /** The last error message, which is kept so that a repeated error is logged only once. */
@@ -82,8 +84,7 @@ export function createPowerWatch(deps: PowerWatchDeps): PowerWatch {
 
   function over(one: Asked): void {
     one.running = false;
-    one.next_at_ms = deps.now_ms() + one.pause_ms;
-    one.pause_ms = Math.min(most_pause_ms, 2 * one.pause_ms);
+    one.next_at_ms = deps.now_ms() + one.pauses.next();
   }
 
   return {
@@ -91,7 +92,7 @@ export function createPowerWatch(deps: PowerWatchDeps): PowerWatch {
       const fresh = (node: SilentNode): Asked => ({
         node,
         running: false,
-        pause_ms: first_pause_ms,
+        pauses: new Backoff(first_pause_ms, most_pause_ms),
         next_at_ms: 0,
         proof: null,
         problem: '',
@@ -115,7 +116,7 @@ export function createPowerWatch(deps: PowerWatchDeps): PowerWatch {
     askSoon(node_uuid) {
       const one = asked.get(node_uuid);
       if (one === undefined) return;
-      one.pause_ms = first_pause_ms;
+      one.pauses.reset();
       one.next_at_ms = 0;
     },
     proofs: () =>

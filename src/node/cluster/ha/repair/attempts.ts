@@ -8,6 +8,7 @@ import { faultOn } from '../../../../config/disks/generations.ts';
 import type { Disk, Instance, Job } from '../../../../config/model.ts';
 import { primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
+import { backoffDelay } from '../../../../runtime/backoff.ts';
 import { evidenceFor, isHealthy } from '../evidence.ts';
 import type { HaView } from '../ha-types.ts';
 
@@ -26,7 +27,7 @@ const short_runs = 3;
 
 /** How long an instance is left alone after its `count`th failure in a row: 1 s doubling to 5 min. */
 export function retryDelayMs(count: number): number {
-  return count <= 0 ? 0 : Math.min(first_retry_ms * 2 ** Math.min(count - 1, 20), last_retry_ms);
+  return count <= 0 ? 0 : backoffDelay(first_retry_ms, last_retry_ms, count - 1);
 }
 
 /**

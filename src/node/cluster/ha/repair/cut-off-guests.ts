@@ -13,6 +13,7 @@ import { mayInterrupt } from '../../../../ops/engine/guest-effects.ts';
 import { canMigrate } from '../../../../ops/planning/can-migrate.ts';
 import { type CutOff, cutOffOn, hasLostNetwork, noRefugeFinder } from '../../../../ops/planning/cut-off.ts';
 import { whyUnusable } from '../../../../ops/planning/pick-node.ts';
+import { backoffDelay } from '../../../../runtime/backoff.ts';
 import { inRepairOrder, isMovable } from '../decide.ts';
 import { isHealthy } from '../evidence.ts';
 import { attempt, attemptCommand, type HaPorts } from '../ha-ports.ts';
@@ -52,7 +53,7 @@ export interface CutOffGuest {
 const isMigration = ({ ops }: Job): boolean => ops[0]!.input.OP_ID === 'OP_INSTANCE_MIGRATE';
 const isOpen = ({ end_timestamp }: Job): boolean => end_timestamp === null;
 const doubling = (first_s: number, count: number, most_s: number): number =>
-  count === 0 ? 0 : Math.min(first_s * 2 ** Math.min(count - 1, 20), most_s);
+  count === 0 ? 0 : backoffDelay(first_s, most_s, count - 1);
 
 /**
  * Returns the guest's next step, or null if it has to wait. `cancel` gives up its unfinished migration. Pure.

@@ -11,6 +11,7 @@ import { timeScale } from '../../../../config/ha/ha-settings.ts';
 import type { Disk } from '../../../../config/model.ts';
 import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
 import { sleep } from '../../../../runtime/sleep.ts';
+import { startTask, type Task } from '../../../../runtime/task.ts';
 import { bytes_per_mib } from '../../../../text/quantities.ts';
 import { hypervisorOf, storageOf } from '../../../base/host/drivers.ts';
 import type { ActionWorld } from '../../../base/steps/types.ts';
@@ -47,8 +48,7 @@ export class ComparisonLoop {
   readonly #turn = new Turn();
   readonly #suspects: SuspectReplicas | undefined;
   #progress: ReadonlyMap<string, Progress> = new Map();
-  #cancel: () => void = () => undefined;
-  #is_stopped = false;
+  readonly #task: Task;
 
   constructor(world: World, mesh: Pick<Mesh, 'handle'>) {
     this.#world = world;
@@ -56,36 +56,34 @@ export class ComparisonLoop {
     mesh.handle('mirror.compare-soon', async (_from, { disk, compared_at }) => this.#want(disk, compared_at));
     const { skipped_syncs } = world.drivers.mirror;
     this.#suspects = skipped_syncs && new SuspectReplicas(world, skipped_syncs);
-    this.#schedule();
+    this.#task = startTask(world.env, 'replica-comparison', {
+      every_ms: () => this.#pauseMs(),
+      on_failure: ['info', 'cannot compare replicas yet'],
+      no_problem: 'It also fails while the other node is unreachable.',
+      run: () => this.#pass(),
+    });
   }
 
   stop(): void {
     this.#suspects?.stop();
-    this.#is_stopped = true;
-    this.#cancel();
+    this.#task.stop();
   }
 
   #claim(disk: string, is_over: boolean): boolean {
     return this.#turn.claim(disk, this.#world.env.now_ms(), is_over ? 0 : turn_ms);
   }
 
-  #schedule(): void {
-    if (this.#is_stopped) return;
+  #pauseMs(): number {
     const { env, state } = this.#world;
     const cluster = state.get('cluster', 'cluster');
     // A node takes part in one comparison at a time. The delay is random, so that two nodes do not keep
     // blocking each other.
-    const delay_ms = tick_ms * (cluster ? timeScale(cluster) : 0.1) * (0.5 + env.random());
-    this.#cancel = env.after(delay_ms, () => {
-      this.#pass()
-        .catch(({ message }: Error) => env.log('info', 'cannot compare replicas yet', { error: message }))
-        .finally(() => this.#schedule());
-    });
+    return tick_ms * (cluster ? timeScale(cluster) : 0.1) * (0.5 + env.random());
   }
 
   #mayCompare(): boolean {
     const cluster = this.#world.state.get('cluster', 'cluster');
-    if (this.#is_stopped || !cluster || this.#world.mayStart() !== null) return false;
+    if (this.#task.signal.aborted || !cluster || this.#world.mayStart() !== null) return false;
     return levelHasCommand(cluster.feature_level, 'mirror-compared');
   }
 

@@ -7,6 +7,7 @@ import type { StateView } from '../../../../config/api.ts';
 import { comparisonOf } from '../../../../config/disks/comparisons.ts';
 import type { Disk } from '../../../../config/model.ts';
 import type { SkippedSyncs, Suspects } from '../../../../drivers/mirror/types.ts';
+import { startTask, type Task } from '../../../../runtime/task.ts';
 import { storageOf } from '../../../base/host/drivers.ts';
 import type { ActionWorld } from '../../../base/steps/types.ts';
 import { type MirroredDisk, mirroredDisks } from '../disks.ts';
@@ -57,19 +58,21 @@ export class SuspectReplicas {
   #suspects: Suspects | null = null;
   /** The disks whose exports are still to be replaced. It is null until they have been looked for. */
   #exports: Set<string> | null = null;
-  #cancel: () => void = () => undefined;
-  #is_stopped = false;
-  #last_error = '';
+  readonly #task: Task;
 
   constructor(world: World, driver: SkippedSyncs) {
     this.#world = world;
     this.#driver = driver;
-    this.#schedule();
+    this.#task = startTask(world.env, 'old-exports', {
+      every_ms: () => (this.#exports?.size === 0 ? null : retry_ms),
+      on_failure: ['warn', 'cannot replace the exports of an earlier release yet'],
+      no_problem: 'These disks are already reported as writes-at-risk.',
+      run: () => this.#pass(),
+    });
   }
 
   stop(): void {
-    this.#is_stopped = true;
-    this.#cancel();
+    this.#task.stop();
   }
 
   /**
@@ -80,21 +83,6 @@ export class SuspectReplicas {
     return suspects.filter(({ disk }) => this.#exports?.has(disk.uuid) === false);
   }
 
-  #schedule(): void {
-    if (this.#is_stopped || this.#exports?.size === 0) return;
-    this.#cancel = this.#world.env.after(retry_ms, () => {
-      this.#pass()
-        .catch((error: Error) => this.#report(error))
-        .finally(() => this.#schedule());
-    });
-  }
-
-  #report({ message }: Error): void {
-    if (message !== this.#last_error)
-      this.#world.env.log('warn', 'cannot replace the exports of an earlier release yet', { error: message });
-    this.#last_error = message;
-  }
-
   async #pass(): Promise<void> {
     // Without a lease, the applied state may lack disks.
     if (this.#world.mayStart() !== null) return;
@@ -103,8 +91,8 @@ export class SuspectReplicas {
     const running = await this.#driver.exports();
     for (const disk of this.#exports) if (!running.includes(disk)) this.#exports.delete(disk);
     for (const mirrored of replicasHere(this.#world))
-      if (this.#exports.has(mirrored.disk.uuid) && !this.#is_stopped)
-        await this.#replace(mirrored).catch((error: Error) => this.#report(error));
+      if (this.#exports.has(mirrored.disk.uuid) && !this.#task.signal.aborted)
+        await this.#replace(mirrored).catch(this.#task.fail);
   }
 
   /**

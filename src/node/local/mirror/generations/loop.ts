@@ -10,8 +10,9 @@ import { faultOn, isAbsent, recordedGeneration } from '../../../../config/disks/
 import { cluster_key } from '../../../../config/keys.ts';
 import type { Instance } from '../../../../config/model.ts';
 import type { GuestInfo } from '../../../../drivers/hypervisor/types.ts';
-import { createTurns } from '../../../../drivers/process/turns.ts';
 import type { Generation } from '../../../../drivers/storage/types.ts';
+import { startTask, type Task } from '../../../../runtime/task.ts';
+import { createTurns } from '../../../../runtime/turns.ts';
 import { within } from '../../../../runtime/within.ts';
 import { type MirroredDisk, mirroredDisks } from '../disks.ts';
 import { act_timeout_ms, type MirrorLoopDeps } from '../loop-deps.ts';
@@ -65,29 +66,24 @@ export class GenerationLoop {
   #credit = burst;
   #spent = false;
   #listed: Listing | null = null;
-  #cancel: (() => void) | null = null;
-  #stopped = false;
+  readonly #task: Task;
 
   constructor(deps: MirrorLoopDeps) {
     this.#deps = deps;
-    this.wake();
-  }
-
-  wake(): void {
-    if (this.#stopped || this.#cancel !== null || this.#instances().length === 0) return;
-    this.#cancel = this.#deps.env.after(this.#passMs(), () => {
-      void this.#pass()
-        .catch((error: Error) => this.#log(error))
-        .finally(() => {
-          this.#cancel = null;
-          this.wake();
-        });
+    this.#task = startTask(deps.env, 'replica-generations', {
+      every_ms: () => (this.#instances().length > 0 ? this.#passMs() : null),
+      on_failure: ['info', 'cannot advance the generation of a replica yet'],
+      no_problem: 'It fails without a leader, and on storage that has its own problem.',
+      run: () => this.#pass(),
     });
   }
 
+  wake(): void {
+    this.#task.resume();
+  }
+
   stop(): void {
-    this.#stopped = true;
-    this.#cancel?.();
+    this.#task.stop();
   }
 
   /**
@@ -104,9 +100,7 @@ export class GenerationLoop {
       return this.#updates.take(one.disk.uuid, () => this.#update(one, activity, will_write));
     });
     const recorded = Promise.all(all).then((advances) => this.#record(advances));
-    await within(env.after, recorded, patience_ms, 'advancing a generation').catch((error: Error) =>
-      this.#log(error),
-    );
+    await within(env.after, recorded, patience_ms, 'advancing a generation').catch(this.#task.fail);
   }
 
   /** Runs `stop`, which ends the instance's guest. No copy from before it passes for a replica afterwards. */
@@ -124,11 +118,7 @@ export class GenerationLoop {
     });
     const others = first.mirror.in_sync
       .filter((node) => node !== node_uuid)
-      .map((node) =>
-        ask(node, 'mirror.advance', { instance: uuid }, patience_ms).catch((error: Error) =>
-          this.#log(error),
-        ),
-      );
+      .map((node) => ask(node, 'mirror.advance', { instance: uuid }, patience_ms).catch(this.#task.fail));
     await Promise.all([this.advance(uuid), ...others]);
     return result;
   }
@@ -178,12 +168,12 @@ export class GenerationLoop {
         this.#seen.delete(disk.uuid)
       )
         this.#retry_at_ms.delete(disk.uuid);
-      if (this.#stopped || this.#deps.mayStart() !== null) break;
+      if (this.#task.signal.aborted || this.#deps.mayStart() !== null) break;
       if (this.#visits.busy(disk.uuid) || env.now_ms() < (this.#retry_at_ms.get(disk.uuid) ?? 0)) continue;
       const visit = this.#visits
         .take(disk.uuid, () => this.#visit(disk.instance, disk.uuid, has_credit))
         .catch((error: Error) => {
-          if (!this.#retry_at_ms.has(disk.uuid)) this.#log(error);
+          if (!this.#retry_at_ms.has(disk.uuid)) this.#task.fail(error);
           return this.#rest(disk.uuid);
         });
       await within(env.after, visit, patience_ms, 'advancing a generation').then(
@@ -295,18 +285,13 @@ export class GenerationLoop {
   async #record(results: readonly (Advance | null)[]): Promise<void> {
     const { env, state, node_uuid: node, propose } = this.#deps;
     const advances = results.filter((advance) => advance !== null);
-    for (let at = 0; at < advances.length && !this.#stopped; at += generations_per_entry) {
+    for (let at = 0; at < advances.length && !this.#task.signal.aborted; at += generations_per_entry) {
       const replicas = advances.slice(at, at + generations_per_entry);
       await propose({ type: 'mirror-generations', time: env.wall_s(), node, replicas }).catch(
-        (error: Error) => this.#log(error),
+        this.#task.fail,
       );
     }
     for (const { disk, number } of advances)
       if ((recordedGeneration(state, disk, node)?.number ?? 0) < number) this.#seen.delete(disk);
-  }
-
-  #log({ message }: Error): void {
-    if (!this.#stopped)
-      this.#deps.env.log('info', 'cannot advance the generation of a replica yet', { error: message });
   }
 }

@@ -6,6 +6,8 @@ import type { HypervisorDriver } from '../../../../drivers/hypervisor/types.ts';
 import type { GuestCounters } from '../../../../drivers/hypervisor/usage-types.ts';
 import type { MirrorDriver } from '../../../../drivers/mirror/types.ts';
 import type { Env } from '../../../../runtime/env.ts';
+import { startTask, type Task } from '../../../../runtime/task.ts';
+import { createQueue } from '../../../../runtime/turns.ts';
 import { within } from '../../../../runtime/within.ts';
 import { areDisksIdle, burst_bytes, first_pace, nextPace, type Pace, speedLimit } from './speed.ts';
 
@@ -49,14 +51,19 @@ export class ResyncPacer {
   readonly #deps: PacerDeps;
   #resyncs = new Map<string, Resync>();
   #usage: { readonly guests: readonly GuestCounters[]; readonly at_ms: number } | null = null;
-  #is_reading_usage = false;
+  readonly #readings = createQueue();
   #is_idle = false;
-  #last_error = '';
-  #cancel: (() => void) | null;
+  readonly #task: Task;
 
   constructor(deps: PacerDeps) {
     this.#deps = deps;
-    this.#cancel = deps.env.after(0, () => void this.#run());
+    this.#task = startTask(deps.env, 'resync-speed', {
+      first_ms: 0,
+      every_ms: () => (this.#resyncs.size > 0 ? sample_ms : slow_ms),
+      on_failure: ['info', 'cannot adjust the speed of a resync'],
+      no_problem: 'A resync that stalls has its own problem.',
+      run: () => this.#attempt('querying the disk gate', this.#sample()),
+    });
   }
 
   /** An estimate of what is left of a disk without its holes, which take almost no time. */
@@ -75,14 +82,7 @@ export class ResyncPacer {
   }
 
   stop(): void {
-    this.#cancel?.();
-    this.#cancel = null;
-  }
-
-  async #run(): Promise<void> {
-    await this.#attempt('querying the disk gate', this.#sample());
-    if (this.#cancel === null) return;
-    this.#cancel = this.#deps.env.after(this.#resyncs.size > 0 ? sample_ms : slow_ms, () => void this.#run());
+    this.#task.stop();
   }
 
   async #sample(): Promise<void> {
@@ -140,24 +140,14 @@ export class ResyncPacer {
   async #readUsage(): Promise<void> {
     const { env, hypervisor } = this.#deps;
     const before = this.#usage;
-    if (this.#is_reading_usage || (before !== null && env.now_ms() - before.at_ms < slow_ms)) return;
-    this.#is_reading_usage = true;
-    try {
-      const guests = (await hypervisor.usage?.()) ?? [];
-      this.#usage = { guests, at_ms: env.now_ms() };
-      this.#is_idle = before !== null && areDisksIdle(before.guests, guests, env.now_ms() - before.at_ms);
-    } finally {
-      this.#is_reading_usage = false;
-    }
+    if (this.#readings.size() > 0 || (before !== null && env.now_ms() - before.at_ms < slow_ms)) return;
+    const guests = (await this.#readings.take(async () => hypervisor.usage?.())) ?? [];
+    this.#usage = { guests, at_ms: env.now_ms() };
+    this.#is_idle = before !== null && areDisksIdle(before.guests, guests, env.now_ms() - before.at_ms);
   }
 
   async #attempt(what: string, work: Promise<void>): Promise<void> {
-    const { env } = this.#deps;
-    await within(env.after, work, timeout_ms, what).catch(({ message }: Error) => {
-      if (message !== this.#last_error)
-        env.log('info', 'cannot adjust the speed of a resync', { error: message });
-      this.#last_error = message;
-    });
+    await within(this.#deps.env.after, work, timeout_ms, what).catch(this.#task.fail);
   }
 }
 

@@ -8,6 +8,7 @@ import { cluster_key } from '../../../../config/keys.ts';
 import type { Instance, Node } from '../../../../config/model.ts';
 import type { StorageProbe } from '../../../../drivers/health/types.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
+import { createQueue } from '../../../../runtime/turns.ts';
 import { within } from '../../../../runtime/within.ts';
 import { storageOf } from '../../../base/host/drivers.ts';
 import { marker_method } from '../../disks/node-storage.ts';
@@ -77,17 +78,14 @@ async function compare(
 export function createShareProbe(world: World): Probe | null {
   const { storage } = world.measures;
   if (storage === undefined) return null;
-  let is_busy = false;
+  const comparisons = createQueue();
   let last: readonly HostProblem[] = [];
   return {
     name: 'shared directories',
     every_ms,
     async run() {
-      if (is_busy) return last;
-      is_busy = true;
-      const compared = compare(world, storage, last).finally(() => {
-        is_busy = false;
-      });
+      if (comparisons.size() > 0) return last;
+      const compared = comparisons.take(() => compare(world, storage, last));
       last = await within(world.env.after, compared, timeout_ms, 'comparing the shared directory').catch(
         () => last,
       );

@@ -9,6 +9,7 @@ import { lockedInstances } from '../../../../ops/engine/guest-effects.ts';
 import { isLost } from '../../../../ops/opcodes/common/lookup.ts';
 import { transferSlots } from '../../../../ops/opcodes/site/chosen.ts';
 import { verifyOp } from '../../../../ops/opcodes/site/verify/replica-verify.ts';
+import { backoffDelay } from '../../../../runtime/backoff.ts';
 import { dueComparisons } from './comparisons.ts';
 
 /** The last job that this leader has submitted for a task. */
@@ -60,7 +61,7 @@ function openOps(state: StateView, ...ids: readonly string[]): readonly OpInput[
 function mayTry({ attempts, now_ms }: SitesView, key: string, longest_ms = longest_retry_ms): boolean {
   const last = attempts.get(key);
   if (last === undefined) return true;
-  const wait_ms = last.failures === 0 ? 1_000 : first_retry_ms * 2 ** (last.failures - 1);
+  const wait_ms = last.failures === 0 ? 1_000 : backoffDelay(first_retry_ms, longest_ms, last.failures - 1);
   return last.ended_ms !== null && now_ms - last.ended_ms >= Math.min(wait_ms, longest_ms);
 }
 

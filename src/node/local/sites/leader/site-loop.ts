@@ -6,6 +6,7 @@ import { jobKey } from '../../../../config/keys.ts';
 import { mayCompare } from '../../../../config/sites/comparison.ts';
 import { toEnroll } from '../../../../ops/opcodes/site/chosen.ts';
 import type { SitePorts } from '../../../../ops/types.ts';
+import { startTask, type TaskEnv } from '../../../../runtime/task.ts';
 import { type CheckDeps, checkPorts } from '../checks/check-ports.ts';
 import { comparisonsInTheWay } from './comparisons.ts';
 import { type Contact, type ContactDeps, createContact } from './contact.ts';
@@ -13,7 +14,7 @@ import { type Attempt, dueTasks, hasFailed, longest_retry_ms, type Task } from '
 import { jobsToArchive, memberJobsInTheWay, periodic_source, transfersInTheWay } from './make-way.ts';
 import { countRemovedAges } from './removed-ages.ts';
 
-export type SiteLoopDeps = ContactDeps & CheckDeps;
+export type SiteLoopDeps = ContactDeps & CheckDeps & Pick<TaskEnv, 'tasks'>;
 
 export interface SiteLoop extends SitePorts {
   /** Whether an answer to this leader's own exchange has been applied. */
@@ -31,24 +32,32 @@ const gather_ms = 50;
 
 export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
   const { state } = deps;
-  const stopped = new AbortController();
   const contacts = new Map<string, Contact>();
   const attempts = new Map<string, Attempt>();
-  let timer: { readonly delay_ms: number; cancel(): void } | null = null;
-  let is_acting = false;
-  let rest_until_ms = deps.now_ms();
   let submitted = 0;
   const dueAges = countRemovedAges(state, deps.now_ms);
 
-  function lookIn(delay_ms: number): void {
-    if (stopped.signal.aborted || state.count('sites') === 0 || (timer && timer.delay_ms <= delay_ms)) return;
-    timer?.cancel();
-    timer = { delay_ms, cancel: deps.after(delay_ms, look) };
+  const hasSites = (): boolean => state.count('sites') > 0;
+  // These are two tasks, so that a slow proposal does not delay the exchanges with other sites.
+  const looking = startTask(deps, null, {
+    first_ms: null,
+    every_ms: () => (hasSites() ? tick_ms : null),
+    run: look,
+  });
+  const acting = startTask(deps, 'site-replication', {
+    retry_ms: 5 * tick_ms,
+    on_failure: ['warn', 'cannot schedule replication'],
+    no_problem: 'Replication that is overdue has its own problem.',
+    run: act,
+  });
+  const { signal } = looking;
+
+  function wake(): void {
+    if (hasSites()) looking.wake(gather_ms);
   }
-  const wake = (): void => lookIn(gather_ms);
 
   function contactOf(site: string): Contact {
-    if (!contacts.has(site)) contacts.set(site, createContact(deps, site, stopped.signal, wake));
+    if (!contacts.has(site)) contacts.set(site, createContact(deps, site, signal, wake));
     return contacts.get(site)!;
   }
 
@@ -110,22 +119,10 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
   }
 
   function look(): void {
-    timer = null;
-    lookIn(tick_ms);
     for (const site of contacts.keys()) if (!state.get('sites', site)) contacts.delete(site);
     for (const { name, cluster_uuid } of state.list('sites'))
       if (cluster_uuid !== null) contactOf(name).exchangeIfDue();
-    if (is_acting || deps.now_ms() < rest_until_ms) return;
-    is_acting = true;
-    act()
-      .catch((error: Error) => {
-        rest_until_ms = deps.now_ms() + 5 * tick_ms;
-        if (!stopped.signal.aborted)
-          deps.log('warn', 'cannot schedule replication', { error: error.message });
-      })
-      .finally(() => {
-        is_acting = false;
-      });
+    if (acting.isIdle()) acting.wake();
   }
 
   function standing(site: string): Pick<Contact, 'answered_at' | 'problem'> {
@@ -137,18 +134,17 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
   return {
     answered: (site) => standing(site).answered_at !== null,
     standing,
-    ...checkPorts(deps, stopped.signal),
+    ...checkPorts(deps, signal),
     contact: (site) => contactOf(site).exchange(),
     obstacles: async (site, instances) =>
-      (await deps.ask(site, 'obstacles', { instances, verifies: mayCompare(state) }, stopped.signal))
-        .problems,
+      (await deps.ask(site, 'obstacles', { instances, verifies: mayCompare(state) }, signal)).problems,
     outOfSync: async (site, instances) =>
-      (await deps.ask(site, 'out-of-sync', { instances }, stopped.signal)).instances,
-    verify: (site, instances, since) => deps.ask(site, 'verify', { instances, since }, stopped.signal),
+      (await deps.ask(site, 'out-of-sync', { instances }, signal)).instances,
+    verify: (site, instances, since) => deps.ask(site, 'verify', { instances, since }, signal),
     wake,
     stop() {
-      stopped.abort();
-      timer?.cancel();
+      looking.stop();
+      acting.stop();
     },
   };
 }

@@ -1,6 +1,7 @@
 /** Listens for other sites, but only while the cluster has one. */
 
 import type { LinkListener } from '../../../../drivers/site-link/types.ts';
+import { startTask, type Task } from '../../../../runtime/task.ts';
 import { startHeldExpiry } from '../transfer/held-expiry.ts';
 import type { SiteHandlers, SiteWorld } from '../types.ts';
 import { createLinkService } from './service.ts';
@@ -17,35 +18,29 @@ export function startSiteServer(world: SiteWorld, handlers: Partial<SiteHandlers
   const { env, state, drivers } = world;
   const stopExpiry = startHeldExpiry(world);
   let listener: LinkListener | null = null;
-  let is_opening = false;
-  let is_stopped = false;
-  let cancelRetry: () => void = () => undefined;
-
-  function opened(result: LinkListener | null): void {
-    listener = result;
-    is_opening = false;
-    wake();
-  }
+  const isWanted = (): boolean => !task.signal.aborted && state.list('sites').length > 0;
+  const mustListen = (): boolean => listener === null && drivers.site_link !== undefined && isWanted();
+  const task: Task = startTask(env, 'site-listener', {
+    retry_ms,
+    on_failure: ['warn', 'cannot listen for other sites'],
+    async run() {
+      if (mustListen()) listener = await drivers.site_link!.listen(createLinkService(world, handlers));
+      wake();
+    },
+  });
 
   function wake(): void {
-    if (is_stopped || state.list('sites').length === 0) {
+    if (!isWanted()) {
       listener?.close();
       listener = null;
-    } else if (listener === null && !is_opening) {
-      is_opening = true;
-      drivers.site_link?.listen(createLinkService(world, handlers)).then(opened, (error: Error) => {
-        env.log('warn', 'cannot listen for other sites', { error: error.message });
-        if (!is_stopped) cancelRetry = env.after(retry_ms, () => opened(null));
-      });
-    }
+    } else if (mustListen() && task.isIdle()) task.wake();
   }
 
   wake();
   return {
     wake,
     stop() {
-      is_stopped = true;
-      cancelRetry();
+      task.stop();
       stopExpiry();
       wake();
     },

@@ -4,6 +4,7 @@
  */
 
 import type { BackupTarget } from '../../../../config/backups/backups.ts';
+import { startTask, type Task } from '../../../../runtime/task.ts';
 import { openDirectory } from '../../backups/stores.ts';
 import type { SiteWorld } from '../types.ts';
 import { dropHeld } from './held-blocks.ts';
@@ -36,25 +37,22 @@ async function expireIn(world: SiteWorld, target: BackupTarget): Promise<void> {
 /**
  * It looks into all directories of this node, because a site may have been removed or given another target.
  */
-export async function expireHeldBlocks(world: SiteWorld): Promise<void> {
+export async function expireHeldBlocks(world: SiteWorld, task?: Task): Promise<void> {
   for (const target of world.state.list('backup_targets')) {
     if (target.s3 || (target.node !== null && target.node !== world.node_uuid)) continue;
-    await expireIn(world, target).catch((error: Error) =>
-      world.env.log('debug', 'cannot look for unfinished transfers', {
-        target: target.name,
-        error: error.message,
-      }),
-    );
+    await expireIn(world, target).catch((error: Error) => task?.fail(error, { target: target.name }));
   }
 }
 
 /** Returns the function that stops it. */
 export function startHeldExpiry(world: SiteWorld): () => void {
   if (world.drivers.backup_stores === undefined) return () => undefined;
-  let cancel = world.env.after(first_look_ms, look);
-  function look(): void {
-    cancel = world.env.after(interval_ms, look);
-    void expireHeldBlocks(world);
-  }
-  return () => cancel();
+  const task: Task = startTask(world.env, 'unfinished-transfers', {
+    first_ms: first_look_ms,
+    every_ms: interval_ms,
+    on_failure: ['debug', 'cannot look for unfinished transfers'],
+    no_problem: 'A target need not be mounted on every node.',
+    run: () => expireHeldBlocks(world, task),
+  });
+  return task.stop;
 }

@@ -2,8 +2,10 @@
  * The HTTP server of Ganeti's monitoring agent. Another program, such as Ganeti's own agent, may have the
  * port. The agent then works without this server, and tries again every minute.
  */
+import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { Env } from '../../../../runtime/env.ts';
+import { startTask } from '../../../../runtime/task.ts';
 import type { MondAnswer } from './routes.ts';
 
 const retry_ms = 60_000;
@@ -41,18 +43,21 @@ export function startMondServer(
   server.maxRequestsPerSocket = 1;
   server.timeout = client_timeout_ms;
 
-  let cancel: (() => void) | undefined;
-  const listen = (): void => void server.listen(address);
-  server.on('listening', () => env.log('info', 'the monitoring agent is up', address));
-  server.on('error', (error) => {
-    if (server.listening) return;
-    env.log(cancel ? 'debug' : 'warn', 'cannot start the monitoring agent', { error: error.message });
-    cancel = env.after(retry_ms, listen);
+  // An error of a server that listens concerns one client.
+  server.on('error', () => undefined);
+  const task = startTask(env, 'monitoring-listener', {
+    retry_ms,
+    on_failure: ['warn', 'cannot start the monitoring agent'],
+    no_problem: "Ganeti's own agent may have the port.",
+    async run() {
+      await once(server.listen(address), 'listening');
+      env.log('info', 'the monitoring agent is up', address);
+    },
   });
-  listen();
+  task.wake();
 
   return () => {
-    cancel?.();
+    task.stop();
     server.close();
     server.closeAllConnections();
   };

@@ -2,6 +2,7 @@
 import type { BackupStatus } from '../../../../config/backups/backups.ts';
 import type { HostCounters } from '../../../../drivers/host/host-counters.ts';
 import type { GuestCounters } from '../../../../drivers/hypervisor/usage-types.ts';
+import type { TaskReport } from '../../../../runtime/task-registry.ts';
 import type { PoolFigures } from '../usage-types.ts';
 
 export interface HostFacts {
@@ -20,6 +21,8 @@ export interface HostFacts {
     readonly reachable_voters: number;
   };
   readonly lease: { readonly stage: string; readonly left_s: number };
+  /** An agent of an earlier release reports none. */
+  readonly tasks?: readonly Omit<TaskReport, 'problem'>[];
 }
 
 export interface InstanceFacts {

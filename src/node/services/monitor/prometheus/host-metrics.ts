@@ -117,4 +117,17 @@ export const host_metrics: readonly Metric<NodeFacts>[] = [
     ['stage'],
     ({ lease }) => lease_stages.map((stage) => [[stage], lease.stage === stage]),
   ),
+
+  many(
+    'task_last_success_timestamp_seconds',
+    'When the background task last ran without an error.',
+    ['task'],
+    ({ tasks = [] }) => tasks.map(({ name, success_s }) => [[name], success_s]),
+  ),
+  many(
+    'task_consecutive_failures',
+    'Number of runs of the background task that have failed in a row.',
+    ['task'],
+    ({ tasks = [] }) => tasks.map(({ name, failures }) => [[name], failures]),
+  ),
 ];

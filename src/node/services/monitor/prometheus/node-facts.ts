@@ -74,6 +74,7 @@ export async function nodeFacts(
       collect_s: Math.round(sample.duration_ms) / 1000,
       raft: raftFacts(member),
       lease: { stage: lease.stage(), left_s: Math.round(lease.left_ms()) / 1000 },
+      tasks: (env.tasks?.reports() ?? []).map(({ problem: _, ...figures }) => figures),
     },
     instances: state
       .find('instances', `owner ${node_uuid}`)

@@ -4,6 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { namesAllowed } from '../../../../config/access/api-token.ts';
 import type { StateView } from '../../../../config/api.ts';
 import { because, infoOf } from '../../../../errors/error-info.ts';
+import { startTask } from '../../../../runtime/task.ts';
 import { redactUrls } from '../../../../text/redact.ts';
 import type { ApiError } from '../../../base/api/api-data.ts';
 import { toApiError } from '../../../base/api/api-server.ts';
@@ -108,10 +109,7 @@ async function respond(request: RapiRequest, cluster: ClusterApi, response: Serv
       response.destroy();
     }
   }
-  let cancel = cluster.after(beat_ms, function beat(): void {
-    send();
-    cancel = cluster.after(beat_ms, beat);
-  });
+  const beats = startTask(cluster, null, { every_ms: beat_ms, run: () => void send() });
   try {
     const result = (await call(request, cluster, sendEvent)) ?? null;
     const notice = namesAllowed(caller?.rights ?? [], 'cluster', 'read').length > 0 && request.notice?.();
@@ -122,7 +120,7 @@ async function respond(request: RapiRequest, cluster: ClusterApi, response: Serv
     if (request.signal.aborted || (is_denial && !response.headersSent)) throw error;
     send({ error: redactUrls(describeError(error, request)) });
   } finally {
-    cancel();
+    beats.stop();
   }
 }
 
