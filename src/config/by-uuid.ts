@@ -1,11 +1,14 @@
 /**
- * For pure functions that are given lists, and ask them for each instance: the state's lists seldom change,
- * and never in place.
+ * Fast lookup by UUID in a list, for pure functions that search the same lists once for each instance. The
+ * index of a list can be cached, because the state's lists seldom change and are never modified in place.
  */
 
 const indexes = new WeakMap<object, ReadonlyMap<string, unknown>>();
 
-/** Goes through a list only the first time that it is given. */
+/**
+ * Returns the object with this UUID. Only the first call for a list iterates over it; later calls use the
+ * cached index.
+ */
 export function byUuid<T extends { readonly uuid: string }>(list: readonly T[], uuid: string): T | undefined {
   let index = indexes.get(list);
   if (index === undefined) {

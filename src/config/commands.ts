@@ -1,8 +1,8 @@
 /**
- * The commands that change the replicated state, gathered from all subjects. Each is validated before it is
- * proposed, and again when it is applied. Times, uuids and every other choice are in the command, so applying
- * it is a pure function of state and command. A command whose condition does not hold changes nothing and
- * says why.
+ * Collects the commands of all subjects (disks, nodes, jobs and so on) that change the replicated state. Each
+ * command is validated before it is proposed, and again when it is applied. A command contains its time, its
+ * UUIDs and every other nondeterministic value, so applying it is a pure function of the state and the
+ * command. If its preconditions do not hold, a command changes nothing and returns the reason.
  */
 
 import * as z from 'zod';

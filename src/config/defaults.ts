@@ -1,6 +1,6 @@
 /**
- * What parameters are when nobody has set them: the lowest layer of inheritance. Ganeti's values, except
- * where noted.
+ * The built-in defaults of parameters, which apply when no level of inheritance sets a value. They are
+ * Ganeti's values, except where noted.
  */
 
 import { template_names, templateOf } from './disk-templates.ts';
@@ -9,9 +9,9 @@ import type { Balancing, HaParams, Params } from './model.ts';
 import type { RateParams } from './networks/nic-rates.ts';
 
 export interface BeParams {
-  /** MiB */
+  /** The maximum memory in MiB. */
   readonly maxmem: number;
-  /** MiB */
+  /** The minimum memory in MiB. */
   readonly minmem: number;
   readonly vcpus: number;
   readonly auto_balance: boolean;
@@ -21,8 +21,8 @@ export interface BeParams {
 
 export interface NicParams extends RateParams {
   /**
-   * `bridged`, `routed`, `openvswitch`; `user` is QEMU's user-mode network, for hosts without root (not
-   * Ganeti's).
+   * One of `bridged`, `routed`, `openvswitch` and `user`. `user` is QEMU's user-mode network for hosts
+   * without root access; Ganeti does not have it.
    */
   readonly mode: string;
   readonly link: string;
@@ -38,7 +38,7 @@ export const default_beparams: BeParams = {
   spindle_use: 1,
 };
 
-/** Ganeti's Debian builds say `br0` too. */
+/** Debian's builds of Ganeti also use `br0` as the default link. */
 export const default_nicparams: NicParams = { mode: 'bridged', link: 'br0', vlan: '' };
 
 export const default_ndparams: Params = {
@@ -52,7 +52,7 @@ export const default_ndparams: Params = {
   cpu_speed: 1.0,
 };
 
-/** By disk template, for those that have parameters. */
+/** The default disk parameters by disk template. Templates without parameters are omitted. */
 export const default_diskparams: { readonly [template: string]: Params } = Object.fromEntries(
   template_names.flatMap((name) => {
     const { params } = templateOf(name);
@@ -60,7 +60,7 @@ export const default_diskparams: { readonly [template: string]: Params } = Objec
   }),
 );
 
-/** Of a cluster that is told to balance itself, and nothing else. */
+/** The settings that apply when automatic balancing is turned on without further options. */
 export const default_balancing: Balancing = {
   moves_per_hour: 6,
   start_gain: 0.1,
@@ -74,7 +74,7 @@ export const default_ha: HaParams = Object.fromEntries(
   ha_parameter_list.map(([name, row]) => [name, row.default]),
 ) as HaValues;
 
-/** The same rules with shorter times, for tests and labs on one quiet machine. */
+/** The default HA parameters with shorter times, for tests and labs on a single, lightly loaded machine. */
 export const scaled_ha: HaParams = {
   ...default_ha,
   renew_ms: 200,
@@ -86,7 +86,7 @@ export const scaled_ha: HaParams = {
   drain_after_losses: 0,
 };
 
-/** What `hv_state` may say of a hypervisor. */
+/** The keys that `hv_state` may have for each hypervisor. */
 export const hv_state_keys = ['mem_total', 'mem_node', 'mem_hv', 'cpu_total', 'cpu_node'];
-/** What `disk_state` may say of a storage. */
+/** The keys that `disk_state` may have for each storage unit. */
 export const disk_state_keys = ['disk_total', 'disk_reserved', 'disk_overhead'];

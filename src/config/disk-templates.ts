@@ -1,12 +1,14 @@
 /**
- * The disk templates and what each can do. All other code asks this table instead of comparing names, which
- * `npm run check` enforces. Every replica decides by it, so a row never changes after a release, and a new
- * row needs a new feature level. This file imports no values: the CLI, placement and the drivers load it too.
+ * The table of disk templates and their capabilities. All other code consults this table instead of comparing
+ * template names, which `npm run check` enforces. Every node uses the table when it applies commands, so a
+ * row must never change after a release, and a new row needs a new feature level. This file imports only
+ * types, because the CLI, placement and the drivers load it too.
  */
 import type { LogicalId, Params } from './value-types.ts';
 
 /**
- * Where the data of a disk is. Failover, migration, host caching and the fencing of writers follow from it.
+ * Where the data of a disk is stored. This determines how failover, migration, host caching and the fencing
+ * of writers work.
  */
 export type Locality =
   /** The instance has no disks. */
@@ -20,16 +22,16 @@ export type Locality =
 
 /** A kind of place from which volumes are allocated. Several templates can use the same one. */
 export interface StoragePool {
-  /** The cluster parameter that says where the pool is. */
+  /** The name of the cluster parameter that holds the pool's location. */
   readonly setting?: string;
   /**
-   * Instead of {@link setting}, for shared storage: the disk parameter that says it, which can differ between
-   * node groups.
+   * The name of the disk parameter that holds the pool's location, which can differ between node groups. Some
+   * shared storage uses this instead of {@link setting}.
    */
   readonly parameter?: string;
   /** Its name in `node list-storage`, as in Ganeti. */
   readonly storage_type: string;
-  /** For messages. */
+  /** The name of the pool in messages. */
   readonly label: string;
 }
 
@@ -50,11 +52,11 @@ export const ganeti_storage_types: readonly string[] = ['file', 'sharedfile', 'l
 
 export type PoolName = keyof typeof storage_pools;
 
-/** What the name of a new volume may depend on. */
+/** The values from which the name of a new volume may be derived. */
 export interface NewVolume {
   readonly uuid: string;
   readonly instance_name: string;
-  /** The disk's index at its creation. Absent: 0. */
+  /** The disk's index at its creation. The default is 0. */
   readonly index?: number;
   /** The value of the pool's cluster parameter; '' for a template without a pool. */
   readonly location: string;
@@ -82,24 +84,24 @@ export interface DiskTemplate {
   /** A disk may have parameters of any other name too; its driver checks them. */
   readonly any_params?: true;
   /**
-   * The parameters that say where a volume is. A new disk stores their values, so that a later change does
-   * not affect it.
+   * The parameters that determine where a volume is. A new disk stores their current values, so that a later
+   * change of the defaults does not affect it.
    */
   readonly fixed_params?: readonly string[];
   /**
-   * The parameters that select storage or credentials, or that reach a host's programs. A restore does not
-   * trust them.
+   * The parameters that select storage or credentials, or that are passed to programs on the host. A restore
+   * does not trust the values that a backup has for them.
    */
   readonly storage_params?: readonly string[];
-  /** Its disks can adopt existing volumes. With `only`, they must. */
+  /** Set if disks of this template can adopt existing volumes. With `only`, they must. */
   readonly adoption?: 'also' | 'only';
   /** Its volumes are managed by the scripts of external storage providers. */
   readonly providers?: true;
   /** Whether a node can create a disk depends on the disk's parameters, so the node is asked first. */
   readonly check_new?: true;
-  /** Its storage accepts the writes of a failed host until that host's clients are evicted. */
+  /** Set if the storage keeps accepting the writes of a failed host until that host's clients are evicted. */
   readonly evicts_clients?: true;
-  /** Why some of these parameters have a wrong value; undefined if none has. */
+  /** Returns an error message if one of these parameters has an invalid value, and otherwise undefined. */
   paramsProblem?(params: Params): string | undefined;
   /** The hypervisor writes both replicas, the secondary one through the disk gate. */
   readonly disk_gate?: true;
@@ -108,17 +110,23 @@ export interface DiskTemplate {
    */
   readonly uses_drbd?: true;
   /**
-   * With the parameter `storage=lvm`, its volumes are like those of this template. See
+   * The name of the template whose kind of volumes is used if a disk has the parameter `storage=lvm`. See
    * {@link volumeTemplate}.
    */
   readonly on_lvm?: string;
-  /** A detached disk is kept as a copy with this template. Absent: it is kept as it is. */
+  /**
+   * If this is set, a detached disk is kept as a copy that has the named template. Otherwise the disk is kept
+   * as it is.
+   */
   readonly detaches_as?: string;
   /** The name that Ganeti's clients use for it, if Ganeti does not have it. */
   readonly ganeti_name?: string;
   /** For volumes that are block devices: the path of one, as it is shown to users. */
   devicePath?(logical_id: LogicalId, node?: string): string;
-  /** Pure, and known before the volume exists, so that a rollback can name the volume. */
+  /**
+   * Returns the `logical_id` of a new volume. It is computed without side effects before the volume exists,
+   * so that a rollback can identify the volume.
+   */
   logicalId(volume: NewVolume): LogicalId;
 }
 
@@ -203,10 +211,10 @@ const rows = {
     storage_params: ['vg', 'metavg', 'disk-custom', 'net-custom'],
     uses_drbd: true,
     detaches_as: 'plain',
-    // A disk from Ganeti can have another minor on each node.
+    // A disk that was imported from Ganeti can have a different minor number on each node.
     devicePath: ([, node_b, , minor_a, minor_b]: LogicalId, node?: string) =>
       `/dev/drbd${node === node_b ? minor_b : minor_a}`,
-    // It depends on the other disks of the cluster; see planDrbdDisk.
+    // The ID cannot be computed here, because it depends on the other disks of the cluster. See planDrbdDisk.
     logicalId: () => [],
   },
   ext: {
@@ -247,7 +255,8 @@ const rows = {
     storage_params: ['host', 'port', 'volume'],
     paramsProblem: accessProblem,
     check_new: true,
-    // Ganeti uses the instance's UUID, with which a disk that is added later can get the name of another one.
+    // The name has the disk's UUID. Ganeti uses the instance's UUID, so there a disk that is added later can
+    // get the same name as an existing disk.
     logicalId: ({ uuid, index = 0 }: NewVolume): LogicalId => ['loop', `ganeti/${uuid}.${index}`],
   },
   rbd: {
@@ -268,7 +277,7 @@ export type TemplateName = keyof typeof rows;
 
 export const template_names = Object.keys(rows) as readonly TemplateName[];
 
-/** What a new cluster enables. The first one is the default for new instances. */
+/** The templates that are enabled in a new cluster. The first one is the default for new instances. */
 export const default_enabled_templates: readonly TemplateName[] = [
   'sharedfile',
   'file',
@@ -276,7 +285,10 @@ export const default_enabled_templates: readonly TemplateName[] = [
   'diskless',
 ];
 
-/** For requests that need a template but have no disks. To test a template, use {@link hasDisks}. */
+/**
+ * The template for requests that must name one but have no disks. Do not compare a template with this value;
+ * use {@link hasDisks}.
+ */
 export const template_without_disks = 'diskless' satisfies TemplateName;
 
 /** The names that an instance policy may contain: all of Ganeti's and all of ours. */
@@ -303,8 +315,8 @@ export function isTemplateName(name: unknown): name is TemplateName {
 }
 
 /**
- * The row of a template. An unknown name gets the safest answers: its disks stay on their node and cannot
- * change.
+ * Returns the description of a template. An unknown name gets the safest description: its disks are local to
+ * their node and cannot grow.
  */
 export function templateOf(name: string): DiskTemplate {
   if (isTemplateName(name)) return rows[name];
@@ -366,22 +378,25 @@ export function usesBlockDevices(template: string): boolean {
 }
 
 /**
- * The template whose pool, path and driver a disk's volumes have. It differs for a disk with `storage=lvm`,
- * whose id has no path.
+ * Returns the template whose pool, path and driver apply to a disk's volumes. That is the disk's own
+ * template, except for a disk with `storage=lvm`, which is recognized by a `logical_id` without a path.
  */
 export function volumeTemplate(template: string, logical_id: LogicalId): string {
   return String(logical_id[1]).startsWith('/') ? template : (templateOf(template).on_lvm ?? template);
 }
 
 /**
- * The parameter that chooses between files and logical volumes, if the template has it. Like the I/O limits,
- * it has no stored default.
+ * Returns the parameter `storage`, which chooses between files and logical volumes, if the template supports
+ * it. Like the I/O limits, this parameter has no stored default.
  */
 export function storageParam(template: string): Params {
   return templateOf(template).on_lvm === undefined ? {} : { storage: 'file' };
 }
 
-/** Where a volume is on its node, for messages and reports. To open it, ask its driver. */
+/**
+ * Returns the path of a volume on its node, for messages and reports only. To open the volume, use its
+ * storage driver.
+ */
 export function volumePath(template: string, logical_id: LogicalId, node?: string): string {
   return (
     templateOf(volumeTemplate(template, logical_id)).devicePath?.(logical_id, node) ?? String(logical_id[1])
@@ -433,8 +448,8 @@ export interface DrbdSetting {
 }
 
 /**
- * Ganeti's clients refuse a template name that Ganeti does not have. Other values pass unchanged. In a
- * cluster with real DRBD, each template has its own name.
+ * Translates a template name for Ganeti's clients, which refuse names that Ganeti does not have. Other values
+ * are returned unchanged. In a cluster with real DRBD, no name is translated.
  */
 export function toGanetiTemplate<T>(name: T, cluster: DrbdSetting): T | string {
   return isTemplateName(name) && !cluster.drbd_enabled ? (templateOf(name).ganeti_name ?? name) : name;
@@ -445,7 +460,7 @@ export function fromGanetiTemplate<T>(name: T, cluster: DrbdSetting): T | Templa
   return template_names.find((own) => own !== name && toGanetiTemplate(own, cluster) === name) ?? name;
 }
 
-/** For messages: "a, b or c". */
+/** Lists the templates that pass the test in the form "a, b or c", for messages. */
 export function listTemplates(test: (name: TemplateName) => boolean = () => true): string {
   const names = templatesWhere(test);
   return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`;

@@ -1,6 +1,7 @@
 /**
- * The schemas of fields that several subjects use. All schemas of objects and commands are strict: an unknown
- * field is refused, because a replica that knows it and one that does not would diverge.
+ * The schemas of fields that are shared by several parts of the replicated state. All schemas of objects and
+ * commands are strict. An unknown field is refused, because a node that knows the field and a node that does
+ * not would reach different states.
  */
 
 import * as z from 'zod';
@@ -26,9 +27,9 @@ export const name = z.string().min(1).max(limits.name_chars);
 export const time = z.number().min(0).max(1e11);
 export const count = z.int().min(0);
 export const ordinal = z.int().min(1);
-/** Job ids fit their keys. */
+/** A job ID has at most 12 digits, because table keys pad it to that length. */
 export const jobId = z.int().min(1).max(999_999_999_999);
-/** Sorted and unique in the state. */
+/** A list of tags. In the state, such a list is sorted and has no duplicates. */
 export const tags = z.array(tag).max(limits.tags_per_object);
 export const priority = z.int().min(-20).max(19);
 
@@ -47,7 +48,7 @@ export const static_state = {
   hv_state_static: z.exactOptional(paramsByName),
   disk_state_static: z.exactOptional(z.record(shortKey, paramsByName)),
 };
-/** null: not set. */
+/** Parameters with encrypted values. A null value means that the parameter is not set. */
 export const sealedParams: z.ZodType<Params> = z
   .record(shortKey, z.nullable(z.string().max(limits.sealed_chars)))
   .refine((value) => Object.keys(value).length <= limits.params, {
@@ -65,13 +66,16 @@ export const logicalId = z.array(z.union([text, z.number()])).max(16);
 
 export const kept = {
   /**
-   * Serial numbers and times, by uuid, of objects imported from another cluster. Other objects are new at
-   * `time`.
+   * The original serial numbers and timestamps of objects that are imported from another cluster, by UUID.
+   * Objects that are not listed count as created at the command's `time`.
    */
   kept: z.exactOptional(z.record(id, z.strictObject({ serial_no: ordinal, ctime: time, mtime: time }))),
 };
 
-/** Each is checked when it is applied, so that it gets its own error. */
+/**
+ * The commands that are nested in another command. Each is only validated when it is applied, so that it gets
+ * its own error message.
+ */
 export const innerCommands = z
   .array(z.custom<object>((value) => typeof value === 'object' && value !== null))
   .max(limits.commands_per_batch);

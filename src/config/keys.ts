@@ -1,5 +1,6 @@
 /**
- * Keys of objects whose key is not simply their uuid. Padded, so that text order is number order.
+ * Builds the table keys of objects that are not stored under their UUID. Numbers are padded with zeros, so
+ * that the keys sort in numeric order.
  */
 
 export const cluster_key = 'cluster';

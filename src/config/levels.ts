@@ -1,11 +1,12 @@
 /**
- * Feature levels: how hosts of two versions can be one cluster while it is upgraded, host by host. An entry
- * of the log must do the same on every replica, so what came with a level is refused by all of them until the
- * cluster is at that level (`feature_level`). It is raised when everybody knows the higher one; an agent that
- * does not takes no part from then on. It is lowered when nothing of it is left in the state.
+ * Feature levels let hosts with two different releases form one cluster during a rolling upgrade. A Raft log
+ * entry must have the same effect on every node. Therefore all nodes refuse a feature until the cluster's
+ * `feature_level` has reached the level that introduced it. The level is raised when all nodes support the
+ * higher one, and an agent that does not support it can no longer take part. The level can be lowered once
+ * the state uses no feature of the higher level.
  *
- * Commands and tables declare their own levels. A new field that replicas act on needs a row in `since`, and
- * a rule in its subject's `blocksDowngrade` or `forgetAbove`.
+ * Commands and tables declare their own levels. A new field that affects how commands are applied needs a row
+ * in `since`, and a rule in the `blocksDowngrade` or `forgetAbove` of its subject's commands.ts.
  */
 
 import { templateOf } from './disk-templates.ts';
@@ -19,13 +20,16 @@ export interface KnownLevels {
   readonly newest: number;
 }
 
-/** Of agents that do not say. */
+/** The levels that are assumed for an agent that does not report which levels it supports. */
 export const first_level: KnownLevels = { oldest: 1, newest: 1 };
 
-/** What this version can be part of. */
+/** The feature levels that this release supports. */
 export const known_levels: KnownLevels = { oldest: 1, newest: 6 };
 
-/** The levels of fields and of behavior that no command or table stands for. */
+/**
+ * The feature level that introduced each field or behavior that is not covered by the level of a command or a
+ * table.
+ */
 const since = {
   'a detached disk': 2,
   'a forthcoming instance': 2,
@@ -83,9 +87,9 @@ const since = {
 
 type Feature = keyof typeof since;
 
-/** The state belongs to a cluster that this version cannot be part of. */
+/** Thrown if the state belongs to a cluster whose feature level this release does not support. */
 export class UnknownLevel extends Error {
-  /** No snapshot or image is at fault. */
+  /** This code lets callers distinguish the error from a damaged snapshot or state image. */
   readonly code = 'unknown-level';
   constructor(level: number, { oldest, newest }: KnownLevels) {
     const known = oldest === newest ? `${newest}` : `${oldest} to ${newest}`;
@@ -96,7 +100,7 @@ export class UnknownLevel extends Error {
   }
 }
 
-/** @throws UnknownLevel */
+/** @throws UnknownLevel if this release does not support the feature level */
 export function needKnownLevel(level: number | undefined, known: KnownLevels = known_levels): void {
   if (level !== undefined && (level > known.newest || level < known.oldest))
     throw new UnknownLevel(level, known);
@@ -173,8 +177,8 @@ export function levelHas(level: number, feature: Feature): boolean {
 }
 
 /**
- * From this level on, guests send their flushes to the disk gate. An older release's gate would never answer
- * them.
+ * From this level on, guests send their flushes to the disk gate, the process that replicates mirrored
+ * writes. An older release's gate would never answer them.
  */
 export const mirror_flushes_level = 5;
 /** From this level on, the discards of a mirrored disk are replicated where QEMU passes them on. */

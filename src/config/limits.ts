@@ -1,69 +1,78 @@
 /**
- * The bounds of the replicated state, besides those that tables declare. A command that would pass one is
- * refused, so nothing in the state can grow without end. Where Ganeti has a limit, it is the same here.
+ * The size limits of the replicated state, in addition to the limits that tables declare. A command that
+ * would exceed a limit is refused, so nothing in the state can grow without bound. Where Ganeti has a limit,
+ * Skein uses the same value.
  */
 
 export const limits = {
-  /** In one command; more changes take several. */
+  /** The ballooning changes in one command. More changes need several commands. */
   balloon_changes: 64,
-  /** Encoded command; the log's entries stay far below what one append may carry. */
+  /**
+   * The size of an encoded command. It keeps Raft log entries far below the maximum size of one append
+   * message.
+   */
   command_bytes: 8 * 1024 * 1024,
-  /** Values (of any kind) inside one command. */
+  /** The number of values of any type in one command. */
   command_values: 200_000,
-  /** Nesting of plain data; deeper input would be a way to exhaust the stack. */
+  /** The nesting depth of plain data. Deeper input could exhaust the stack. */
   data_depth: 32,
-  /** `batch` and `step-end` inside one another. */
+  /** How deeply `batch` and `step-end` commands may be nested. */
   command_depth: 4,
   commands_per_batch: 1_000,
 
-  /** Directories of hooks with scripts on one node; Ganeti knows some 40 operations. */
+  /** The hook directories that contain scripts on one node. Ganeti has hooks for about 40 operations. */
   hooks: 200,
 
   name_chars: 253,
   id_chars: 128,
   text_chars: 4_096,
   params: 256,
-  /** Of one sealed value; see `most_secret_bytes`. */
+  /** The length of one encrypted value. See `most_secret_bytes` for the size before encryption. */
   sealed_chars: 16_384,
   tag_chars: 128,
   tags_per_object: 4_096,
 
-  /** Disks and NICs of one instance that wait for its next start to be freed. */
+  /** The removed disks and NICs of one instance that are only freed at its next start. */
   retired_devices: 64,
   nics_per_instance: 8,
   addresses_per_nic: 16,
-  /** Of reserved addresses, in a network. */
+  /** The ranges of reserved addresses in one network. */
   reserved_ranges: 10_000,
   uid_ranges: 256,
   disks_per_instance: 16,
-  /** Of a mirrored disk: hosts that had a copy and have not removed it yet. */
+  /** The hosts that had a replica of one mirrored disk and have not removed it yet. */
   stale_copies: 16,
   owner_log: 8,
-  /** The history of node failures: its records, and what each of them holds. */
+  /** The records in the history of node failures. The next three limits apply to each record. */
   failovers: 50,
   failover_instances: 200,
   failover_events: 16,
   failover_text_chars: 400,
-  /** 1 PiB in MiB: a disk that is larger is a slip of the pen. */
+  /** The size of a disk in MiB (1 PiB). A larger size must be a typo. */
   disk_mib: 1024 * 1024 * 1024,
 
-  /** Of one instance. The backups under older names are found only by those names. */
+  /**
+   * The former names that one instance remembers. Backups that were made under an even older name can only be
+   * found by giving that name.
+   */
   former_names: 8,
-  /** A further login ends the oldest session. */
+  /** When a limit on sessions is reached, a further login ends the oldest session. */
   sessions: 2_000,
   sessions_of_user: 20,
   snapshots_per_instance: 32,
-  /** Active alerts, and resolved ones that a target has not been told of. */
+  /** The active alerts, plus the resolved ones of which a target has not been notified yet. */
   alerts: 5_000,
-  /** Raised by one command, and resolved by one. */
+  /** The alerts that one command may raise, and also the alerts that it may resolve. */
   alerts_per_change: 500,
-  /** Of the text of an alert. */
+  /** The length of an alert's text. */
   alert_chars: 1_000,
-  /** OS definitions that are hidden, or blacklisted. */
+  /** The length of each of the lists of hidden and of blacklisted OS definitions. */
   os_names: 1_000,
   /** Min-max pairs of an instance policy. */
   ipolicy_pairs: 16,
-  /** Any amount in an instance policy: far beyond any host, and exact as a number. */
+  /**
+   * The largest value in an instance policy. It is far beyond any host, and still an exact JavaScript number.
+   */
   ipolicy_amount: 2 ** 40,
 
   jobs_per_submit: 1_000,
@@ -74,17 +83,17 @@ export const limits = {
   pending_jobs: 5_000,
   /** Jobs that have ended and are kept for reading. */
   finished_jobs: 2_000,
-  /** Request ids remembered so that no retry makes a job twice. */
+  /** The request IDs that are remembered so that a retry does not create a job twice. */
   requests: 10_000,
   log_lines_per_op: 1_000,
   log_text_chars: 64 * 1024,
-  /** Of a query that is a job, as JSON. */
+  /** The length of the JSON result of a query that runs as a job. */
   query_result_chars: 64 * 1024,
   steps_per_op: 100_000,
-  /** Join tokens. */
+  /** The number of join tokens. */
   tokens: 1_000,
   rights_per_token: 100,
-  /** Rules of the job queue, and what each may consist of. */
+  /** The number of job filters, and below it the number of predicates in each filter. */
   filters: 500,
   filter_predicates: 100,
   /**
@@ -93,8 +102,14 @@ export const limits = {
   token_memory_s: 86_400,
 } as const;
 
-/** Of the secret that clusters have in common: whoever sees one move could try all short ones. */
+/**
+ * The minimum length of the cluster domain secret, which clusters share to move instances between them. An
+ * attacker who observes one move could find a short secret by brute force.
+ */
 export const least_domain_secret_chars = 16;
 
-/** What one private value may have before it is sealed, with room for the seal. */
+/**
+ * The maximum size of one private value before encryption. It leaves space for the overhead of encrypting and
+ * encoding the value.
+ */
 export const most_secret_bytes: number = Math.floor((limits.sealed_chars * 3) / 4) - 100;

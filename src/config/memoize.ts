@@ -1,6 +1,6 @@
 /**
- * What is worked out from objects that never change in place, as the state's, holds for as long as they are
- * the same objects.
+ * A cache for values that are computed from immutable objects, such as those of the state. A cached value
+ * stays valid as long as its inputs are the same objects.
  */
 
 export interface Kept<T> {
@@ -13,7 +13,10 @@ export function sameParts(a: readonly unknown[], b: readonly unknown[]): boolean
   return a === b || (a.length === b.length && a.every((part, at) => part === b[at]));
 }
 
-/** `before` if it was made of the same. @param made_of all that `make` reads */
+/**
+ * Returns `before` if it was computed from the same inputs, and otherwise calls `make` for a new value.
+ * @param made_of All inputs that `make` reads.
+ */
 export function keep<T>(before: Kept<T> | undefined, made_of: readonly unknown[], make: () => T): Kept<T> {
   return before !== undefined && sameParts(before.made_of, made_of) ? before : { made_of, value: make() };
 }

@@ -1,10 +1,10 @@
 /**
- * The objects of a cluster, with Ganeti's names, fields and units (memory and disk sizes in MiB, times in
- * seconds as floats), so that existing tools understand them. They are plain, immutable data: a change
- * replaces the object.
+ * Re-exports the types of a cluster's objects. They have Ganeti's names, fields and units (memory and disk
+ * sizes in MiB, times in seconds as floats), so that existing tools understand them. They are plain,
+ * immutable data: a change replaces the object.
  *
- * A subject's schemas describe the fields that commands carry, and its tables.ts adds those that only `apply`
- * writes.
+ * In each subdirectory, the schemas describe the fields that commands supply, and tables.ts adds the fields
+ * that are only set when a command is applied.
  */
 
 export type * from './access/tables.ts';

@@ -1,6 +1,6 @@
 /**
- * Inheritance of parameters: what is in force for an object, every layer taken into account. Later layers
- * win.
+ * Computes the effective parameters of instances, disks, NICs and nodes. Parameters are inherited in layers,
+ * such as built-in defaults, cluster and instance, and a later layer overrides an earlier one.
  */
 
 import {
@@ -18,27 +18,35 @@ import type { Cluster, Disk, Instance, Nic, Node, NodeGroup, Params } from './mo
 import { bmcUrl } from './nodes/bmc.ts';
 import type { TableReader } from './store/table-reader.ts';
 
-/** `debian+minimal` is variant `minimal` of the OS `debian`. */
+/**
+ * Returns the name of an OS without its variant. For example, `debian+minimal` is the variant `minimal` of
+ * the OS `debian`.
+ */
 export function osBase(os: string): string {
   const plus = os.indexOf('+');
   return plus < 0 ? os : os.slice(0, plus);
 }
 
-/** Built-in, cluster, OS, OS variant, instance. */
+/**
+ * Returns an instance's hypervisor parameters. The layers are: built-in defaults, cluster, OS, OS variant,
+ * instance.
+ */
 export function fillHvParams(cluster: HvDefaults, instance: HvUser): Params {
   const filled: Record<string, Params[string]> = Object.assign({}, ...hvLayers(cluster, instance));
-  // An installed guest might not boot with another firmware, so these are inherited only at creation.
+  // The firmware parameters are only inherited when the instance is created, because an installed guest might
+  // not boot with another firmware.
   for (const name of disk_roles) if (!(name in instance.hvparams)) delete filled[name];
   return filled;
 }
 
-/** What an instance would inherit if it were created now. */
+/** Returns the hypervisor parameters that the instance would inherit if it were created now. */
 export function inheritedHvParams(cluster: HvDefaults, instance: HvUser): Params {
   return Object.assign({}, ...hvLayers(cluster, { ...instance, hvparams: {} }));
 }
 
 /**
- * One value of {@link fillHvParams}, for loops over all instances. Not for `uefi`, `secure_boot` and `tpm`.
+ * Returns one value of {@link fillHvParams} more cheaply, for loops over all instances. Do not use it for
+ * `uefi`, `secure_boot` and `tpm`, which are not inherited.
  */
 export function fillHvParam(cluster: HvDefaults, instance: HvUser, name: string): Params[string] | undefined {
   return hvLayers(cluster, instance).findLast((layer) => layer?.[name] !== undefined)?.[name];
@@ -60,15 +68,13 @@ function hvLayers(
   ];
 }
 
-/**
- * `memory` is an alias that sets maxmem and minmem; where those are given too, they win. Returns no `memory`.
- */
+/** Replaces the alias `memory` with `maxmem` and `minmem`. If those are given too, they take precedence. */
 export function withoutMemoryAlias(beparams: Params): Params {
   const { memory, ...rest } = beparams;
   return memory === undefined ? beparams : { maxmem: memory, minmem: memory, ...rest };
 }
 
-/** Built-in, cluster, instance. */
+/** Returns an instance's backend parameters. The layers are: built-in defaults, cluster, instance. */
 export function fillBeParams(
   cluster: Pick<Cluster, 'beparams'>,
   instance: Pick<Instance, 'beparams'>,
@@ -80,7 +86,7 @@ export function fillBeParams(
   };
 }
 
-/** Built-in, cluster, group. */
+/** Returns the disk parameters of a template. The layers are: built-in defaults, cluster, node group. */
 export function fillDiskParams(
   cluster: Pick<Cluster, 'diskparams'>,
   group: Pick<NodeGroup, 'diskparams'> | undefined,
@@ -89,7 +95,7 @@ export function fillDiskParams(
   return { ...default_diskparams[template], ...cluster.diskparams[template], ...group?.diskparams[template] };
 }
 
-/** What a disk inherits on `node`, with its own parameters on top. */
+/** Returns the parameters that a disk inherits on `node`, overridden by its own parameters. */
 export function paramsOfDisk(
   state: Pick<TableReader, 'get'>,
   disk: Pick<Disk, 'dev_type' | 'params'>,
@@ -100,10 +106,16 @@ export function paramsOfDisk(
   return { ...fillDiskParams(cluster, group, disk.dev_type), ...disk.params };
 }
 
-/** What a NIC has on a node that its network does not reach: no driver takes this. */
+/**
+ * The parameters of a NIC on a node whose group is not connected to the NIC's network. No driver accepts
+ * them.
+ */
 const unreached: Params = { mode: '', link: '', vlan: '' };
 
-/** Built-in, cluster, the connection of its node's `group` to its network, NIC. */
+/**
+ * Returns a NIC's parameters. The layers are: built-in defaults, cluster, the connection of the node `group`
+ * to the NIC's network, NIC.
+ */
 export function fillNicParams(
   cluster: Pick<Cluster, 'nicparams'>,
   nic: Pick<Nic, 'nicparams'> & Partial<Pick<Nic, 'network'>>,
@@ -114,7 +126,7 @@ export function fillNicParams(
   return { ...default_nicparams, ...cluster.nicparams, ...connection, ...nic.nicparams };
 }
 
-/** Built-in, cluster, group, node. */
+/** Returns a node's parameters. The layers are: built-in defaults, cluster, node group, node. */
 export function fillNdParams(
   cluster: Pick<Cluster, 'ndparams'>,
   group: Pick<NodeGroup, 'ndparams'>,
@@ -124,8 +136,8 @@ export function fillNdParams(
 }
 
 /**
- * The URL of the node's BMC if it has one, and otherwise the path of the out-of-band program that filled node
- * parameters name; '' for none. `!` takes an inherited program away.
+ * Returns the URL of the node's BMC if it has one. Otherwise returns the path of the out-of-band program from
+ * the effective node parameters, or '' if there is none. The value `!` disables an inherited program.
  */
 export function oobProgram(filled: Params, node?: Pick<Node, 'bmc'>): string {
   if (node?.bmc) return bmcUrl(node.bmc);
@@ -133,7 +145,10 @@ export function oobProgram(filled: Params, node?: Pick<Node, 'bmc'>): string {
   return program === '!' ? '' : program;
 }
 
-/** Cluster's OS, cluster's OS variant, instance. */
+/**
+ * Returns an instance's OS parameters. The layers are: the cluster's values for the OS, those for the OS
+ * variant, instance.
+ */
 export function fillOsParams(
   cluster: Pick<Cluster, 'osparams'>,
   instance: Pick<Instance, 'os' | 'osparams'>,
@@ -142,7 +157,7 @@ export function fillOsParams(
   return { ...cluster.osparams[osBase(os)], ...cluster.osparams[os], ...instance.osparams };
 }
 
-/** The private ones alike; their values are sealed. */
+/** Like {@link fillOsParams}, but for the private OS parameters, whose values stay encrypted. */
 export function fillPrivateOsParams(
   { osparams_private_cluster: osparams = {} }: Pick<Cluster, 'osparams_private_cluster'>,
   { os, osparams_private = {} }: Pick<Instance, 'os' | 'osparams_private'>,

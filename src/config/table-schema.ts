@@ -41,7 +41,11 @@ function schemaOf(name: string, type: ValueType): z.ZodType {
   }
 }
 
-/** @param own the schemas of parameters that are structured, or stricter than their type says */
+/**
+ * Builds the zod shape for a table of parameters.
+ * @param own The schemas of the parameters that are structured, or that need a stricter schema than their
+ * type gives.
+ */
 export function shapeOf<
   Table extends Readonly<Record<string, Row>>,
   Own extends { readonly [K in keyof Table]?: z.ZodType },

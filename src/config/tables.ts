@@ -1,4 +1,4 @@
-/** The tables of all subjects. */
+/** Collects the declarations of all tables of the replicated state. */
 
 import { access_tables } from './access/tables.ts';
 import { acme_tables } from './acme/tables.ts';

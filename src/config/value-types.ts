@@ -23,7 +23,10 @@ type OfKind<K extends ValueType['kind']> = Extract<ValueType, { kind: K }>;
 
 export const boolean: OfKind<'boolean'> = { kind: 'boolean' };
 
-/** A list or an object. Nothing is derived from this type: each layer has its own code for the parameter. */
+/**
+ * The type of a parameter that is a list or an object. No schema or option is derived from this type, so each
+ * layer needs its own code for such a parameter.
+ */
 export const structured: OfKind<'structured'> = { kind: 'structured' };
 
 export const integer = (min: number, max: number): OfKind<'integer'> => ({ kind: 'integer', min, max });

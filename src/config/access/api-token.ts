@@ -1,6 +1,6 @@
 /**
- * Tokens of the remote API and their rights (docs/reference/remote-api.md). The state holds the hash of a
- * token, never the token.
+ * Parses and checks the rights of API tokens and users (docs/reference/remote-api.md). The state holds the
+ * hash of a token, never the token itself.
  */
 
 import { refuse, shown } from '../store/refused.ts';
@@ -14,14 +14,16 @@ export const verbs_of = {
   job: ['read', 'cancel'],
 } as const;
 
-/** What a right is about. */
+/** The kind of object that a right applies to. */
 export type RightKind = keyof typeof verbs_of;
-/** What it allows. */
+/** An action that a right allows. */
 export type RightVerb = (typeof verbs_of)[RightKind][number];
-/** Every one. */
 export const right_kinds = Object.keys(verbs_of) as readonly RightKind[];
 
-/** What was expected instead of that `KIND:VERB,…[:NAME]`; null: it is a right. */
+/**
+ * Returns null if the right has the valid form `KIND:VERB,…[:NAME]`. Otherwise returns a description of what
+ * was expected.
+ */
 function wrongRight(right: string): string | null {
   const [kind, verbs, name, ...more] = right.split(':');
   if (verbs === undefined || more.length > 0) return 'KIND:VERB,… or KIND:VERB,…:NAME';
@@ -35,7 +37,10 @@ function wrongRight(right: string): string | null {
   return name !== '' && /^[\w.-]*(\*[\w.-]*)?$/.test(name) ? null : 'a name with at most one *';
 }
 
-/** The names that rights allow a verb for, each with one `*` at most. */
+/**
+ * Returns the name patterns of the objects on which the rights allow the verb. Each pattern has at most one
+ * `*`.
+ */
 export function namesAllowed(rights: readonly string[], kind: RightKind, verb: RightVerb): readonly string[] {
   return rights.flatMap((right) => {
     const [of, verbs = '', name = '*'] = right.split(':');
@@ -43,7 +48,7 @@ export function namesAllowed(rights: readonly string[], kind: RightKind, verb: R
   });
 }
 
-/** Whether a name is one of those that {@link namesAllowed} answered. */
+/** Whether the name matches one of the patterns that {@link namesAllowed} returned. */
 export function isAmong(name: string, allowed: readonly string[]): boolean {
   return allowed.some((pattern) => {
     const [head = '', tail] = pattern.split('*');
@@ -67,7 +72,7 @@ export function expandPresets(words: readonly string[]): string[] {
   return [...new Set(words.flatMap((word) => presets.get(word) ?? word))];
 }
 
-/** Whether one of the rights has the verb `console` by name, and not through `*`. */
+/** Whether one of the rights lists the verb `console` explicitly, rather than through `*`. */
 export function namesConsole(rights: readonly string[]): boolean {
   return rights.some((right) => right.split(':')[1]?.split(',').includes('console'));
 }

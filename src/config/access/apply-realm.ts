@@ -1,4 +1,7 @@
-/** Commands on realms and their users. After each one, no token has a right that its owner lacks. */
+/**
+ * The commands that change realms (LDAP directories and OpenID Connect providers) and their users. After each
+ * command, no token has a right that its owner lacks.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -48,7 +51,10 @@ function usersOf(draft: Draft, name: string): readonly ExternalUser[] {
   return [...draft.values('external_users')].filter((user) => user.realm === name);
 }
 
-/** A user without a session or a token need not be stored, because the next login yields the same ID. */
+/**
+ * Removes the users of realms who have neither a session nor a token. They need not be stored, because their
+ * next login yields the same ID.
+ */
 function forgetIdleUsers(draft: Draft): void {
   const owners = new Set(
     [...draft.values('sessions'), ...draft.values('api_tokens')].map(({ owner }) => owner),
@@ -88,7 +94,10 @@ export const realm_commands = {
       draft.put('realms', realm.name, { ...realm, grants: [] });
     },
   }),
-  /** `realm` has the revision that the proposer has read. */
+  /**
+   * Changes the settings of a realm. `realm.revision` must be the stored revision, so that a concurrent
+   * change is detected.
+   */
   'realm-set': command({
     level: 4,
     fields: { realm },
@@ -121,7 +130,7 @@ export const realm_commands = {
       changeGrant(draft, given, (old) => [...new Set([...old, ...given.rights])]);
     },
   }),
-  /** Null revokes all rights of the group. */
+  /** Revokes rights from a group. If `rights` is null, all rights of the group are revoked. */
   'realm-revoke': command({
     level: 4,
     fields: { name: is.name, group: groupName, rights: z.nullable(apiToken.shape.rights) },
@@ -153,7 +162,11 @@ export const realm_commands = {
       forgetIdleUsers(draft);
     },
   }),
-  /** Records a check. It has no effect if another has replaced the confirmation of the time `replaces`. */
+  /**
+   * Records the result of checking a user with the provider again. `replaces` is the user's `confirmed_at`
+   * from before the check. If another login or check has changed that value meanwhile, the command has no
+   * effect.
+   */
   'external-check': command({
     level: 4,
     fields: { version, user: externalUser, replaces: z.nullable(is.time) },

@@ -19,14 +19,14 @@ import type { ApiToken } from './tables.ts';
 import * as schemas from './token-schemas.ts';
 
 const max_tokens_of_project = 20;
-/** The rest of the table is kept for the administrators of the cluster. */
+/** The remaining entries of the token table are reserved for the administrators of the cluster. */
 const max_tokens_of_all_projects = 800;
 
 function addApiToken(draft: Draft, token: ApiToken, time: number): void {
   if (draft.get('api_tokens', token.name) !== undefined)
     refuse('exists', `API token ${token.name} already exists`);
   draft.checkLimit('api_tokens');
-  // Below feature level 4 there are no users of realms, so every owner is refused.
+  // Below feature level 4 there are no users of realms, so this also refuses every token that has an owner.
   if (!mayExist(draft, token)) refuse('denied', 'the creator of the token no longer has its rights');
   draft.put('api_tokens', token.name, token);
   if (token.expires !== null) beginLifetime(draft, lifetimeKey('api-token', token.name), time, token.expires);
@@ -34,8 +34,8 @@ function addApiToken(draft: Draft, token: ApiToken, time: number): void {
 
 export const token_commands = {
   /**
-   * Below feature level 5 it forgets tokens that expired more than a day ago. Later, `lifetimes-count` does
-   * that.
+   * Adds a join token. Below feature level 5, this command also deletes the tokens that expired more than a
+   * day ago. From level 5 on, the command `lifetimes-count` deletes them.
    */
   'token-add': command({
     level: 1,
@@ -73,7 +73,7 @@ export const token_commands = {
       beginLifetime(draft, lifetimeKey('join-token', command.id), command.time, command.expires);
     },
   }),
-  /** A used token may be revoked as well: its host's retry is refused from then on. */
+  /** Revokes a join token. If a host has already used the token, that host can no longer retry its join. */
   'token-revoke': command({
     level: 1,
     fields: { id: is.id },

@@ -35,8 +35,8 @@ function endSessions(draft: Draft, sessions: readonly Session[]): void {
 }
 
 /**
- * Returns the user with the TOTP step used up. The Raft log orders logins, so no two nodes accept the same
- * step.
+ * Checks the login proof, and returns the user with the TOTP time step marked as used. The Raft log orders
+ * logins, so no two nodes accept the same step.
  */
 function withProof(draft: Draft, user: User, { password_hash, totp_step }: LoginProof): User {
   if (password_hash !== user.password_hash) refuse('denied', `the password of ${user.name} has changed`);
@@ -46,8 +46,8 @@ function withProof(draft: Draft, user: User, { password_hash, totp_step }: Login
   return { ...user, totp: withUsedStep(user.totp, totp_step, draft.cluster().feature_level) };
 }
 
-/** Ends the oldest of these sessions, so that one more fits into the limit. */
-function makeRoom(draft: Draft, sessions: readonly Session[], limit: number): void {
+/** Ends the oldest of these sessions, so that one more session can be added without exceeding the limit. */
+function evictOldestSessions(draft: Draft, sessions: readonly Session[], limit: number): void {
   const indexOf = ({ id }: Session): number => draft.get('lifetimes', lifetimeKey('session', id))?.index ?? 0;
   const newest_first = sessions.toSorted(
     (a, b) => indexOf(b) - indexOf(a) || b.expires - a.expires || (a.id < b.id ? -1 : 1),
@@ -55,12 +55,15 @@ function makeRoom(draft: Draft, sessions: readonly Session[], limit: number): vo
   endSessions(draft, newest_first.slice(limit - 1));
 }
 
-/** Also removes the sessions that exceed a limit, and below feature level 5 those that have expired. */
+/**
+ * Stores a session. Also removes the oldest sessions if a limit would be exceeded and, below feature level 5,
+ * the expired sessions.
+ */
 export function putSession(draft: Draft, session: Session, time: number): void {
   const expired = [...draft.values('sessions')].filter(({ expires }) => expires <= time);
   if (!countsLifetimes(draft)) endSessions(draft, expired);
-  makeRoom(draft, sessionsOf(draft, session.user), limits.sessions_of_user);
-  makeRoom(draft, [...draft.values('sessions')], limits.sessions);
+  evictOldestSessions(draft, sessionsOf(draft, session.user), limits.sessions_of_user);
+  evictOldestSessions(draft, [...draft.values('sessions')], limits.sessions);
   draft.put('sessions', session.id, session);
   beginLifetime(draft, lifetimeKey('session', session.id), time, session.expires);
 }
@@ -73,7 +76,8 @@ export const user_commands = {
       checkUserRights(draft, user.rights);
       if (draft.get('users', user.name) !== undefined) refuse('exists', `user ${user.name} already exists`);
       draft.checkLimit('users');
-      // The new user hides an entry of the users file with the same name.
+      // The new user takes precedence over an entry of the same name in the users file, so the sessions of
+      // that entry end.
       endSessions(draft, sessionsOf(draft, user.name));
       draft.put('users', user.name, user);
     },
@@ -93,9 +97,10 @@ export const user_commands = {
     apply(draft, { name, changes, proof }): void {
       const user = needUser(draft, name);
       if (changes.rights) checkUserRights(draft, changes.rights);
-      // Only a change of the second factor needs a code.
+      // A TOTP code is required only if the change affects the second factor itself.
       if (proof) withProof(draft, 'totp' in changes ? user : { ...user, totp: null }, proof);
-      // No code of a new secret was used before the one that has confirmed it.
+      // A new secret has no used steps yet, except the step of the code with which the user confirmed the
+      // secret.
       const totp =
         changes.totp &&
         withUsedStep({ ...changes.totp, step: 0 }, changes.totp.step, draft.cluster().feature_level);
@@ -113,7 +118,10 @@ export const user_commands = {
       dropGrants(draft, time, (member) => member === `user:${name}`);
     },
   }),
-  /** `proof` is null for a user of the users file. */
+  /**
+   * Starts a session. `proof` is null if the user is defined in the users file rather than in the cluster's
+   * state.
+   */
   'session-add': command({
     level: 3,
     fields: { session, proof: z.nullable(loginProof) },

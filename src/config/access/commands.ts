@@ -1,4 +1,7 @@
-/** The commands on tokens, users and sessions, and the rules for a downgrade. */
+/**
+ * Collects the commands on tokens, users, sessions and realms. Also defines which of these objects prevent
+ * lowering the feature level, and which data is dropped when the level is lowered.
+ */
 
 import { levelHas } from '../levels.ts';
 import type { Obstacle } from '../store/declare-command.ts';

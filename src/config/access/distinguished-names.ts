@@ -1,6 +1,7 @@
 /**
- * Compares the spellings of a DN (RFC 4514). The result depends on the host's Unicode tables, so only the
- * proposer of a command may use it.
+ * Compares different spellings of an LDAP distinguished name (DN, RFC 4514). The result depends on the host's
+ * Unicode tables. Therefore only the node that proposes a command may use this file, and the code that
+ * applies commands may not.
  */
 import { canonicalDn } from './external-users.ts';
 
@@ -35,12 +36,15 @@ export function dnKey(dn: string): string {
   try {
     return JSON.stringify(split(dn, ',').map((rdn) => split(rdn, '+').map(pairKey).sort()));
   } catch {
-    // Its escapes are not UTF-8.
+    // The DN contains escapes that are not valid UTF-8, so it is compared literally.
     return dn;
   }
 }
 
-/** The spelling under which the group has a grant, or else the one under which it would get one. */
+/**
+ * Returns the spelling of `dn` that already occurs in `granted`. If there is none, returns the canonical
+ * spelling, under which a new grant would be stored.
+ */
 export function storedDn(granted: readonly string[], dn: string): string {
   const [own, key] = [canonicalDn(dn), dnKey(dn)];
   return granted.includes(own) ? own : (granted.find((each) => dnKey(each) === key) ?? own);

@@ -1,4 +1,6 @@
-/** The name and the rights of a user of a realm. Both are computed, never stored. */
+/**
+ * Computes the name and the rights of a user who logs in through a realm (single sign-on). Neither is stored.
+ */
 import { clock_tolerance_s } from '../lifetimes/lifetime.ts';
 import type { ExternalUser, Realm } from './realm-schemas.ts';
 
@@ -6,7 +8,7 @@ interface Realms {
   get(table: 'realms', name: string): Realm | undefined;
 }
 
-/** This is the only place where groups become rights. */
+/** Returns the rights that the realm grants to the user's groups. No other code maps groups to rights. */
 export function externalRights(
   state: Realms,
   user: Pick<ExternalUser, 'realm' | 'groups'>,
@@ -15,7 +17,10 @@ export function externalRights(
   return [...new Set(grants.flatMap(({ group, rights }) => (user.groups.includes(group) ? rights : [])))];
 }
 
-/** The user's sessions and tokens work only while this is true. */
+/**
+ * Whether the provider has confirmed the user recently enough. The user's sessions and tokens work only while
+ * this is true.
+ */
 export function isConfirmed(state: Realms, { realm, confirmed_at }: ExternalUser, wall_s: number): boolean {
   const valid_s = state.get('realms', realm)?.valid_s;
   if (confirmed_at === null || valid_s === undefined) return false;
@@ -23,17 +28,19 @@ export function isConfirmed(state: Realms, { realm, confirmed_at }: ExternalUser
 }
 
 /**
- * No local user and no entry of the users file can contain a colon. The suffix tells subjects of the same
- * name apart.
+ * Returns the user's name in the form `REALM:LOGIN:ID_PREFIX`. It cannot collide with the name of a local
+ * user or of an entry in the users file, because those cannot contain a colon. The ID prefix distinguishes
+ * users who have the same login.
  */
 export function externalName({ realm, login, shown_login, id }: ExternalUser): string {
-  // A directory accepts several spellings of one name.
+  // A directory accepts several spellings of one login, so the login is normalized.
   const name = login.normalize('NFKC').trim().toLowerCase();
   return `${realm}:${shown_login ?? name.replace(/[^\w.@-]/g, '_').slice(0, 64)}:${id.slice(0, 8)}`;
 }
 
 /**
- * The form in which a DN is stored. Replicas compute it, so it cannot change; `dnKey` knows more spellings.
+ * Returns the form in which a distinguished name (DN) is stored. Every node computes it when it applies a
+ * command, so this algorithm must never change. `dnKey` recognizes more equivalent spellings.
  */
 export function canonicalDn(dn: string): string {
   return dn.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/(?<!\\), +/g, ',');

@@ -1,4 +1,7 @@
-/** Compares sets of rights, so that nobody can grant a right that they lack. Pure. */
+/**
+ * Compares sets of rights, so that nobody can grant a right that they lack. The functions have no side
+ * effects.
+ */
 import { isAmong, namesAllowed, namesConsole, type RightKind, type RightVerb } from './api-token.ts';
 
 export interface Holder {
@@ -7,8 +10,8 @@ export interface Holder {
 }
 
 /**
- * A token needs the verb by name, so that one which was made with `*` before there were consoles gains
- * nothing.
+ * Returns the name patterns of the instances whose console the holder may open. A token must list the verb
+ * `console` explicitly. Thus a token that was created with `*` before consoles existed does not gain access.
  */
 export function consolesAllowed({ rights, is_token }: Holder): readonly string[] {
   const effective = rights.filter((right) => !is_token || namesConsole([right]));
@@ -16,8 +19,9 @@ export function consolesAllowed({ rights, is_token }: Holder): readonly string[]
 }
 
 /**
- * A `*` in `right` is compared as an ordinary character, so only another `*` covers it. A list of all verbs
- * does not, because a later release may add one.
+ * Whether `rights` include everything that `right` allows. A `*` in `right` is compared as an ordinary
+ * character, so only another `*` covers it. A list of all verbs does not cover `*`, because a later release
+ * may add a verb.
  */
 function covers(rights: readonly string[], right: string): boolean {
   const [kind, verbs = '', name = '*'] = right.split(':');

@@ -1,4 +1,4 @@
-/** Keeps tokens and sessions from outlasting the rights and roles of the users on whom they depend. */
+/** Removes tokens and sessions when the users on whom they depend lose the necessary rights or roles. */
 import { includesRole } from '../projects/roles.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { externalRights } from './external-users.ts';
@@ -11,7 +11,10 @@ export function mayLogIn(draft: Draft, user: ExternalUser): boolean {
   return externalRights(draft, user).length > 0 || externalRoles(draft.values('projects'), user).size > 0;
 }
 
-/** Whether its project exists, and the user on whom it depends still has all that it allows. */
+/**
+ * Whether the token may still exist. Its project, if it has one, must exist. The user on whom it depends must
+ * still have all the rights, or the role, that the token has.
+ */
 export function mayExist(draft: Draft, { rights, project, role, owner, maker }: ApiToken): boolean {
   const user = owner === undefined ? null : draft.get('external_users', owner);
   if (user === undefined) return false;
@@ -39,13 +42,19 @@ export function enforceRights(draft: Draft, users: readonly ExternalUser[]): voi
     if (owner && !draft.get('external_users', owner)?.confirmed_at) draft.delete('sessions', id);
 }
 
-/** Every command that changes grants or removes a project ends with this. */
+/**
+ * Removes the tokens, sessions and users of realms that the current grants no longer allow. Every command
+ * that changes grants or removes a project calls this last.
+ */
 export function enforceRoles(draft: Draft): void {
   enforceRights(draft, [...draft.values('external_users')]);
   removeTokens(draft, ({ project }) => project !== undefined);
 }
 
-/** A later user or realm of the same name must not inherit these grants. */
+/**
+ * Removes the project roles of the members that `isGone` selects, so that a later user or realm of the same
+ * name does not inherit them.
+ */
 export function dropGrants(draft: Draft, time: number, isGone: (member: string) => boolean): void {
   for (const project of [...draft.values('projects')]) {
     const grants = project.grants.filter(({ member }) => !isGone(member));

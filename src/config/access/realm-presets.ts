@@ -22,14 +22,16 @@ export const ldap_defaults = {
 export const realm_presets = {
   'active-directory': {
     type: 'ldap',
-    // The rule 803 tests the bit of a disabled account, and the rule 1941 follows nested groups.
+    // The LDAP matching rule that ends in 803 tests the bit that marks a disabled account. The rule that ends
+    // in 1941 follows nested groups.
     user_filter:
       '(&(objectCategory=person)(sAMAccountName={name})(!(userAccountControl:1.2.840.113556.1.4.803:=2)))',
     group_filter: '(&(objectClass=group)(member:1.2.840.113556.1.4.1941:={dn}))',
   },
   freeipa: {
     type: 'ldap',
-    // The user's second entry, in the compatibility tree, is not a person.
+    // FreeIPA lists each user a second time in its compatibility tree. `objectClass=person` excludes that
+    // entry.
     user_filter: '(&(objectClass=person)(uid={name})(!(nsAccountLock=TRUE)))',
     group_filter: '(&(objectClass=groupOfNames)(member={dn}))',
     groups_attribute: 'memberOf',

@@ -1,4 +1,7 @@
-/** Realms and their users as the state holds them (docs/guide/single-sign-on.md). */
+/**
+ * The schemas of realms (LDAP directories and OpenID Connect providers) and of their users, as they are
+ * stored in the replicated state (docs/guide/single-sign-on.md).
+ */
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import type { Infer } from '../table-schema.ts';
@@ -46,7 +49,7 @@ export const ldapSettings = z.strictObject({
   groups_attribute: attribute.exactOptional(),
 });
 
-/** These came with feature level 5. They are absent unless they are in use. */
+/** The settings that were added in feature level 5. They are stored only if they are in use. */
 export const optional_settings: readonly string[] = [
   'client_auth',
   'auth_params',
@@ -55,7 +58,7 @@ export const optional_settings: readonly string[] = [
   'groups_attribute',
 ];
 
-/** Names a setting that feature level 4 does not have. */
+/** Returns the name of a setting in use that needs feature level 5, or undefined if there is none. */
 export function settingOfLevel5(settings: OidcSettings | LdapSettings): string | undefined {
   if (settings.type === 'ldap' && !settings.group_filter.includes('{dn}'))
     return 'a group filter without {dn}';
@@ -66,35 +69,40 @@ export function settingOfLevel5(settings: OidcSettings | LdapSettings): string |
 export const realm = z.strictObject({
   name: apiToken.shape.name,
   uuid: is.id,
-  /** Counts the changes of the settings, so that a check that used older ones is refused. */
+  /**
+   * Increases with each change of the settings, so that a login or check that used older settings is refused.
+   */
   revision: is.count,
   settings: z.discriminatedUnion('type', [oidcSettings, ldapSettings]),
-  /** The sealed client secret, or the sealed password of the bind DN. */
+  /** The encrypted client secret (OpenID Connect), or the encrypted password of the bind DN (LDAP). */
   secret: z.nullable(longText),
-  /** Empty if the host's CAs apply. */
+  /** The CA certificates for the connection to the provider. If this is empty, the host's CAs are used. */
   ca: longText,
   /** How long a confirmation of a user's groups is valid. */
   valid_s: z.int().min(10).max(86_400),
 });
 
-/** It is stored under its ID, in another table than the local users. */
+/**
+ * A user who logs in through a realm. Such users are stored under their ID, in a different table than the
+ * local users.
+ */
 export const externalUser = z.strictObject({
   /** The hash of the realm's UUID and the subject. A realm's issuer never changes. */
   id: is.secretHash,
   realm: realm.shape.name,
   /** The provider's subject, or the UUID of the directory's entry. */
   subject: filled,
-  /** What the provider calls the user. It may change, and need not be unique. */
+  /** The user's name at the provider. It may change, and need not be unique. */
   login: is.name,
   /**
-   * The login as it is shown, if it has letters beyond ASCII. The proposer decides, because Unicode tables
-   * differ.
+   * The login for display, if it has non-ASCII letters. The node that proposes the command computes it,
+   * because Unicode tables differ between hosts.
    */
   shown_login: is.name.exactOptional(),
   groups: z.array(groupName).max(max_groups),
   /** When the last successful check began. Null if the provider has withdrawn its confirmation. */
   confirmed_at: z.nullable(is.time),
-  /** It is sealed. */
+  /** The encrypted refresh token, or null if the provider has issued none. */
   refresh_token: z.nullable(longText),
 });
 

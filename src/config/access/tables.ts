@@ -1,4 +1,4 @@
-/** Tokens, users and sessions as the state holds them. */
+/** Declares the tables of the replicated state that hold tokens, users, sessions and realms. */
 
 import type { JoinSettings } from '../nodes/tables.ts';
 import type { Role } from '../projects/project-schemas.ts';
@@ -14,30 +14,36 @@ export const access_tables = {
   users: table<User>({ level: 3, limit: 1_000, order: 17 }),
   sessions: table<Session>({ level: 3, disposable: true }),
   realms: table<Realm>({ level: 4, limit: 8 }),
-  /** The limits on sessions and tokens also bound this table. */
+  /**
+   * This table needs no limit, because a user is only kept for the sake of a session or a token, and those
+   * are limited.
+   */
   external_users: table<ExternalUser>({ level: 4, disposable: true }),
 };
 
-/** A one-time permission to join. Only the SHA-256 of its secret is stored. */
+/** A one-time permission for a host to join the cluster. Only the SHA-256 of its secret is stored. */
 export interface JoinToken {
   readonly id: string;
   readonly secret_hash: string;
   readonly expires: number;
-  /** '' until it is used. Then it is bound to this peer, so that only this peer can retry. */
+  /** The peer that has used the token, or '' if the token is unused. Only this peer can retry the join. */
   readonly used_by: string;
   readonly group: string;
   readonly master_capable: boolean;
   readonly vm_capable: boolean;
   readonly node?: JoinSettings;
-  /** The UUID of the node whose place the host takes. */
+  /** The UUID of the existing node that the joining host replaces. */
   readonly replaces?: string;
 }
 export interface ApiToken extends Infer<typeof schemas.apiToken> {
-  /** The ID of the user of a realm who has created it, directly or through another token. */
+  /** The ID of the realm user who created this token, directly or through another token. */
   readonly owner?: string;
-  /** A token of a project has both of these, and no rights. */
+  /** A token of a project has both `project` and `role`, and its `rights` are empty. */
   readonly project?: string;
   readonly role?: Role;
-  /** The name of the local user on whose role it depends. */
+  /**
+   * The name of the local user who created this project token. The token is removed if that user loses the
+   * role.
+   */
   readonly maker?: string;
 }

@@ -1,12 +1,12 @@
 /**
- * Which time steps of a user's one-time codes are used up. A code that was accepted while the clock was far
- * ahead must not lock the user out until that time, so the steps that a long leap has skipped stay usable.
- * Pure.
+ * Tracks which time steps of a user's one-time codes (TOTP) have been used, so that no code works twice. A
+ * code that was accepted while the clock was far ahead must not lock the user out until that time. Therefore
+ * the steps that a large clock jump has skipped stay usable. The functions have no side effects.
  */
 import { levelHas } from '../levels.ts';
 import type { Totp } from './user-schemas.ts';
 
-/** 30 days. */
+/** A jump of more than this many steps (30 days) counts as a large clock jump. */
 const long_leap_steps = 86_400;
 
 export function isUnusedStep({ step: last, skipped }: Totp, step: number): boolean {
@@ -18,6 +18,7 @@ export function withUsedStep(totp: Totp, step: number, level: number): Totp {
   if (step - last > long_leap_steps && levelHas(level, 'the skipped steps of one-time codes'))
     return { secret, step, skipped: { after: last, before: step } };
   if (totp.skipped === undefined || step > last) return { ...totp, step };
-  // The clock has gone back. Codes up to the last step have been used, so that step stays.
+  // The clock was set back, and this step is one of the skipped ones. Shrink the skipped range, but keep the
+  // highest used step, so that its code cannot be used again.
   return { ...totp, skipped: { ...totp.skipped, after: step } };
 }

@@ -20,7 +20,7 @@ export const settings = z.strictObject({
   directory: is.text.regex(/^https:\/\/[^\s/@]+(\/\S*)?$/, 'expected an https URL without a user name'),
   domains,
   email: is.text.regex(/^[^\s@,]+@[^\s@,]+$/, 'expected one mail address').nullable(),
-  /** Replaces the host's CAs for the connection to the directory. */
+  /** CA certificates that are used instead of the host's CAs for the connection to the ACME directory. */
   ca: z
     .string()
     .max(32_768)
@@ -44,7 +44,7 @@ export const account = z.strictObject({
 });
 
 export const certificate = z.strictObject({
-  /** The certificate, its chain and its key. */
+  /** The certificate, its chain and its private key, in encrypted form. */
   pem: sealed,
   domains,
   serial: is.name,
@@ -58,7 +58,8 @@ export type AcmeCertificate = z.infer<typeof certificate>;
 
 export interface Acme {
   /**
-   * It changes with the settings and with each step of an order. A command for another revision is refused.
+   * An ID that changes whenever the settings change or an order advances. A command that expects another
+   * revision is refused.
    */
   readonly revision: string;
   readonly settings: AcmeSettings;
@@ -67,6 +68,6 @@ export interface Acme {
   readonly ordering: boolean;
   /** When the next order is due; 0 if an operator has asked for one. */
   readonly next_order: number;
-  /** The orders that have failed in a row, with the error of the last one. */
+  /** The number of consecutive failed orders, the time of the first, and the error of the last. */
   readonly failure: { readonly count: number; readonly since: number; readonly error: string } | null;
 }

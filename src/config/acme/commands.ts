@@ -9,7 +9,9 @@ function enabled(draft: Draft): Acme {
   return draft.get('acme', acme_key) ?? refuse('not-found', 'ACME is not enabled');
 }
 
-/** Each step of an order names the revision that it has seen, and the one that it creates. */
+/**
+ * The fields that each step of an order has: the revision that it expects, and the new revision that it sets.
+ */
 const step = { replaces: is.id, revision: is.id };
 
 function unchanged(draft: Draft, revision: string): Acme {
@@ -19,7 +21,10 @@ function unchanged(draft: Draft, revision: string): Acme {
 }
 
 export const commands = {
-  /** Discards an open order. The present certificate stays until a new one has arrived. */
+  /**
+   * Enables ACME or changes its settings, and discards an open order. The current certificate stays until a
+   * new one has arrived.
+   */
   'acme-enable': command({
     level: 4,
     fields: { revision: is.id, settings, account },
@@ -37,7 +42,7 @@ export const commands = {
       draft.delete('acme', acme_key);
     },
   }),
-  /** An order that is already open satisfies the request. */
+  /** Makes the next order due at once. If an order is already open, that order satisfies the request. */
   'acme-renew': command({
     level: 4,
     fields: {},

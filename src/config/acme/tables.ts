@@ -1,4 +1,4 @@
-/** The table has one row while ACME is enabled. */
+/** Declares the ACME table of the replicated state. The table has one row while ACME is enabled. */
 import { table } from '../store/declare-table.ts';
 import type { Acme } from './acme-schemas.ts';
 

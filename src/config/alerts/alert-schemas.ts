@@ -1,4 +1,4 @@
-/** Alert targets and alerts as commands carry them, and as the state holds them (feature level 3). */
+/** The schemas of alerts and alert targets, for commands and for the replicated state (feature level 3). */
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
@@ -12,19 +12,25 @@ const sentence = z.string().max(limits.alert_chars);
 
 export const newAlertTarget = z.strictObject({
   name: z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'expected at most 63 characters: a-z, 0-9 and -'),
-  /** Distinguishes it from an earlier target with the same name. */
+  /** Distinguishes this target from an earlier target with the same name. */
   uuid: is.id,
   kind: z.enum(['webhook', 'mail']),
-  /** Repeats the format in the sealed settings, unless that is `json` (feature level 4). */
+  /**
+   * A readable copy of the webhook format, which is also in the encrypted `settings`. It is omitted for
+   * `json`, and needs feature level 4.
+   */
   format: z.optional(webhookFormat),
-  /** Where it sends to, without any secret. */
+  /** The address to which alerts are sent, without any secret. */
   destination: is.text,
   min_severity: severity,
-  /** Everything that is needed to send, as sealed JSON. */
+  /** All settings that are needed to send an alert, as encrypted JSON. */
   settings: z.string().max(limits.sealed_chars),
 });
 
-/** A problem as it was when it was raised. A later release may add kinds, so any is accepted. */
+/**
+ * A problem, as described at the time when the alert was raised. Any `kind` is accepted, because a later
+ * release may add kinds.
+ */
 export const newAlert = z.strictObject({
   id: alertId,
   kind: is.id,
@@ -39,15 +45,18 @@ export const newAlert = z.strictObject({
 export interface NewAlert extends Infer<typeof newAlert> {}
 
 export interface Alert extends NewAlert {
-  /** Numbers its last change. Each change of the table has a higher number than all before it. */
+  /**
+   * The sequence number of this alert's last change. Each change of the table gets a higher number than all
+   * earlier changes.
+   */
   readonly serial: number;
-  /** Null while it is active. */
+  /** When the alert was resolved, or null while it is active. */
   readonly resolved_at: number | null;
 }
 
 export interface AlertTarget extends Infer<typeof newAlertTarget> {
-  /** It has been told of all changes up to this serial. */
+  /** The target has been notified of all changes up to this `serial`. */
   readonly delivered: number;
-  /** When it last accepted a message; null if it never has. */
+  /** When the target last accepted a message, or null if it never has. */
   readonly sent_at: number | null;
 }

@@ -1,6 +1,7 @@
 /**
- * Commands on alerts and their targets. The table of alerts is also the queue of every target: a target is
- * owed the alerts whose serial is above its own. A resolved alert stays until all targets have been told.
+ * The commands on alerts and their targets. The table of alerts also serves as the delivery queue of every
+ * target: a target still has to receive the alerts whose `serial` is above its `delivered`. A resolved alert
+ * stays until all targets have been notified.
  */
 
 import * as z from 'zod';
@@ -12,7 +13,10 @@ import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import * as schemas from './alert-schemas.ts';
 
-/** Without a target, active alerts go too, because nobody would resolve them. */
+/**
+ * Deletes the resolved alerts of which all targets have been notified. If no target is left, active alerts
+ * are deleted too, because nothing would resolve them.
+ */
 function dropDelivered(draft: Draft): void {
   const positions = [...draft.values('alert_targets')].map(({ delivered }) => delivered);
   for (const { id, serial, resolved_at } of [...draft.values('alerts')])
@@ -27,7 +31,7 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
 }
 
 export const commands = {
-  /** A new target is told of all alerts that the table holds. */
+  /** Adds a target. The new target is notified of all alerts that are in the table. */
   'alert-target-add': command({
     level: 3,
     fields: { target: schemas.newAlertTarget },
@@ -41,8 +45,8 @@ export const commands = {
     },
   }),
   /**
-   * Replaces the target that has the UUID `replaces`, and keeps what it is owed. The new UUID makes a
-   * concurrent change fail, and ends the wait after failed deliveries.
+   * Replaces the target that has the UUID `replaces`, and keeps its pending notifications. The new UUID makes
+   * a concurrent change fail, and ends the retry delay that follows failed deliveries.
    */
   'alert-target-set': command({
     level: 4,
@@ -96,8 +100,9 @@ export const commands = {
     },
   }),
   /**
-   * The target with this uuid is owed nothing up to `serial`. `sent` says whether that took a message. It
-   * changes nothing if the target has been removed, or is further already.
+   * Records that the target with this UUID is up to date as far as `serial`. `sent` says whether a message
+   * was actually sent for that. The command changes nothing if the target has been removed or has already
+   * reached `serial`.
    */
   'alerts-delivered': command({
     level: 3,

@@ -1,4 +1,4 @@
-/** Alerts and their targets as the state holds them. */
+/** Declares the tables of the replicated state that hold alerts and alert targets. */
 
 import { table } from '../store/declare-table.ts';
 import type { Alert, AlertTarget } from './alert-schemas.ts';

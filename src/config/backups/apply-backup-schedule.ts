@@ -22,7 +22,7 @@ function scheduleOf(draft: Draft, name: string): BackupSchedule {
 const max_of_cluster = 64;
 const max_of_all_projects = 256;
 
-function checkRoom(draft: Draft, project: string | undefined): void {
+function checkScheduleLimits(draft: Draft, project: string | undefined): void {
   const all = [...draft.values('backup_schedules')];
   const own = all.filter((each) => each.project === project).length;
   if (project === undefined) {
@@ -49,7 +49,7 @@ export const backup_schedule_commands = {
     fields: { schedule: backupSchedule },
     apply(draft, { schedule, time }): void {
       const earlier = draft.get('backup_schedules', schedule.name);
-      if (earlier === undefined) checkRoom(draft, schedule.project);
+      if (earlier === undefined) checkScheduleLimits(draft, schedule.project);
       refuseReserved(draft, schedule.target);
       if (draft.get('backup_targets', schedule.target) === undefined)
         refuse('not-found', `there is no backup target ${shown(schedule.target)}`);
@@ -65,9 +65,9 @@ export const backup_schedule_commands = {
     },
   }),
   /**
-   * Sets when a schedule is due next, unless that has changed meanwhile. With `run`, it also submits the job
-   * of a run. One entry both submits the job and moves the due time on, so a run starts once, whichever host
-   * leads.
+   * Sets the time at which a schedule is next due, unless its due time is no longer `if_due`. With `run`, it
+   * also submits the job of a run. A single Raft log entry both submits the job and advances the due time, so
+   * a run starts only once even if the leader changes.
    */
   'backup-schedule-due': command({
     level: 3,

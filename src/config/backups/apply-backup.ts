@@ -1,4 +1,4 @@
-/** Commands on backup targets, and on the record of how each instance's last backups ended. */
+/** The commands that change backup targets and record the results of each instance's latest backups. */
 
 import { runOfName } from '../burnin/names.ts';
 import * as is from '../field-schemas.ts';
@@ -82,7 +82,10 @@ export const backup_commands = {
         });
     },
   }),
-  /** Only a job's first report counts, because the rollback that follows it knows less. */
+  /**
+   * Records a failed backup. Only a job's first report is kept, because a later report from its rollback has
+   * less information.
+   */
   'backup-failed': command({
     level: 3,
     fields: { instance: is.id, target: is.name, job: is.jobId, error: is.text },
@@ -103,7 +106,10 @@ export function forgetBackupStatus(draft: Draft, instance_uuid: string): void {
   }
 }
 
-/** Undefined if the instance or the target is gone, which must not fail the job that reports. */
+/**
+ * Returns the backup status of the instance on the target. Returns undefined instead of refusing if either
+ * has been removed, so that the reporting job does not fail.
+ */
 function statusOf(draft: Draft, instance: string, target: string): Omit<BackupStatus, 'last'> | undefined {
   if (!draft.get('instances', instance) || !draft.get('backup_targets', target)) return undefined;
   const none = { instance, target, success: null, failure: null };

@@ -1,4 +1,7 @@
-/** Which instances the schedules cover, what they keep, and which backups are overdue. */
+/**
+ * Computes which instances the backup schedules cover, how many backups they keep, and which backups are
+ * overdue.
+ */
 
 import type { Instance } from '../model.ts';
 import { isRehearsalCopy, isStandby } from '../sites/standby.ts';
@@ -30,8 +33,9 @@ export function covers(
 export const keepsAll = (keep: Retention): boolean => retention_rules.every((rule) => keep[rule] === 0);
 
 /**
- * Schedules with one target share an instance's backups, so none may delete what another one keeps. Null:
- * keep all.
+ * Returns the combined retention of all schedules that back up the instance to the target, or null if all
+ * backups are kept. These schedules share the instance's backups, so none may delete a backup that another
+ * one keeps.
  */
 export function retentionOf(state: State, instance: Instance, target: string): Retention | null {
   return mostKept(schedulesOf(state, target).filter((schedule) => covers(state, schedule, instance)));
@@ -43,7 +47,10 @@ export const configRetention = (state: State, target: string): Retention | null 
 export const schedulesOf = (state: State, target: string) =>
   state.list('backup_schedules').filter((schedule) => schedule.target === target);
 
-/** Those that belong to no project. Only they save the configuration. */
+/**
+ * Returns the target's schedules that belong to no project. Only these schedules back up the cluster's
+ * configuration.
+ */
 export const clusterSchedulesOf = (state: State, target: string): readonly BackupSchedule[] =>
   schedulesOf(state, target).filter(({ project }) => project === undefined);
 
@@ -58,19 +65,24 @@ export interface OverdueBackup {
   readonly instance: Instance;
   readonly schedule: string;
   readonly target: string;
-  /** Null if it has never been backed up to that target. */
+  /**
+   * The time of the last successful backup, or null if the instance has never been backed up to this target.
+   */
   readonly last_success: number | null;
-  /** When it became overdue; null if that is unknown, because all recorded times are in the future. */
+  /** When the backup became overdue. Null if that is unknown because all recorded times are in the future. */
   readonly since: number | null;
 }
 
-/** The time that a run gets: half of the period, but between 15 minutes and 12 hours. */
+/**
+ * Returns how long a run may take before its backup is overdue: half of the period, but between 15 minutes
+ * and 12 hours.
+ */
 export const graceOf = (period_s: number): number => Math.min(Math.max(period_s / 2, 900), 43_200);
 
 /**
- * When a backup becomes overdue. A time in the future is ignored, because it would hide missing backups until
- * then.
- * @param times of the last success, and of the changes that give a schedule a new period
+ * Returns the time at which a backup becomes overdue. Times in the future are ignored, because they would
+ * hide missing backups until then.
+ * @param times The time of the last success, and the times of the changes that restart the schedule's period.
  */
 export function overdueAt(times: readonly number[], period_s: number, now_s: number): number {
   return Math.max(0, ...times.filter((time) => !isDatedAhead(time, now_s))) + period_s + graceOf(period_s);
@@ -85,7 +97,8 @@ export function overdueBackups(state: State, now_s: number): readonly OverdueBac
       if (!covers(state, schedule, instance)) return [];
       const status = state.get('backup_status', backupStatusKey(instance.uuid, target));
       const last_success = status?.success?.time ?? null;
-      // An instance without any attempt may have got its tag only with its last change.
+      // If no backup was attempted yet, the schedule may only cover the instance since its last change, which
+      // may have added a tag.
       const covered_since = status === undefined ? instance.mtime : instance.ctime;
       const due = overdueAt([last_success ?? 0, mtime, covered_since], period_s, now_s);
       const since = due === overdueAt([], period_s, now_s) ? null : due;

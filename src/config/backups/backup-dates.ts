@@ -1,14 +1,23 @@
-/** What the dates of backups are good for, given that the clock of any host may have been wrong. Pure. */
+/**
+ * Orders backups by age, allowing for the fact that the clock of any host may have been wrong. The functions
+ * have no side effects.
+ */
 
-/** The clocks of working hosts differ by far less. */
+/** One hour is far more than the clocks of healthy hosts differ. */
 const tolerance_s = 3_600;
 
-/** Whether a time is later than another that it should not be later than, such as the present. */
+/**
+ * Whether `time` is later than `limit_s` (usually the current time) by more than normal clock differences
+ * explain.
+ */
 export const isDatedAhead = (time: number, limit_s: number): boolean => time > limit_s + tolerance_s;
 
 export interface PlacedBackup {
   readonly time: number;
-  /** How far the Raft log of a cluster was when it made the backup. Earlier releases did not record that. */
+  /**
+   * The cluster that created the backup, and its Raft log index at that moment. Earlier releases did not
+   * record this.
+   */
   readonly log?: { readonly cluster_uuid: string; readonly index: number };
 }
 
@@ -20,9 +29,10 @@ function isLater(a: PlacedBackup, b: PlacedBackup, now_s: number): boolean {
 }
 
 /**
- * Merges the backups of several folders or targets, and keeps the order of each. All lists are oldest first.
- * @param now_s where only dates can be compared, one in the future counts as older. No deletion may rely on
- * that.
+ * Merges the backup lists of several folders or targets, and keeps the order within each list. All lists are
+ * oldest first.
+ * @param now_s The current time. If two backups can only be compared by date, a backup dated in the future
+ * counts as the older one. Code that deletes backups must not rely on this rule.
  */
 export function mergeInOrder<T extends PlacedBackup>(
   lists: readonly (readonly T[])[],

@@ -1,6 +1,6 @@
 /**
- * Which instance a backup belongs to. Backups are filed under a name, but several instances may have had that
- * name. Pure.
+ * Determines which instance a backup belongs to. Backups are stored under an instance name, but several
+ * instances may have had that name. The functions have no side effects.
  */
 
 import type { Instance } from '../model.ts';
@@ -8,13 +8,16 @@ import type { TableReader } from '../store/table-reader.ts';
 
 /** What a backup says about the instance that it was taken of. */
 export interface BackupOrigin {
-  /** '' if the manifest cannot be read. */
+  /** The UUID of the instance, or '' if the backup's manifest cannot be read. */
   readonly instance_uuid: string;
   /** See {@link Instance.original_uuid}. */
   readonly original_uuid?: string;
 }
 
-/** It stays the same when the instance is renamed, and when it is removed and re-created from its backup. */
+/**
+ * Returns an ID that stays the same when the instance is renamed, and when it is removed and re-created from
+ * its backup.
+ */
 export const identityOf = ({ uuid, original_uuid }: Pick<Instance, 'uuid' | 'original_uuid'>): string =>
   original_uuid ?? uuid;
 
@@ -23,8 +26,9 @@ export const ownerOf = ({ instance_uuid, original_uuid }: BackupOrigin): string 
   original_uuid ?? instance_uuid;
 
 /**
- * False for a backup whose manifest cannot be read, because it may be the instance's own.
- * @param identity undefined if no instance has the name, so that there is none to compare with
+ * Whether the backup belongs to a different instance than the one with this identity. Returns false if the
+ * backup's manifest cannot be read, because the backup may then be the instance's own.
+ * @param identity Undefined if no instance has the name, so that there is nothing to compare with.
  */
 export const isOfAnother = (backup: BackupOrigin, identity: string | undefined): boolean =>
   identity !== undefined && backup.instance_uuid !== '' && ownerOf(backup) !== identity;

@@ -11,22 +11,28 @@ export type Retention = Readonly<Record<(typeof retention_rules)[number], number
 export const backupSchedule = z.strictObject({
   name: z.string().refine((name) => checkTargetName(name) === null),
   target: is.name,
-  /** It then covers only the instances of this project, and its jobs have only the rights of a member. */
+  /**
+   * If this is set, the schedule covers only the instances of this project, and its jobs have only the rights
+   * of a project member.
+   */
   project: z.exactOptional(is.name),
   /** Five fields, as in a crontab. */
   cron: is.name,
   timezone: is.name,
   /**
-   * It covers instances that have one of the tags or are in one of the groups (by uuid); all if both lists
-   * are empty.
+   * The schedule covers the instances that have one of the tags or are in one of the node groups (by UUID).
+   * If both lists are empty, it covers all instances.
    */
   tags: z.array(is.tag).max(64).readonly(),
   groups: z.array(is.id).max(64).readonly(),
   keep: z.strictObject({ last: is.count, daily: is.count, weekly: is.count, monthly: is.count }),
-  /** How many of its backups run at a time. */
+  /** How many backups of this schedule may run at the same time. */
   parallel: is.ordinal,
   paused: z.boolean(),
-  /** When it runs next. The leader computes such times, so that replicas need no calendar. */
+  /**
+   * When the schedule runs next. The leader computes this time, so that applying a command needs no calendar
+   * calculations.
+   */
   due: is.time,
   /** The longest time between two runs. */
   period_s: is.ordinal,
@@ -35,8 +41,8 @@ export const backupSchedule = z.strictObject({
 export type ScheduleSettings = Readonly<z.infer<typeof backupSchedule>>;
 
 export interface BackupSchedule extends ScheduleSettings {
-  /** When it was added or last changed. */
+  /** When the schedule was added or last changed. */
   readonly mtime: number;
-  /** The last run that its time has started. */
+  /** The last run that was started because the schedule was due, or null if there was none. */
   readonly last_run: { readonly job: number; readonly time: number } | null;
 }

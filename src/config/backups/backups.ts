@@ -1,6 +1,6 @@
 /**
- * Where backups go, and how the last ones ended. Which backups exist is not in the state: the target itself
- * says that, so that it can be read without this cluster.
+ * Defines backup targets and the recorded results of the latest backups. The list of existing backups is not
+ * in the replicated state. It is kept on the target itself, so that it can be read without this cluster.
  */
 
 import * as z from 'zod';
@@ -11,7 +11,7 @@ import { checkDirectory, type Verdict } from '../validate.ts';
 export const backup_target_kinds = ['local', 'shared', 's3'] as const;
 export type BackupTargetKind = (typeof backup_target_kinds)[number];
 
-/** The name is also part of the names of dirty bitmaps. */
+/** Checks the name of a backup target. The name also becomes part of the names of QEMU's dirty bitmaps. */
 export function checkTargetName(text: string): Verdict {
   if (/^[A-Za-z0-9][\w-]{0,62}$/.test(text)) return null;
   return `invalid target name ${JSON.stringify(text.slice(0, 100))}: expected at most 63 letters, digits, _ and -, beginning with a letter or digit`;
@@ -19,7 +19,10 @@ export function checkTargetName(text: string): Verdict {
 
 const s3_url = /^https?:\/\/([\w.-]+|\[[\da-fA-F:]+\])(:\d{1,5})?\/[a-z0-9][a-z0-9.-]{1,62}(\/\w[\w.-]*)*$/;
 
-/** The path of such a URL has no bucket, so a prefix follows two slashes. It needs feature level 4. */
+/**
+ * Whether an S3 URL has the bucket in its host name, which needs feature level 4. The path of such a URL has
+ * no bucket, so a prefix is written after two slashes.
+ */
 export const hasBucketInHost = (location: string): boolean =>
   /^https?:\/\/[a-z0-9][a-z0-9-]{2,62}(\.[\w-]+)*\.[a-zA-Z][\w-]*(:\d{1,5})?(\/(\/\w[\w.-]*)+)?$/.test(
     location,
@@ -27,7 +30,7 @@ export const hasBucketInHost = (location: string): boolean =>
 
 export function checkTargetLocation(kind: BackupTargetKind, location: string): Verdict {
   if (kind !== 's3') return location === '' ? 'the directory must not be empty' : checkDirectory(location);
-  // The text is not repeated, because it may contain a password.
+  // The error message does not quote the URL, because it may contain a password.
   return s3_url.test(location) || hasBucketInHost(location)
     ? null
     : 'invalid S3 URL: expected http(s)://HOST[:PORT]/BUCKET[/PREFIX] or http(s)://BUCKET.HOST[:PORT][//PREFIX], without credentials or a trailing slash';
@@ -41,11 +44,14 @@ export const backupTarget = z.strictObject({
   location: is.text,
   /** The uuid of the node that has a `local` directory. */
   node: z.nullable(is.id),
-  /** `secret_key` is sealed. */
+  /** The credentials of an S3 target. `secret_key` is stored encrypted. */
   s3: z.exactOptional(
     z.strictObject({ region: is.name, access_key: is.name, secret_key: z.string().max(limits.sealed_chars) }),
   ),
-  /** A sealed age identity. It is never changed or removed. */
+  /**
+   * The private key ("identity") for encryption in the age format, itself stored encrypted. Once set, it is
+   * never changed or removed.
+   */
   encryption_key: z.exactOptional(z.string().max(limits.sealed_chars)),
   compress: z.exactOptional(z.boolean()),
   /** A transfer fails when it has made no progress for this long. */
@@ -59,7 +65,10 @@ export const backupTargetChanges = backupTarget.pick({
   compress: true,
 });
 
-/** It may hold files that need feature level 4, also if its compression was turned off again. */
+/**
+ * Whether the target may hold encrypted or compressed files, which need feature level 4. This stays true
+ * after compression is turned off again.
+ */
 export const usesEncoding = (target: Pick<BackupTarget, 'encryption_key' | 'compress'>): boolean =>
   (target.encryption_key ?? target.compress) !== undefined;
 
@@ -71,7 +80,9 @@ function isSameLocation(a: Place, b: Place): boolean {
   return a.location === b.location && (a.node === null || b.node === null || a.node === b.node);
 }
 
-/** The same text for both address styles. */
+/**
+ * Normalizes an S3 URL, so that the result is the same whether the bucket is in the host name or in the path.
+ */
 function s3Address(url: string): string {
   const path_style = hasBucketInHost(url) ? url.replace(/\/\/([^.]+)\.([^/]+)\/?/, '//$2/$1') : url;
   return path_style.replace(
@@ -103,8 +114,8 @@ export const backupSuccess = z.strictObject({
 
 export interface BackupTarget extends Readonly<z.infer<typeof backupTarget>> {
   /**
-   * Present while its schedules also save the configuration. `since` is the last success, or when that was
-   * turned on.
+   * Set while the target's schedules also back up the cluster's configuration. `since` is the time of the
+   * last success or, before the first one, the time when this was enabled.
    */
   readonly config_backup?: { readonly since: number; readonly failure: BackupStatus['failure'] };
   readonly ctime: number;
@@ -112,12 +123,15 @@ export interface BackupTarget extends Readonly<z.infer<typeof backupTarget>> {
 
 /** The last success and the last failure of an instance's backups to one target. Times are in seconds. */
 export interface BackupStatus {
-  /** Its uuid. */
+  /** The UUID of the instance. */
   readonly instance: string;
   readonly target: string;
   readonly success: Readonly<z.infer<typeof backupSuccess>> | null;
   readonly failure: { readonly time: number; readonly job: number; readonly error: string } | null;
-  /** Which of the two came last. Their times are from the clocks of different hosts. */
+  /**
+   * Whether the success or the failure came last. Their times cannot settle this, because they may come from
+   * the clocks of different hosts.
+   */
   readonly last: 'success' | 'failure';
 }
 

@@ -1,4 +1,7 @@
-/** Whether the schedules of a target also save the cluster's configuration, and how that last ended. */
+/**
+ * The commands that enable backups of the cluster's configuration to a target, and record the result of the
+ * latest one.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -39,6 +42,9 @@ export const config_backup_commands = {
 
 export const config_folder_prefix = '_config-';
 
-/** Such a folder has a valid instance name, but must not be treated as an instance's. */
+/**
+ * Whether a folder on a target holds backups of a cluster's configuration. Its name is also a valid instance
+ * name, but it must not be treated as the folder of an instance.
+ */
 export const isConfigFolder = (name: string): boolean =>
   name.startsWith(config_folder_prefix) && /^[\da-f-]{36}$/.test(name.slice(config_folder_prefix.length));

@@ -1,6 +1,6 @@
 /**
- * Whether a burn-in may disconnect a node. The leader asks first, and the node asks again just before it
- * disconnects.
+ * Checks whether a burn-in may disconnect a node without affecting other instances. The leader checks first,
+ * and the node checks again just before it disconnects.
  */
 
 import type { TableReader } from '../store/table-reader.ts';

@@ -1,6 +1,4 @@
-/**
- * Commands on the cluster as a whole: its birth, its parameters, its end.
- */
+/** The commands that create the cluster, change its parameters and destroy it. */
 
 import * as z from 'zod';
 import { templateOf } from '../disk-templates.ts';
@@ -32,7 +30,7 @@ import * as schemas from './cluster-schemas.ts';
 import { checkIPolicy, fillIPolicy } from './ipolicy.ts';
 
 export const cluster_commands = {
-  /** Creates the cluster with its first group and its first node. Result: the cluster's uuid. */
+  /** Creates the cluster with its first node group and its first node. Returns the cluster's UUID. */
   'cluster-init': command({
     level: 1,
     without_cluster: true,
@@ -74,7 +72,10 @@ export const cluster_commands = {
       return cluster.uuid;
     },
   }),
-  /** Replaces the fields named. `ha` is merged. */
+  /**
+   * Replaces the cluster fields that are listed in `changes`. The HA parameters in `ha` are merged with the
+   * existing ones.
+   */
   'cluster-set': command({
     level: 1,
     fields: {
@@ -98,7 +99,8 @@ export const cluster_commands = {
         refuse('not-found', `there is no network ${network}`);
       checkShape(schemas.cluster, after, 'cluster');
       if (after.generation !== before.generation) {
-        // Every member's mesh says it: nothing but a recovery may change it.
+        // Members compare their generations when they connect to each other, so only a recovery may change
+        // it.
         refuse(
           'invalid',
           `the generation cannot change from ${before.generation} to ${after.generation} except by a recovery`,
@@ -142,8 +144,9 @@ export const cluster_commands = {
     },
   }),
   /**
-   * Clears every table but `meta`, so that no member number or job id is given twice even if the same Raft
-   * log continues. Refused while an instance is left. The job that asks for it is removed too.
+   * Clears every table except `meta`, so that no member number or job ID is assigned twice even if the same
+   * Raft log continues. The command is refused while an instance or a disk exists. It also removes the job
+   * that requested it.
    */
   'cluster-destroy': command({
     level: 1,
@@ -178,7 +181,10 @@ const unset_values: readonly (readonly [keyof Cluster, unknown])[] = [
   ['instance_communication_network', ''],
 ];
 
-/** Leaves out those fields while they are not set, so that the feature level can be lowered. */
+/**
+ * Removes the fields listed in `unset_values` while they are not set, so that the feature level can be
+ * lowered.
+ */
 function withoutUnset(cluster: Cluster): Cluster {
   const kept: Partial<Record<keyof Cluster, unknown>> = { ...cluster };
   for (const [name, unset] of unset_values) {
@@ -188,7 +194,10 @@ function withoutUnset(cluster: Cluster): Cluster {
   return kept as Cluster;
 }
 
-/** The cluster's instance policy and what it makes of those of groups. */
+/**
+ * Refuses the change if the cluster's instance policy is invalid, or the policy of a node group after
+ * inheritance.
+ */
 function refuseBadPolicies(cluster: Cluster, groups: Iterable<NodeGroup>): void {
   const { enabled_disk_templates } = cluster;
   const wrong = checkIPolicy(fillIPolicy(cluster, null), enabled_disk_templates, 'the cluster');

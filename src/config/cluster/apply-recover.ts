@@ -1,7 +1,8 @@
 /**
- * A cluster's new generation, after a majority of its voters was lost for good (docs/internals/consensus.md).
- * Until a node is seen in it, whatever the lost voters decided last may be in force there: such a node is
- * never given up on for its silence or its boot number, only on out-of-band power or an operator's word.
+ * The commands that start a new generation of the cluster after a majority of its voters was lost permanently
+ * (docs/internals/consensus.md). A node that has not been seen in the new generation may still be acting on
+ * the last decisions of the lost voters. Therefore neither missing heartbeats nor a higher boot number count
+ * as proof that its guests have stopped. Only its out-of-band power state or an operator's confirmation does.
  */
 
 import * as z from 'zod';
@@ -26,7 +27,7 @@ export const recover_commands = {
     fields: {
       generation: is.count,
       node: is.id,
-      /** The nodes that the operator has confirmed to be powered off. */
+      /** The UUIDs of the nodes that the operator has confirmed to be powered off. */
       words: z.array(is.id).max(1_000),
     },
     apply(draft, command): void {
@@ -42,7 +43,8 @@ export const recover_commands = {
         draft.put('nodes', other.uuid, touched({ ...other, ...lost }, time));
       }
       recoverMirrors(draft, node, time);
-      // The lost voters may have named epochs that no log here tells of.
+      // The lost voters may have assigned epochs that are not in this Raft log. Skip far ahead, so that no
+      // epoch is used twice.
       for (const instance of [...draft.values('instances')]) {
         const { owner } = instance;
         const last_epoch = Math.max(owner.epoch, instance.last_epoch ?? 0) + epochs_per_generation;
@@ -52,7 +54,7 @@ export const recover_commands = {
       draft.put('meta', meta_key, { ...draft.meta(), recovery: { generation, time, node, unseen } });
     },
   }),
-  /** The node was reachable for the first time in this generation. */
+  /** Records that the node has become reachable for the first time since the recovery. */
   'node-seen': command({
     level: 1,
     fields: { uuid: is.id },
@@ -63,7 +65,10 @@ export const recover_commands = {
   }),
 };
 
-/** An operator says that the node is off, and stays so until it has left the cluster. */
+/**
+ * Records an operator's confirmation that a node that is unseen since the recovery is powered off, and stays
+ * off until it has left the cluster.
+ */
 export function applyNodeWord(draft: Draft, uuid: string): void {
   const { name } = draft.node(uuid);
   const meta = draft.meta();
@@ -74,7 +79,10 @@ export function applyNodeWord(draft: Draft, uuid: string): void {
   draft.put('meta', meta_key, { ...meta, recovery: { ...recovery, unseen } });
 }
 
-/** Takes a node that was seen, or removed, off the list. */
+/**
+ * Removes a node from the list of nodes that are unseen since the recovery, because it was seen or has left
+ * the cluster.
+ */
 export function forgetUnseen(draft: Draft, uuid: string): void {
   const meta = draft.meta();
   const { recovery } = meta;
@@ -84,8 +92,8 @@ export function forgetUnseen(draft: Draft, uuid: string): void {
 }
 
 /**
- * Refuses to take an instance from a node that was not seen in this generation on anything less than power or
- * word.
+ * Refuses to take an instance away from a node that is unseen since the recovery, unless the evidence is the
+ * node's power state (`power`) or an operator's confirmation (`word`).
  */
 export function refuseUnseen(draft: Draft, owner_node: string, evidence: Evidence): void {
   if (evidence.kind === 'power' || evidence.kind === 'word') return;
@@ -96,7 +104,10 @@ export function refuseUnseen(draft: Draft, owner_node: string, evidence: Evidenc
   );
 }
 
-/** By uuid, whether an operator gave their word that it is off. */
+/**
+ * Maps the UUID of each node that is unseen since the recovery to whether an operator has confirmed that it
+ * is off.
+ */
 export function unseenNodes(recovery: Meta['recovery']): ReadonlyMap<string, boolean> {
   const unseen: Recovery['unseen'] = recovery?.unseen ?? [];
   return new Map(unseen.map(({ node, word }) => [node, word]));

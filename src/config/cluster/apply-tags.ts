@@ -1,6 +1,4 @@
-/**
- * Tags on any object that carries them.
- */
+/** The command that adds and removes tags on the cluster, node groups, nodes, instances and networks. */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -19,7 +17,10 @@ const tags_fields = {
 };
 
 export const tags_commands = {
-  /** Adds first, then removes. Removing a missing tag is refused. Result: the tags. */
+  /**
+   * Adds tags first, and then removes tags. Removing a tag that the object lacks is refused. Returns the
+   * resulting tags.
+   */
   tags: command({
     level: 1,
     fields: tags_fields,

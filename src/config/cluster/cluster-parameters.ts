@@ -13,26 +13,27 @@ export interface ClusterParameter {
   readonly type: ValueType;
   readonly default: unknown;
   /**
-   * It is not stored until it is set. Existing clusters lack a new parameter, so a new one must be optional.
+   * If true, the parameter is not stored until it is set. A new parameter must be optional, because existing
+   * clusters lack it.
    */
   readonly optional?: true;
   /**
-   * The feature level that introduced it. It is stored only while it differs from its default, so that the
-   * level can be lowered.
+   * The feature level that introduced the parameter. Such a parameter is stored only while it differs from
+   * its default, so that the level can be lowered.
    */
   readonly level?: number;
   /** Heading of its column in query results. */
   readonly title: string;
   readonly help: string;
-  /** Its option of `cluster modify`. */
+  /** The option of `cluster modify` that sets the parameter. */
   readonly flag?: string;
-  /** `cluster init` takes the option too, or is the only command that takes it. */
+  /** With `also`, `cluster init` accepts the option too. With `only`, no other command accepts it. */
   readonly init?: 'also' | 'only';
   /** The command that changes it, if that is not `skein cluster modify` with `flag`. */
   readonly changed_with?: string;
   /**
-   * Ganeti has it in the same form: `/2/info` and the export include it. With `import`, the import takes it
-   * over too.
+   * Set if Ganeti has the parameter in the same form. `/2/info` and the export to Ganeti then include it.
+   * With `import`, it is also copied when a Ganeti cluster is imported.
    */
   readonly ganeti?: 'export' | 'import';
 }

@@ -1,4 +1,4 @@
-/** The cluster and its parameters as commands carry them. */
+/** The schemas of the cluster object and its parameters, as they appear in commands. */
 
 import * as z from 'zod';
 import { checkVolumePattern } from '../disks/reserved-volumes.ts';
@@ -13,13 +13,14 @@ import { checkIPolicyParts, type GroupIPolicy, type IPolicy } from './ipolicy.ts
 
 export const ha_fields = shapeOf(ha_parameters, {});
 
-/** A lease must outlast a few lost renewals, or one dropped packet pauses guests. */
+/** A lease must last for several renewal intervals, or a single dropped packet would pause guests. */
 export const haParams = z.strictObject(ha_fields).refine((ha) => ha.lease_ms >= 3 * ha.renew_ms, {
   message: 'lease_ms must be at least three times renew_ms',
 });
 
 /**
- * Checks each part by itself. Applying the command checks that they fit together with the inherited parts.
+ * Returns a schema that checks each part of an instance policy by itself. Whether the parts fit together with
+ * the inherited ones is checked when the command is applied.
  */
 function ipolicyParts<T>(of: 'cluster' | 'group'): z.ZodType<T> {
   return z.custom<T>().check((context) => {
@@ -45,7 +46,7 @@ export const balancing = z
     gain_per_gib: gain,
     /** The extra gain that a move needs for each second of downtime. */
     gain_per_down_s: gain,
-    /** Instances that cannot be migrated may be stopped and started on another node. */
+    /** Whether instances that cannot be migrated may be stopped and started on another node. */
     allow_restart: z.boolean(),
   })
   .refine((given) => given.start_gain >= given.min_gain, {

@@ -1,4 +1,7 @@
-/** The commands on the cluster, and the rules for a downgrade. */
+/**
+ * Collects the commands on the cluster as a whole, and defines which cluster settings prevent lowering the
+ * feature level.
+ */
 
 import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';

@@ -31,7 +31,7 @@ export function collectorSetting(
   };
 }
 
-/** One setting of each collector that Ganeti has. */
+/** Returns the setting that `read` selects for each of Ganeti's collectors, by collector name. */
 export function ganetiCollectors<T>(
   cluster: Settings,
   read: (setting: ReturnType<typeof collectorSetting>) => T,
@@ -39,7 +39,10 @@ export function ganetiCollectors<T>(
   return Object.fromEntries(ganeti_collectors.map((name) => [name, read(collectorSetting(cluster, name))]));
 }
 
-/** The stored form of `before` with the changes. */
+/**
+ * Merges the changes into `before`, and drops the values that equal the default `fallback`, because those are
+ * not stored.
+ */
 export function changedSettings<T>(
   before: Readonly<Record<string, T>> | undefined,
   changes: Readonly<Record<string, T>>,

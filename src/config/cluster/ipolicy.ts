@@ -1,10 +1,10 @@
 /**
- * Instance policies: what a cluster and its node groups let instances be like. Their inheritance, and what
- * makes one sound. Whether an instance keeps to one is not decided here.
+ * Instance policies, which limit the sizes and disk templates of the instances in a cluster or a node group.
+ * This file defines how policies are inherited and validated. It does not check instances against a policy.
  *
- * Stored is only what was set, so that states of before there were policies are read as they are: what is
- * missing is the cluster's, and what the cluster does not say is the built-in value. Each key is inherited or
- * replaced as a whole.
+ * Only the keys that were set explicitly are stored, so a state from before policies existed needs no
+ * conversion. A group inherits missing keys from the cluster, and the cluster from the built-in defaults.
+ * Each key is inherited or replaced as a whole.
  */
 
 import { policy_template_names } from '../disk-templates.ts';
@@ -30,9 +30,9 @@ export interface SpecRange {
 
 /** An instance policy, in Ganeti's wire form. */
 export interface IPolicy {
-  /** An instance has to fit one of them. */
+  /** An instance must fit into at least one of these ranges. */
   readonly minmax: readonly SpecRange[];
-  /** The instance size in which capacity is counted. */
+  /** The standard instance size, which is the unit in which capacity is counted. */
   readonly std: InstanceSpec;
   readonly 'disk-templates': readonly string[];
   /** Virtual CPUs for each CPU of a node. */
@@ -45,7 +45,7 @@ export interface IPolicy {
 /** A group has no standard spec of its own. */
 export type GroupIPolicy = Partial<Omit<IPolicy, 'std'>>;
 
-/** In the order in which Ganeti names them. */
+/** The resource names, in the order in which Ganeti lists them. */
 export const spec_names: readonly (keyof InstanceSpec)[] = [
   'memory-size',
   'cpu-count',
@@ -59,7 +59,7 @@ const ratio_names = ['vcpu-ratio', 'spindle-ratio', 'memory-ratio'] as const;
 
 const { ipolicy_pairs: most_pairs, ipolicy_amount: most } = limits;
 
-const least_spec: InstanceSpec = {
+const min_spec: InstanceSpec = {
   'memory-size': 128,
   'cpu-count': 1,
   'disk-count': 1,
@@ -69,13 +69,13 @@ const least_spec: InstanceSpec = {
 };
 
 /**
- * Ganeti's values. Its disk templates are those that are enabled, as in a cluster that Ganeti has just
- * founded.
+ * Ganeti's default policy. It omits `disk-templates`, which defaults to the enabled templates, as in a new
+ * Ganeti cluster.
  */
 export const default_ipolicy: Omit<IPolicy, 'disk-templates'> = {
   minmax: [
     {
-      min: least_spec,
+      min: min_spec,
       max: {
         'memory-size': 32_768,
         'cpu-count': 8,
@@ -86,13 +86,13 @@ export const default_ipolicy: Omit<IPolicy, 'disk-templates'> = {
       },
     },
   ],
-  std: least_spec,
+  std: min_spec,
   'vcpu-ratio': 4,
   'spindle-ratio': 32,
   'memory-ratio': 1,
 };
 
-/** Lets nearly everything pass: for tests and simulators, whose guests are tiny. */
+/** A policy that allows nearly every size. It is for tests and simulators, whose guests are tiny. */
 export const loose_ipolicy: Partial<IPolicy> = {
   minmax: [
     {
@@ -117,8 +117,8 @@ export const loose_ipolicy: Partial<IPolicy> = {
 };
 
 /**
- * The policy in force in a group (null: the cluster's own), complete. Built-in, cluster, group; later ones
- * win.
+ * Returns the complete policy that applies in a node group, or the cluster's own policy if `group` is null.
+ * The group's values override the cluster's, which override the built-in defaults.
  */
 export function fillIPolicy(
   cluster: { readonly ipolicy?: Partial<IPolicy>; readonly enabled_disk_templates: readonly string[] },
@@ -138,8 +138,8 @@ export function ipolicyNames(of: 'cluster' | 'group'): readonly string[] {
 }
 
 /**
- * Names and types of what is set of a policy.
- * @param of a group's has no `std`
+ * Checks the keys and the value types of a partial policy.
+ * @param of Whose policy it is. A group's policy may not have `std`.
  */
 export function checkIPolicyParts(given: unknown, of: 'cluster' | 'group'): Verdict {
   if (!isObject(given)) return `ipolicy is ${shown(given)}: expected an object`;
@@ -208,8 +208,10 @@ function checkTemplates(value: unknown): Verdict {
 }
 
 /**
- * Whether a complete policy, sound in its parts, fits together and fits the cluster.
- * @param owner whose policy it is; a group's standard spec is the cluster's and need not fit its pairs
+ * Checks that the parts of a complete policy are consistent with each other and with the enabled disk
+ * templates. Each part must already be valid by itself.
+ * @param owner The cluster or the node group that has the policy. A group inherits the cluster's standard
+ * spec, which need not fit the group's ranges.
  */
 export function checkIPolicy(
   policy: IPolicy,
@@ -239,7 +241,7 @@ function outside(spec: InstanceSpec, { min, max }: SpecRange): Verdict {
   return name === undefined ? null : `${name} is ${spec[name]}: expected ${min[name]} to ${max[name]}`;
 }
 
-/** `the cluster`, or `group web`. */
+/** Names the owner of a policy in messages: `the cluster`, or for example `group web`. */
 export function ownerText(owner: 'the cluster' | { readonly name: string }): string {
   return owner === 'the cluster' ? owner : `group ${owner.name}`;
 }

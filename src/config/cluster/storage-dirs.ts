@@ -1,4 +1,7 @@
-/** The directories that a cluster keeps disks in. Pure. */
+/**
+ * Determines the directories and the volume group that a node needs for storing disks. The functions have no
+ * side effects.
+ */
 
 import { isPoolEnabled, storage_pools, templateOf } from '../disk-templates.ts';
 import { cluster_key } from '../keys.ts';
@@ -7,11 +10,11 @@ import type { TableReader } from '../store/table-reader.ts';
 export interface StorageDir {
   readonly path: string;
   readonly shared: boolean;
-  /** For messages. */
+  /** A description of the directory for messages. */
   readonly label: string;
   /**
-   * false: a shared directory that holds no disk yet. New clusters enable sharedfile whether they have a
-   * share or not.
+   * False for a shared directory that holds no disk yet. New clusters enable the template `sharedfile` even
+   * if they have no shared storage.
    */
   readonly needed: boolean;
 }
@@ -27,7 +30,10 @@ export function volumeGroupOf(state: Pick<TableReader, 'get'>, node_uuid: string
   return needed ? cluster.volume_group_name : undefined;
 }
 
-/** Those of the enabled disk templates; none on a node that runs no guests. */
+/**
+ * Returns the storage directories of the enabled disk templates. The list is empty for a node that cannot run
+ * guests.
+ */
 export function storageDirsOf(
   state: Pick<TableReader, 'get' | 'list'>,
   node_uuid: string,
@@ -54,8 +60,8 @@ export function storageDirsOf(
 }
 
 /**
- * Where a node's report for `cluster verify` has the problem of a template's shared pool. No directory has
- * such a name.
+ * Returns the key under which a node reports a problem with a template's shared pool to `cluster verify`. The
+ * other keys of that report are directories, and none has such a name.
  */
 export function sharedPoolKey(template: string): string {
   return `disk template ${template}`;

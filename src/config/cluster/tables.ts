@@ -1,4 +1,6 @@
-/** The cluster and its counters as the state holds them. */
+/**
+ * Declares the tables of the replicated state that hold the cluster object and its bookkeeping data (`meta`).
+ */
 
 import type * as is from '../field-schemas.ts';
 import { table } from '../store/declare-table.ts';
@@ -26,11 +28,14 @@ export interface Recovery {
   readonly generation: number;
   readonly time: number;
   /**
-   * The uuid of the node that was recovered. The other nodes join the generation when they are first seen in
-   * it.
+   * The UUID of the node on which the cluster was recovered. The other nodes join the new generation when
+   * they are first seen in it.
    */
   readonly node: string;
-  /** By uuid. `word`: an operator has confirmed that the node is powered off. */
+  /**
+   * The nodes that have not been seen since the recovery, by UUID. `word` is true if an operator has
+   * confirmed that the node is powered off.
+   */
   readonly unseen: readonly { readonly node: string; readonly word: boolean }[];
 }
 
@@ -39,12 +44,13 @@ export interface Meta {
   readonly next_job: number;
   /** Absent in a cluster that was never recovered. */
   readonly recovery?: Recovery;
-  /** New jobs are refused. */
+  /** Set while the job queue is drained, which means that new jobs are refused. */
   readonly queue_drained?: true;
   /** Absent while high availability is armed. */
   readonly disarmed?: Disarmed;
   /**
-   * Set while planned shutdowns end the quorum: the `disarmed` of the hosts that stay up. It is never reused.
+   * Set while planned host shutdowns leave the cluster without a quorum. It is a unique ID, which the nodes
+   * that stay up store in their field `disarmed` to suspend HA.
    */
   readonly shutdown_disarm?: string;
   readonly cold_start?: ColdStart;
@@ -52,15 +58,18 @@ export interface Meta {
 
 /** What guests still wait for after the whole cluster was down. */
 export interface ColdStart {
-  /** The sites that have not answered yet. */
+  /** The paired sites that have not yet said whether they have promoted any of this cluster's instances. */
   readonly sites: readonly string[];
-  /** Guests with a lower priority wait. */
+  /**
+   * Guests with a lower priority than this are not started automatically yet. Null if no guest waits for that
+   * reason.
+   */
   readonly priority: number | null;
 }
 
-/** For a limited time, nothing is paused, killed, fenced or failed over. */
+/** A limited period in which HA is suspended: nothing is paused, killed, fenced or failed over. */
 export interface Disarmed {
-  /** It is never reused. */
+  /** A unique ID of this period, which is never reused. */
   readonly id: string;
   readonly time: number;
   readonly for_s: number;

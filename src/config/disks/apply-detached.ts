@@ -1,10 +1,10 @@
 /**
- * Disks that no instance has (docs/reference/instance-operations.md). They stay in the table, so that nothing
- * takes their files for leftovers, until `disk-remove`.
+ * Detaches, attaches and removes disks that belong to no instance (docs/reference/instance-operations.md). A
+ * detached disk stays in the table until `disk-remove`, so that its files are not mistaken for orphans.
  *
- * None is mirrored. Data leaves a mirrored instance, and comes to one, as in a conversion: linked or copied
- * to a disk of another uuid and path, so that nothing that any host has or remembers of the former one can be
- * taken for the new one's.
+ * A detached disk is never mirrored. When a disk is detached from or attached to a mirrored instance, its
+ * data is linked or copied to a disk with a new UUID and path, as in a conversion. Thus no replica or record
+ * of the old disk on any host can be mistaken for one of the new disk.
  */
 
 import { because } from '../../errors/error-info.ts';
@@ -21,16 +21,16 @@ import type { Infer } from '../table-schema.ts';
 import type * as schemas from './disk-schemas.ts';
 import { deleteDisk } from './generations.ts';
 
-/** A disk that an instance gets with its data. */
+/** A detached disk that is being attached to an instance, with its data. */
 export type Attached = Infer<typeof schemas.attached>;
-/** A disk whose data is kept when its instance loses it. */
+/** A disk that is being removed from its instance, but whose data is kept. */
 export type Detached = Infer<typeof schemas.detached>;
 
-/** How messages call it. */
+/** Returns the name of a disk for messages. */
 export const diskLabel = ({ name, uuid }: Pick<Disk, 'name' | 'uuid'>): string =>
   name === null ? uuid : `${name} (${uuid})`;
 
-/** For messages about one that is in the way. */
+/** Returns the end of an error message about a detached disk that blocks an operation, with the remedies. */
 export const detachedInTheWay = (disk: Disk): string =>
   `the detached disk ${diskLabel(disk)}; attach it to an instance, or delete it and its data: skein disk remove ${disk.uuid}`;
 
@@ -40,7 +40,10 @@ export const detachedFrom = (instance: Instance, disk: Disk): NonNullable<Disk['
   ...(instance.project !== undefined && { project: instance.project }),
 });
 
-/** Changes the disk alone: the instance's list is the caller's. */
+/**
+ * Detaches a disk from its instance. Only the disk's record changes; the caller must update the instance's
+ * list of disks.
+ */
 export function detachDisk(
   draft: Draft,
   instance: Instance,
@@ -67,8 +70,8 @@ export function detachDisk(
 }
 
 /**
- * Refuses unless just a mirrored instance has a `copy`, and there can be nothing newer or better than what
- * its owner has.
+ * Checks that `copy` is given if, and only if, the instance is mirrored. A mirrored instance must also be
+ * stopped, and no other node may have newer or better data than its primary node.
  */
 function checkCopy(draft: Draft, instance: Instance, copy: string | undefined): void {
   const { name, disk_template } = instance;
@@ -86,8 +89,8 @@ function checkCopy(draft: Draft, instance: Instance, copy: string | undefined): 
       `instance ${name} has mirrored disks and must be stopped first: skein instance shutdown ${name}`,
       because('instance-running', { instance: name }),
     );
-  // Of all its disks, since the choice between its two nodes goes by all. The owner's copies are always in
-  // `in_sync`.
+  // All disks are checked, because a choice between the two nodes depends on all of them. `in_sync` needs no
+  // check, because it includes the owner unless `own_failed` is set.
   for (const { mirror, iv_name } of instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? [])) {
     if (!mirror?.own_failed && !mirror?.doubted) continue;
     const what = mirror.own_failed
@@ -102,7 +105,10 @@ function checkCopy(draft: Draft, instance: Instance, copy: string | undefined): 
 
 type Seen = Pick<Attached, 'uuid' | 'if_serial'>;
 
-/** As {@link detachDisk}. */
+/**
+ * Attaches a detached disk to an instance. As with {@link detachDisk}, the caller must update the instance's
+ * list of disks.
+ */
 export function attachDisk(draft: Draft, instance: Instance, seen: Attached): void {
   const { detached, ...disk } = unusedDisk(draft, seen, instance.uuid);
   if (instance.project !== undefined && detached?.project !== instance.project)
@@ -128,7 +134,7 @@ export function attachDisk(draft: Draft, instance: Instance, seen: Attached): vo
 }
 
 export const detached_commands = {
-  /** Deletes a detached disk from the state, unless it has changed since it had that serial number. */
+  /** Deletes a detached disk from the state, unless its serial number is no longer `if_serial`. */
   'disk-remove': command({
     level: 2,
     fields: { uuid: is.id, if_serial: is.count },
@@ -138,7 +144,10 @@ export const detached_commands = {
   }),
 };
 
-/** @param taker the UUID of the instance that is to get the disk */
+/**
+ * Returns a detached disk, or refuses if it has changed or may still be in use.
+ * @param taker The UUID of the instance to which the disk is being attached.
+ */
 function unusedDisk(draft: Draft, { uuid, if_serial }: Seen, taker?: string): Disk {
   const disk = draft.get('disks', uuid) ?? refuse('not-found', `there is no disk ${uuid}`);
   if (disk.detached === undefined || disk.serial_no !== if_serial)
@@ -150,7 +159,8 @@ function unusedDisk(draft: Draft, { uuid, if_serial }: Seen, taker?: string): Di
       `disk ${diskLabel(disk)} holds a part of a snapshot; remove that first: skein snapshot remove ${draft.instance(snapshot.instance).name} ${snapshot.name}`,
     );
   if (disk.detached.node !== null) return disk;
-  // The entry that gave it to a guest there may be among those that were lost.
+  // The recovery may have lost a Raft log entry that attached this shared disk to a guest on a node that is
+  // still unseen.
   for (const [node, is_off] of unseenNodes(draft.meta().recovery)) {
     if (is_off) continue;
     const { name } = draft.node(node);

@@ -1,6 +1,7 @@
 /**
- * A disk grows, and never shrinks. The log is first: each host brings its copy up to the size that the log
- * says whenever it uses it, so that no file is ever larger than its disk, nor one that is used smaller.
+ * The command that grows a disk. Disks never shrink. The new size is recorded in the Raft log first, and each
+ * host grows its replica to the recorded size before it uses it. Thus no file is ever larger than the
+ * recorded size, and no file in use is smaller.
  */
 
 import * as z from 'zod';
@@ -22,11 +23,17 @@ export const disk_commands = {
       uuid: is.id,
       if_epoch: is.ordinal,
       disk: is.id,
-      /** MiB. */
+      /** The new size in MiB. */
       size: z.int().min(1).max(limits.disk_mib),
-      /** The volume already has this size, so no quota refuses it. */
+      /**
+       * Set if the volume already has this size, so that the command only records it and no quota can refuse
+       * it.
+       */
       measured: z.exactOptional(z.literal(true)),
-      /** No replica is larger than the disk yet, so both get zeros, and a mirror job's bitmap stays valid. */
+      /**
+       * Set if no replica is larger than the disk's old size. The new space is then zero in both replicas,
+       * and the bitmap of a mirror job stays valid.
+       */
       zeroed: z.exactOptional(z.literal(true)),
     },
     apply(draft, command): void {
@@ -56,8 +63,9 @@ export const disk_commands = {
 };
 
 /**
- * Identical replicas grow alike, because both get zeros. Otherwise the guest may be running, and continues
- * alone until the secondary is exported with the new size.
+ * Returns the disk's mirror state after growing. Identical replicas (`even`) stay in sync, because both are
+ * extended with zeros. Otherwise the guest may be running, and it continues with only the primary replica
+ * until the secondary is exported with the new size.
  */
 function grown(mirror: DiskMirror, owner: string, template: string, zeroed: boolean): DiskMirror {
   const epoch = mirror.epoch + 1;

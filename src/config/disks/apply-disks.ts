@@ -1,6 +1,6 @@
 /**
- * Which disks an instance has. A disk belongs to one instance at most, and is entered before anything of it
- * is made.
+ * The command that changes which disks an instance has. A disk belongs to at most one instance, and is
+ * recorded in the state before any of its storage is created.
  */
 
 import * as z from 'zod';
@@ -33,14 +33,15 @@ export const disks_commands = {
       if_epoch: is.ordinal,
       disks: z.array(schemas.newDisk).max(limits.disks_per_instance),
       /**
-       * Those of `disks` that were detached, and have not changed since they had that serial number. For a
-       * mirrored instance, `copy` is the new disk in `disks` that has the data, and the detached disk is
+       * The detached disks that are attached now. Each must still have the serial number `if_serial`. For a
+       * mirrored instance, `copy` names the new disk in `disks` that has the data, and the detached disk is
        * deleted from the state.
        */
       attach: z.exactOptional(z.array(schemas.attached).max(limits.disks_per_instance)),
       /**
-       * Disks that are left out but kept, detached, with that name and mode. A mirrored disk is deleted from
-       * the state, and `copy` is the `file` disk with the data of the owner's replica that is kept instead.
+       * The disks that are removed from the instance but kept as detached disks, with the given name and
+       * mode. A mirrored disk is deleted from the state instead. In its place `copy` is kept, which is a
+       * `file` disk with the data of the primary replica.
        */
       detach: z.exactOptional(z.array(schemas.detached).max(limits.disks_per_instance)),
     },
@@ -78,7 +79,8 @@ export const disks_commands = {
       for (const seen of attach) attachDisk(draft, instance, seen);
       for (const disk of detach) detachDisk(draft, instance, disk, time);
       const added = disks.filter((disk) => !instance.disks.includes(disk.uuid) && !kept.includes(disk.uuid));
-      // The other node would lack the new disk, and its better copies be of no use.
+      // If the only good replicas are on the secondary node, a new disk would make them useless, because that
+      // node would lack the new disk.
       if (added.length > 0) keepSoundCopy(draft, instance);
       checkNewDisks(draft, {
         instance: { ...instance, disks: added.map((disk) => disk.uuid) },
@@ -86,8 +88,8 @@ export const disks_commands = {
       });
       for (const [index, given] of disks.entries()) {
         const disk = { ...given, iv_name: `disk/${index}` };
-        const had = draft.get('disks', disk.uuid);
-        if (had !== undefined) changeDisk(draft, had, disk, time);
+        const existing = draft.get('disks', disk.uuid);
+        if (existing !== undefined) changeDisk(draft, existing, disk, time);
         else draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
       }
       for (const gone of [...instance.disks, ...attach.map((disk) => disk.uuid)])
@@ -101,22 +103,30 @@ export const disks_commands = {
 
 function changeDisk(
   draft: Draft,
-  had: Disk,
+  existing: Disk,
   { name, mode, size, iv_name, params }: Pick<Disk, 'name' | 'mode' | 'size' | 'iv_name' | 'params'>,
   time: number,
 ): void {
-  const { params: former, ...rest } = had;
-  const same = had.name === name && had.mode === mode && had.size === size && had.iv_name === iv_name;
-  // The order of keys may differ between replicas.
+  const { params: former, ...rest } = existing;
+  const same =
+    existing.name === name &&
+    existing.mode === mode &&
+    existing.size === size &&
+    existing.iv_name === iv_name;
+  // Compare key by key, because the order of keys may differ between nodes.
   const keys = Object.keys({ ...former, ...params });
   if (same && keys.every((key) => former?.[key] === params?.[key])) return;
   if (params) checkLevel('a disk with its own parameters', draft.cluster().feature_level);
-  // Both hosts would have to agree on it, which growing sees to.
-  if (isReplicated(had.dev_type) && had.size !== size)
-    refuse('invalid', `disk ${had.uuid} is mirrored, so this change must keep its size of ${had.size} MiB`);
+  // Both hosts must agree on the size of a mirrored disk, which only the procedure for growing a disk
+  // ensures.
+  if (isReplicated(existing.dev_type) && existing.size !== size)
+    refuse(
+      'invalid',
+      `disk ${existing.uuid} is mirrored, so this change must keep its size of ${existing.size} MiB`,
+    );
   draft.put(
     'disks',
-    had.uuid,
+    existing.uuid,
     touched({ ...rest, name, mode, size, iv_name, ...(params && { params }) }, time),
   );
 }

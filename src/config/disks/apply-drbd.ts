@@ -1,6 +1,6 @@
 /**
- * Jobs choose ports and minors without a lock, so the entry that records a DRBD disk checks that they are
- * still free.
+ * Checks for DRBD disks. Jobs choose DRBD ports and minor numbers without a lock, so the command that records
+ * a disk checks that they are still free.
  */
 
 import { usesDrbd } from '../disk-templates.ts';

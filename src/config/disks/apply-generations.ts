@@ -1,4 +1,8 @@
-/** The commands on the generations of mirrored replicas (docs/internals/replica-generations.md). */
+/**
+ * The commands that record the generations of mirrored replicas. A generation is a counter that is stored
+ * both with a replica and in the Raft log, so that an outdated copy can be detected
+ * (docs/internals/replica-generations.md).
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -21,9 +25,9 @@ export const generations_per_entry = 64;
 
 export const generation_commands = {
   /**
-   * The node has durably stored these generations with its replicas, which are therefore not outdated. A
-   * replica is skipped if it has a later generation, or if `since` has changed, because it may then have been
-   * re-created.
+   * Records generations that the node has durably stored with its replicas. These replicas are therefore not
+   * outdated. A replica is skipped if a later generation is already recorded, or if the mirror's `since` has
+   * changed, because the replica may then have been re-created.
    */
   'mirror-generations': command({
     level: 6,
@@ -40,7 +44,8 @@ export const generation_commands = {
         if ((recordedGeneration(draft, uuid, node)?.number ?? 0) > number) continue;
         const { last_fault, ...record } = draft.get('replica_generations', uuid) ?? { replicas: [] };
         const others = record.replicas.filter((replica) => replica.node !== node);
-        // A replica that has come back intact, as after a late mount, leaves no warning behind.
+        // If the only outdated replica turns out to be intact, for example after a late mount, `last_fault`
+        // is cleared so that no warning remains.
         const is_back = faultOn(disk.mirror, node) !== undefined && disk.mirror.outdated?.length === 1;
         const replicas = [...others, { node, id, number }];
         draft.put('replica_generations', uuid, {
@@ -54,7 +59,8 @@ export const generation_commands = {
     },
   }),
   /**
-   * The node's replica does not show its recorded generation, which is `if_number`. No data is given up yet.
+   * Marks a node's replica as outdated, because its storage does not have the recorded generation
+   * `if_number`. No data is discarded yet.
    */
   'mirror-outdated': command({
     level: 6,
@@ -63,7 +69,10 @@ export const generation_commands = {
       node: is.id,
       if_number: is.ordinal,
       fault: replicaFault,
-      /** A process still writes the former file, so even a copy of the present generation is outdated. */
+      /**
+       * True if a process still writes to the file that was replaced. Even a copy with the current generation
+       * is then outdated, so the recorded number is raised.
+       */
       is_open: z.boolean(),
     },
     apply(draft, { disk: uuid, node, if_number, fault, is_open, time }): void {
@@ -83,15 +92,16 @@ export const generation_commands = {
         const epoch = mirror.epoch + 1;
         if (isUnwritten(draft, each))
           putMirror(draft, each, { ...mirror, epoch, in_sync: mirror.nodes }, time);
-        // A new epoch ends a resync. One from a deleted file continues, because the guest still has that file
-        // open.
+        // Raising the epoch aborts a running resync. If the replica is only missing or unreadable, the resync
+        // may continue, because the guest still has the file open.
         else if (!isAbsent(fault)) putMirror(draft, each, { ...mirror, epoch }, time);
       }
     },
   }),
   /**
-   * The owner has found its own replicas current, and gives up an outdated secondary replica. No bitmap is
-   * credited to that replica any more. It may be overwritten from now on, unless it is absent.
+   * Gives up an outdated secondary replica, after the owner has checked that its own replicas are current.
+   * The dirty bitmap no longer applies to that replica. The replica may be overwritten from now on, unless it
+   * is missing or unreadable.
    */
   'mirror-rebuild': command({
     level: 6,

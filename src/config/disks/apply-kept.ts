@@ -1,5 +1,6 @@
 /**
- * Keeps and releases replaced replicas. A kept replica is also listed in `stale`, so releasing it only drops
+ * When a replica is replaced, the old one can be kept until its successor is in sync. This file keeps and
+ * releases such replicas. A kept replica is also listed in `stale`, so releasing it for deletion only removes
  * it from `kept`.
  */
 
@@ -14,7 +15,10 @@ import { withReplicaOn } from './drbd.ts';
 import { choosableNodes, currentNodes, forgetGenerations } from './generations.ts';
 import { isKeptOn, isOutOfSyncOn, isReleasedOn } from './kept-replicas.ts';
 
-/** `all`: those that leave now, and those that were kept before. `earlier`: only the latter. Absent: none. */
+/**
+ * Which old replicas are kept. `earlier` keeps those that were already kept, `all` also keeps those that are
+ * being replaced now, and undefined keeps none.
+ */
 export type Keep = 'all' | 'earlier' | undefined;
 
 /**
@@ -45,8 +49,8 @@ const disksOf = (draft: Draft, { disks }: Instance): readonly Disk[] =>
   disks.flatMap((uuid) => draft.get('disks', uuid) ?? []);
 
 /**
- * Releases the kept replicas once every disk has two good ones. A part of an instance's disks would be of no
- * use for a recovery.
+ * Releases the kept replicas for deletion once every disk of the instance has two good replicas. All are
+ * released together, because the instance could not be recovered from only some of its disks.
  */
 export function releaseIfInSync(draft: Draft, instance: Instance, time: number): void {
   const disks = disksOf(draft, instance);
@@ -90,7 +94,10 @@ export function promoteKept(draft: Draft, instance: Instance, node: Node, time: 
   }
 }
 
-/** For a node that leaves the cluster. @throws a refusal if it keeps a replica and has not been given up */
+/**
+ * Forgets the kept replicas of a node that is being removed from the cluster.
+ * @throws a refusal if the node keeps a replica and is still healthy and not marked offline
+ */
 export function forgetKeptReplicas(draft: Draft, node: Node, time: number): void {
   for (const disk of draft.find('disks', `stale ${node.uuid}`)) {
     if (!isKeptOn(disk.mirror, node.uuid)) continue;

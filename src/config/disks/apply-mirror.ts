@@ -1,9 +1,13 @@
 /**
- * Mirrored disks: which copies count. The rules of this file (docs/internals/mirror.md): the owner's copy
- * always counts; whatever takes a copy out of the set raises the disk's epoch in the same entry, so that
- * whoever acts under the old one is refused; a copy comes into the set under the epoch in which it was
- * brought up to date, and under no other; none leaves it in favour of one that has failed. apply-switch.ts
- * has the one exception to the first two rules.
+ * The commands that record which replicas of a mirrored disk are in sync (docs/internals/mirror.md). They
+ * follow these rules:
+ * - The owner's replica is always in sync.
+ * - A command that marks a replica out of sync also raises the disk's epoch, so that requests with the old
+ *   epoch are refused.
+ * - A replica is marked in sync only in the epoch in which it was resynchronized.
+ * - A replica is never marked out of sync in favour of one that has failed.
+ *
+ * apply-switch.ts has the only exception to the first two rules.
  */
 
 import * as z from 'zod';
@@ -25,7 +29,10 @@ import { isSwitched, switchedText, switchedTo } from './switched.ts';
 
 type MirroredDisk = Disk & { readonly mirror: DiskMirror };
 
-/** More than a disk, or an instance, can have had since the last entry that a recovered host knows. */
+/**
+ * A recovery raises epochs by this much. It is more than a disk or an instance can have used in the Raft log
+ * entries that the recovered host has missed.
+ */
 export const epochs_per_generation = 1_000_000;
 
 const disksInEpoch = z
@@ -35,8 +42,8 @@ const disksInEpoch = z
 
 export const mirror_commands = {
   /**
-   * Only the owner's replicas of these disks are in sync from now on, each under a new epoch. Refused unless
-   * the instance and every disk are in the epochs named.
+   * Marks the secondary replicas of these disks out of sync, and raises each disk's epoch. The command is
+   * refused unless the instance and every disk are in the given epochs.
    */
   'mirror-alone': command({
     level: 1,
@@ -44,7 +51,7 @@ export const mirror_commands = {
       uuid: is.id,
       if_epoch: is.ordinal,
       disks: disksInEpoch,
-      /** Sets `activated` of these disks. Without it, that mark is cleared. */
+      /** Marks these disks as `activated`. If this is omitted, that mark is cleared. */
       activated: z.exactOptional(z.literal(true)),
     },
     apply(draft, command): void {
@@ -61,8 +68,8 @@ export const mirror_commands = {
     },
   }),
   /**
-   * Both replicas of these disks are identical: the guest was paused with no write in flight, and has
-   * stopped.
+   * Records that both replicas of these disks are identical, because the guest was paused with no write in
+   * flight and has then stopped.
    */
   'mirror-even': command({
     level: 1,
@@ -87,7 +94,8 @@ export const mirror_commands = {
     fields: { uuid: is.id, if_epoch: is.ordinal, disk: is.id },
     apply(draft, command): void {
       const instance = inEpoch(draft, command.uuid, command.if_epoch);
-      // It is so whichever copies count by now.
+      // The disk's epoch is not checked, because the failure is a fact regardless of which replicas are in
+      // sync now.
       const disk = diskOf(draft, instance, command.disk, null);
       const { even: _not_known, ...known } = disk.mirror;
       draft.put(
@@ -98,8 +106,8 @@ export const mirror_commands = {
     },
   }),
   /**
-   * Both replicas have every acknowledged write, and in this epoch no write is acknowledged before both have
-   * it.
+   * Marks both replicas in sync: both have every acknowledged write, and in this epoch no write is
+   * acknowledged before both have it.
    */
   'mirror-in-sync': command({
     level: 1,
@@ -126,7 +134,10 @@ export const mirror_commands = {
       uuid: is.id,
       if_epoch: is.ordinal,
       node: z.nullable(is.id),
-      /** Which former replicas are kept until the new ones are in sync (apply-kept.ts). Absent: none. */
+      /**
+       * Which former replicas are kept until the new ones are in sync (see apply-kept.ts). By default none
+       * are kept.
+       */
       keep: z.exactOptional(z.enum(['all', 'earlier'])),
     },
     apply(draft, command): void {
@@ -134,7 +145,9 @@ export const mirror_commands = {
       if (command.keep) checkLevel('a kept replica', draft.cluster().feature_level);
       const outdated = outdatedPrimary(draft, instance);
       if (outdated !== null) refuse('denied', outdated);
-      // This is one of the two answers; repair never gives it.
+      // After a recovery, an administrator may have to choose between a failed primary replica and a possibly
+      // outdated secondary. Replacing the secondary is one of the two choices, so it is allowed then.
+      // Automatic repair never makes that choice.
       if (openChoice(draft, instance) === null) keepSoundCopy(draft, instance);
       const { owner } = instance;
       const node = command.node === null ? null : draft.node(command.node);
@@ -146,7 +159,7 @@ export const mirror_commands = {
         );
       for (const disk of mirroredDisks(draft, instance)) {
         const nodes = node === null ? [owner.node] : [owner.node, node.uuid];
-        // What it removes may be what was made for this.
+        // While the node is still removing its old replica, it could delete the newly created one by mistake.
         if (node !== null && disk.mirror.stale?.includes(node.uuid) === true && !isReusable(disk, node.uuid))
           refuse(
             'in-use',
@@ -186,8 +199,10 @@ export const mirror_commands = {
 };
 
 /**
- * Before the owner's copies are to count alone, after which the others are overwritten with them, or removed.
- * @throws a refusal if one of them has failed, and the other has everything, or had until a recovery
+ * Protects the only good replicas of an instance. Call this before making the owner's replicas the only ones
+ * in sync, because the secondary replicas are then overwritten or removed.
+ * @throws a refusal if one of the owner's replicas has failed, and the secondary has all writes, or had them
+ * until the cluster was recovered
  */
 export function keepSoundCopy(draft: Draft, instance: Instance): void {
   const choice = openChoice(draft, instance);
@@ -203,10 +218,11 @@ export function keepSoundCopy(draft: Draft, instance: Instance): void {
 }
 
 /**
- * The instance gets an owner: only that one's copies count from here on. Of one that was migrated,
- * `together`, all count that did: its guest stands still, and what it wrote is on both. The new owner says
- * that it goes on alone before it does. Copies that are the same stay so, for the same reason.
- * @throws a refusal unless every mirrored disk of the instance has a copy there that counts
+ * Updates the mirrored disks when `node` becomes the instance's owner. Normally only that node's replicas
+ * stay in sync. After a migration (`together`), both stay in sync, because the guest is paused and its writes
+ * are on both nodes. The new owner then records it before it continues without the secondary. Replicas that
+ * are known to be identical (`even`) stay in sync for the same reason.
+ * @throws a refusal unless every mirrored disk of the instance has a replica on that node that is in sync
  */
 export function promoteMirrors(
   draft: Draft,
@@ -220,8 +236,8 @@ export function promoteMirrors(
   if (stays) keepSoundCopy(draft, instance);
   for (const disk of mirroredDisks(draft, instance)) {
     const { own_failed, ...sound } = disk.mirror;
-    // DRBD's owner reports by itself when it goes on alone. Until then the secondary can take over if the
-    // start fails.
+    // With DRBD, the owner itself reports when it continues without the secondary. Until then, the secondary
+    // can take over if the start fails.
     const keeps_peer = together || (stays && usesDrbd(disk.dev_type) && disk.mirror.in_sync.length > 1);
     if (!own_failed && !keeps_peer && !disk.mirror.even) noteUnwritten(draft, disk);
     if (own_failed && !stays) putAlone(draft, { ...disk, mirror: sound }, node.uuid, time);
@@ -233,7 +249,10 @@ export function promoteMirrors(
   }
 }
 
-/** @throws a refusal unless every mirrored disk of the instance has a copy on that node that counts */
+/**
+ * @throws a refusal unless every mirrored disk of the instance has a replica on that node that is in sync and
+ * usable
+ */
 export function checkCopies(draft: Draft, instance: Instance, node: Node): void {
   for (const disk of mirroredDisks(draft, instance)) {
     const { mirror, iv_name } = disk;
@@ -249,7 +268,10 @@ export function checkCopies(draft: Draft, instance: Instance, node: Node): void 
   }
 }
 
-/** What is wrong with where a new disk of this instance is kept, if anything, is refused. */
+/**
+ * Checks the replica nodes and the initial mirror state of a new disk, and refuses the command if they are
+ * invalid.
+ */
 export function checkNewMirror(
   draft: Draft,
   disk: Pick<Disk, 'uuid' | 'dev_type' | 'mirror'>,
@@ -282,9 +304,10 @@ export function checkNewMirror(
 }
 
 /**
- * What the lost voters decided last is not known here: a copy may have left the set, under epochs that are
- * not used again. Only owners' copies count until they are brought up to date. A switched instance stays
- * switched.
+ * Updates all mirrored disks after a cluster recovery. The lost voters may have marked a replica out of sync
+ * without this node knowing, so the epochs skip ahead to values that were never used. Only the owners'
+ * replicas stay in sync, until the others are resynchronized. An instance that has switched to its secondary
+ * replicas (see switched.ts) stays switched.
  */
 export function recoverMirrors(draft: Draft, survivor: string, time: number): void {
   for (const disk of [...draft.values('disks')]) {
@@ -295,7 +318,8 @@ export function recoverMirrors(draft: Draft, survivor: string, time: number): vo
     const is_doubted = doubted === true || mirror.in_sync.length > 1;
     const known: DiskMirror = is_doubted ? { ...rest, doubted: true } : rest;
     const epoch = mirror.epoch + epochs_per_generation;
-    // Nor with which other copy the owner's was a pair: all is copied anew.
+    // It is also unknown which replica the owner's was last paired with, so `since` is reset to force a full
+    // resync.
     const changes = {
       epoch,
       since: epoch,
@@ -306,7 +330,10 @@ export function recoverMirrors(draft: Draft, survivor: string, time: number): vo
   endDoubts(draft, survivor, time);
 }
 
-/** The node whose copies of all these disks are {@link DiskMirror.doubted}; null: there is none. */
+/**
+ * Returns the UUID of the secondary node if all these disks are {@link DiskMirror.doubted}, and otherwise
+ * null.
+ */
 export function doubtedCopy(disks: readonly Pick<Disk, 'mirror'>[]): string | null {
   if (!disks.every(({ mirror }) => mirror?.doubted)) return null;
   const mirror = disks[0]?.mirror;
@@ -314,8 +341,9 @@ export function doubtedCopy(disks: readonly Pick<Disk, 'mirror'>[]): string | nu
 }
 
 /**
- * On a person's word only the doubted copies count from here on.
- * @throws a refusal unless that node has them
+ * Makes the `doubted` replicas on `node` the only ones in sync. These may be out of date after a recovery, so
+ * only an administrator can request this.
+ * @throws a refusal unless that node has such replicas of all the instance's disks
  */
 export function promoteDoubted(draft: Draft, instance: Instance, node: Node, time: number): void {
   const disks = mirroredDisks(draft, instance);
@@ -331,8 +359,9 @@ export function promoteDoubted(draft: Draft, instance: Instance, node: Node, tim
 }
 
 /**
- * An owner is back after a recovery: it writes over its second copies, which are of no use until that is
- * done. Not with one that has failed.
+ * Clears `doubted` on the disks of an owner that is seen again after a recovery. The owner then overwrites
+ * the secondary replicas, which are unusable until that is done. The mark stays if one of the owner's own
+ * replicas has failed.
  */
 export function endDoubts(draft: Draft, owner_node: string, time: number): void {
   for (const disk of copiesOn(draft, owner_node)) {
@@ -343,7 +372,7 @@ export function endDoubts(draft: Draft, owner_node: string, time: number): void 
   }
 }
 
-/** What keeps a node in the cluster: copies of mirrored disks. */
+/** Returns the mirrored disks that have a replica on the node. They prevent its removal from the cluster. */
 export function copiesOn(draft: Draft, node_uuid: string): readonly Disk[] {
   return draft.find('disks', `copy ${node_uuid}`);
 }

@@ -1,6 +1,7 @@
 /**
- * An instance gets other disks in the place of those that it has: after a conversion, or because its data is
- * lost for good. One entry, so that at any index it has the former ones or the new ones, all of them.
+ * The command that replaces all disks of an instance, after a conversion or because its data is permanently
+ * lost. It is a single Raft log entry, so the instance always has either all its old disks or all its new
+ * ones.
  */
 
 import * as z from 'zod';
@@ -24,9 +25,10 @@ import { deleteDisk } from './generations.ts';
 
 export const new_disks_commands = {
   /**
-   * Replaces the instance's disks with others that are complete, or new and empty. Without `owner`, the
-   * instance stays on its node and must not be up. With `owner`, it moves to that node, which is refused
-   * unless its old data is given up (`isDataLost` in protected.ts). Result: the `Owner`.
+   * Replaces the instance's disks with others that are either complete copies or new and empty. Without
+   * `owner`, the instance stays on its node and must not be running, unless `live` is set. With `owner`, it
+   * moves to that node, which is refused unless its old data is permanently lost (`isDataLost` in
+   * protected.ts). Returns the instance's `Owner`.
    */
   'instance-disks': command({
     level: 1,
@@ -80,13 +82,14 @@ export const new_disks_commands = {
   }),
 };
 
-/** @throws a refusal if a host that has any of the data may come back with it */
+/** @throws a refusal if a host that has any of the instance's data may still come back with that data */
 function checkLost(draft: Draft, instance: Instance, { kind }: Evidence): void {
   const replica = draft.get('site_replicas', instance.uuid);
-  // Its recovery points have all of its data.
+  // A standby loses nothing, because its recovery points contain all of its data.
   if (replica?.role === 'standby' && replica.seed === undefined && replica.points.length > 0) return;
   const disks = instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []);
-  // Evidence by a higher boot: it is back already, though that is not recorded yet.
+  // Evidence of the kind `boot` means that the host has restarted. It is therefore back, even though that is
+  // not recorded yet.
   if (kind !== 'boot' && isDataLost(instance, disks, (uuid) => draft.get('nodes', uuid))) return;
   refuse(
     'invalid',

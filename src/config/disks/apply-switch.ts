@@ -1,4 +1,7 @@
-/** The command that gives up an instance's primary replicas (docs/internals/failed-primary.md). */
+/**
+ * The command that switches an instance to its secondary replicas after its primary storage has failed
+ * (docs/internals/failed-primary.md).
+ */
 
 import * as z from 'zod';
 import { usesDiskGate } from '../disk-templates.ts';
@@ -12,7 +15,10 @@ import type { TableReader } from '../store/table-reader.ts';
 import { currentNodes } from './generations.ts';
 import { switch_level, switchedTo } from './switched.ts';
 
-/** Why the Raft log does not let the instance switch to its replicas on `node`, or null if it does. */
+/**
+ * Returns the reason why the recorded state does not allow the instance to switch to its replicas on `node`,
+ * or null if it does.
+ */
 export function switchObstacle(
   state: Pick<TableReader, 'get'>,
   instance: Instance,
@@ -30,9 +36,9 @@ export function switchObstacle(
 
 export const switch_commands = {
   /**
-   * Only the replicas on `node` are in sync from now on. The epochs stay, so the gates keep their connection,
-   * and the primary's gate cannot be released, because the release of an epoch is withdrawn before a
-   * secondary is in sync.
+   * Records that only the replicas on `node` are in sync from now on. The epochs do not change, so the disk
+   * gates keep their connection. The primary's gate also cannot be released to continue without the
+   * secondary, because the release for an epoch is withdrawn before the secondary is marked in sync.
    */
   'mirror-switched': command({
     level: switch_level,
@@ -42,7 +48,10 @@ export const switch_commands = {
       node: is.id,
       /** The epochs of all the instance's disks, in order. */
       if_disk_epochs: z.array(is.ordinal).min(1).max(limits.disks_per_instance),
-      /** The guest has already switched, and the cluster was recovered from a log that lacked the entry. */
+      /**
+       * Set if the guest has already switched, but the cluster was recovered from a Raft log that lacked this
+       * entry.
+       */
       observed: z.exactOptional(z.literal(true)),
     },
     apply(draft, { uuid, if_epoch, node, if_disk_epochs, observed, time }): void {

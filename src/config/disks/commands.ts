@@ -1,4 +1,7 @@
-/** The commands on disks, and the rules for a downgrade. */
+/**
+ * Collects the commands on disks. Also defines which disks prevent lowering the feature level, and which data
+ * is dropped when the level is lowered.
+ */
 
 import { levelHas } from '../levels.ts';
 import type { Obstacle } from '../store/declare-command.ts';

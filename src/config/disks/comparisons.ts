@@ -11,7 +11,10 @@ import type { ReplicaComparison } from './tables.ts';
 
 type Reader = Pick<TableReader, 'get'>;
 
-/** A result is void once the secondary replica has been rebuilt or moved. */
+/**
+ * Returns the last comparison of the disk's replicas. A result is ignored once the secondary replica has been
+ * rebuilt or moved.
+ */
 export function comparisonOf(state: Reader, disk: Disk | undefined): ReplicaComparison | undefined {
   const found = disk && state.get('replica_comparisons', disk.uuid);
   return found?.since === disk?.mirror?.since ? found : undefined;
@@ -42,7 +45,10 @@ export const comparison_commands = {
   }),
 };
 
-/** The oldest of the last comparisons of its disks, or null if one has never been compared. */
+/**
+ * Returns the time of the last comparison of the instance's least recently compared disk, or null if one of
+ * its disks has never been compared.
+ */
 export function lastCompared(state: Reader, { disks }: Instance): number | null {
   const times = disks.flatMap((uuid) => comparisonOf(state, state.get('disks', uuid))?.time ?? []);
   return times.length > 0 && times.length === disks.length ? Math.min(...times) : null;

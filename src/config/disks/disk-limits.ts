@@ -16,7 +16,7 @@ export const no_limits = {
 
 export type LimitName = keyof typeof no_limits;
 
-/** Only those that are set. */
+/** The I/O limits of a disk. Limits that are not set are omitted. */
 export type DiskLimits = { readonly [name in LimitName]?: number };
 
 export const largest_limit = 1_000_000_000;
@@ -27,7 +27,8 @@ export const isLimitValue = (value: unknown): value is number =>
   typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= largest_limit;
 
 /**
- * Invalid values are ignored, because release 0.1.0 stored any parameter of some templates without a check.
+ * Extracts the I/O limits from disk parameters, or returns undefined if none is set. Invalid values are
+ * ignored, because release 0.1.0 stored the parameters of some templates without checking them.
  */
 export function limitsIn(params: Params): DiskLimits | undefined {
   const set = Object.entries(params).filter(

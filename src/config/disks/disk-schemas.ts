@@ -1,4 +1,4 @@
-/** Disks and their replicas as commands carry them. */
+/** The schemas of disks and their replicas, as they appear in commands. */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -6,15 +6,15 @@ import { limits } from '../limits.ts';
 import { disk_roles } from './state-disks.ts';
 
 /**
- * Where the replicas of a disk are, and which are in sync. This record decides, never the data found on a
- * host.
+ * Where the replicas of a disk are, and which of them are in sync. This record is authoritative, never the
+ * data that is found on a host.
  */
 export const diskMirror = z.strictObject({
   /** The uuids of the nodes with a replica: the owner, and the secondary node if there is one. */
   nodes: z.array(is.id).min(1).max(2),
   /**
-   * Raised whenever the set of replicas in sync changes, which ends whatever was permitted under the last
-   * one.
+   * A counter that is raised whenever a replica drops out of sync, and on some other changes. Operations that
+   * were permitted in the previous epoch are then refused.
    */
   epoch: is.ordinal,
   /**
@@ -23,8 +23,8 @@ export const diskMirror = z.strictObject({
    */
   in_sync: z.array(is.id).min(1).max(2),
   /**
-   * The epoch in which the two nodes became a pair. A record of differences from before it is about another
-   * replica.
+   * The epoch in which the two nodes became a pair. A record of differences (a dirty bitmap) from an earlier
+   * epoch refers to a different replica.
    */
   since: is.ordinal,
   /**
@@ -44,16 +44,19 @@ export const diskMirror = z.strictObject({
   stale: z.exactOptional(z.array(is.id).max(limits.stale_copies)),
 });
 
-/** How a replica fails to show its recorded generation. An `unmarked` one has no generation at all. */
+/**
+ * The ways in which a replica's storage can differ from its recorded generation. An `unmarked` replica has no
+ * generation at all.
+ */
 export const replicaFault = z.enum(['old', 'missing', 'unreadable', 'foreign', 'unmarked']);
 
-/** A disk as `instance-add` carries it. */
+/** A new disk, as it appears in commands such as `instance-add`. */
 export const newDisk = z.strictObject({
   uuid: is.id,
   name: z.nullable(is.name),
   /** The name of its disk template. */
   dev_type: is.name,
-  /** MiB. */
+  /** The size in MiB. */
   size: z.int().min(1).max(limits.disk_mib),
   mode: z.enum(['rw', 'ro']),
   logical_id: is.logicalId,
@@ -64,7 +67,10 @@ export const newDisk = z.strictObject({
   mirror: z.exactOptional(diskMirror),
   /** Its own disk parameters (feature level 3). */
   params: z.exactOptional(is.params),
-  /** Only state disks have it (feature level 3). */
+  /**
+   * What the disk holds if it is a state disk, for UEFI variables or a TPM (feature level 3). Other disks
+   * have no role.
+   */
   role: z.exactOptional(z.enum(disk_roles)),
 });
 

@@ -39,7 +39,10 @@ export function drbdDevicePath(logical_id: LogicalId, node: string): string {
   return `/dev/drbd${minors[nodes.indexOf(node)]}`;
 }
 
-/** The same disk between `kept` and `node`. If `kept` is null, the first node stays. */
+/**
+ * Returns the disk's `logical_id` with `node` in place of the node that is not `kept`. If `kept` is null, the
+ * first node stays.
+ */
 export function withReplicaOn(logical_id: LogicalId, node: string, kept: string | null = null): LogicalId {
   const id = readDrbdId(logical_id);
   if (id.nodes.includes(node)) return logical_id;
@@ -47,7 +50,7 @@ export function withReplicaOn(logical_id: LogicalId, node: string, kept: string 
   return logical_id.with(at, node).with(3 + at, id.port);
 }
 
-/** The index terms of what no other disk may have. */
+/** Returns the index terms for the disk's port and minor numbers, which no other disk may use. */
 export function drbdClaims(logical_id: LogicalId): readonly `claim ${string}`[] {
   const { nodes, port, minors } = readDrbdId(logical_id);
   return [
@@ -57,7 +60,8 @@ export function drbdClaims(logical_id: LogicalId): readonly `claim ${string}`[] 
 }
 
 /**
- * A `logical_id` for users to see: the secret lets any host on the replication network connect as the peer.
+ * Returns a `logical_id` that may be shown to users. The DRBD secret is removed, because it lets any host on
+ * the replication network connect as the peer.
  */
 export function shownLogicalId(template: string, logical_id: LogicalId): readonly (string | number | null)[] {
   return usesDrbd(template) ? [...logical_id.slice(0, 5), null] : logical_id;

@@ -17,7 +17,10 @@ export function faultOn(mirror: DiskMirror | undefined, node: string): ReplicaFa
   return mirror?.outdated?.find((replica) => replica.node === node)?.fault;
 }
 
-/** Such a replica cannot be overwritten, and may be intact when its storage returns. */
+/**
+ * Whether the replica is missing or unreadable. Such a replica cannot be overwritten, and may be intact when
+ * its storage returns.
+ */
 export const isAbsent = (fault: ReplicaFault | undefined): boolean =>
   fault === 'missing' || fault === 'unreadable';
 
@@ -65,7 +68,10 @@ export function lacksCurrentPrimary(mirror: DiskMirror | undefined, owner: strin
   return relied_on.some((node) => faultOn(mirror, node));
 }
 
-/** The nodes that an administrator may choose from. It is empty unless a disk {@link lacksCurrentPrimary}. */
+/**
+ * Returns the nodes whose replicas an administrator may choose as the current ones. The list is empty unless
+ * {@link lacksCurrentPrimary} is true for one of the disks.
+ */
 export function choosableNodes(state: Reader, { disks, owner }: Instance): readonly string[] {
   const mirrors = disks.flatMap((uuid) => state.get('disks', uuid)?.mirror ?? []);
   const { nodes = [] } = mirrors.find((mirror) => lacksCurrentPrimary(mirror, owner.node)) ?? {};
@@ -73,7 +79,8 @@ export function choosableNodes(state: Reader, { disks, owner }: Instance): reado
 }
 
 /**
- * Forgets the generations of all replicas but the one on `except`. They get new ones, whatever they contain.
+ * Forgets the recorded generations of all the disk's replicas, except the one on the node `except`. Those
+ * replicas are then accepted whatever they contain, and get new generations.
  */
 export function forgetGenerations(draft: Draft, disk: string, except?: string): void {
   const record = draft.get('replica_generations', disk);
@@ -82,7 +89,10 @@ export function forgetGenerations(draft: Draft, disk: string, except?: string): 
   draft.put('replica_generations', disk, { ...record, replicas });
 }
 
-/** Call it just before a change of owner raises the disk's epoch and leaves only the new owner in sync. */
+/**
+ * Records that nothing has been written in the disk's next epoch, if both replicas have all writes now. Call
+ * this just before a change of owner raises the epoch and leaves only the new owner in sync.
+ */
 export function noteUnwritten(draft: Draft, disk: Disk & { readonly mirror: DiskMirror }): void {
   const record = draft.get('replica_generations', disk.uuid);
   if (record !== undefined && (disk.mirror.in_sync.length > 1 || isUnwritten(draft, disk)))

@@ -8,12 +8,15 @@ export function isKeptOn(mirror: DiskMirror | undefined, node: string): boolean 
   return mirror?.kept?.some((replica) => replica.node === node) === true;
 }
 
-/** Whether this node is to delete its replica. */
+/** Whether the node has an old replica that it should now delete. */
 export function isReleasedOn(mirror: DiskMirror | undefined, node: string): boolean {
   return mirror?.stale?.includes(node) === true && !isKeptOn(mirror, node);
 }
 
-/** One entry for each node, the oldest first. It is `in_sync` if all disks were. */
+/**
+ * Returns one entry for each node that keeps old replicas of the instance, the oldest first. An entry has
+ * `in_sync` if the replicas of all disks were in sync when they were replaced.
+ */
 export function keptReplicas(
   state: Pick<TableReader, 'get'>,
   { disks }: Pick<Instance, 'disks'>,

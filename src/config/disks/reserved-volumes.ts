@@ -5,7 +5,7 @@
 
 import { RE2JS } from 're2js';
 
-/** null if the pattern is valid. */
+/** Returns an error message, or null if the pattern is valid. */
 export function checkVolumePattern(pattern: string): string | null {
   try {
     RE2JS.compile(pattern);

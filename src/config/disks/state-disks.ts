@@ -8,7 +8,7 @@
 export const disk_roles = ['uefi', 'secure_boot', 'tpm'] as const;
 export type DiskRole = (typeof disk_roles)[number];
 
-/** One extent of a default volume group. */
+/** The size of a state disk, which is one extent of an LVM volume group with default settings. */
 export const state_disk_mib = 4;
 
 export const state_disk_names: Readonly<Record<DiskRole, string>> = {
@@ -21,7 +21,7 @@ interface MayHaveRole {
   readonly role?: DiskRole;
 }
 
-/** The disks that the guest sees as disks. */
+/** Returns the ordinary disks, without the state disks. */
 export const dataDisks = <D extends MayHaveRole>(disks: readonly D[]): readonly D[] =>
   disks.filter(({ role }) => role === undefined);
 

@@ -1,6 +1,6 @@
 /**
- * When the mirrored disks of a stopped instance are synchronized (docs/internals/mirror.md, "Stopped
- * instances"). Pure.
+ * Decides whether the mirrored disks of a stopped instance may be synchronized (docs/internals/mirror.md,
+ * "Stopped instances"). The function has no side effects.
  */
 
 import { cluster_key } from '../keys.ts';
@@ -9,7 +9,10 @@ import type { Instance } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { outdatedReplicas } from './generations.ts';
 
-/** Why they are not, as a clause that follows "because"; null if they are. */
+/**
+ * Returns why the disks are not synchronized, as a clause that can follow "because". Returns null if nothing
+ * prevents it.
+ */
 export function stoppedSyncObstacle(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
   if (!levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'syncing a stopped instance'))
     return 'the cluster has not been upgraded (skein cluster upgrade)';

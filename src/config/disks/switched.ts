@@ -27,7 +27,7 @@ export function switchedTo(
   return isSwitched(mirror, owner.node) ? mirror!.in_sync[0]! : null;
 }
 
-/** Says what to do about a switched instance. */
+/** Returns the error message for a switched instance, which includes the remedy. */
 export function switchedText(state: Reader, { name, owner }: Instance, secondary: Node): string {
   const primary = state.get('nodes', owner.node)?.name;
   const remedy = secondary.offline
@@ -37,9 +37,9 @@ export function switchedText(state: Reader, { name, owner }: Instance, secondary
 }
 
 /**
- * Whether a guest that starts on `node` pauses at a disk error, instead of seeing it. QEMU cannot change that
- * later, so it is off if no switch could follow: on a replica that has already failed, and with a read-only
- * disk, which has no mirror job.
+ * Whether a guest that starts on `node` should pause at a disk error, instead of receiving the error. QEMU
+ * cannot change this setting later, so it is off if no switch to the secondary could follow. That is the case
+ * on a replica that has already failed, and with a read-only disk, which has no mirror job.
  */
 export function pausesOnError(state: Reader, instance: Instance, node: string): boolean {
   if (!usesDiskGate(instance.disk_template)) return false;

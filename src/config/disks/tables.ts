@@ -1,4 +1,7 @@
-/** Disks as the state holds them. */
+/**
+ * Declares the tables of the replicated state that hold disks, and the generations and comparisons of their
+ * replicas.
+ */
 
 import type { Stamps } from '../cluster/tables.ts';
 import { table } from '../store/declare-table.ts';
@@ -26,12 +29,15 @@ export interface OutdatedReplica {
 }
 
 /**
- * Its key is the UUID of the disk. It changes too often to be a part of the disk, which has a serial number.
+ * The generations of a disk's replicas, stored under the disk's UUID. They are not part of the disk's record,
+ * because they change often and each change would raise the disk's serial number.
  */
 export interface ReplicaGenerations {
   readonly disk: string;
   readonly replicas: readonly ReplicaGeneration[];
-  /** Nothing is written in this epoch of the disk, and both replicas have every flushed write. */
+  /**
+   * An epoch of the disk in which nothing is written, and in which both replicas have every flushed write.
+   */
   readonly unwritten_in?: number;
   readonly last_fault?: OutdatedReplica & { readonly time: number };
 }
@@ -41,13 +47,13 @@ export type ComparisonOutcome = Infer<typeof schemas.comparisonOutcome>;
 /** The last comparison of a disk's replicas. Its key is the UUID of the disk. */
 export interface ReplicaComparison {
   readonly disk: string;
-  /** These two are those of the disk's mirror at the time. */
+  /** `since` and `epoch` are copied from the disk's `mirror` at the time of the comparison. */
   readonly since: number;
   readonly epoch: number;
-  /** Null if no attempt has had a result. */
+  /** When the last comparison was completed, or null if every attempt has failed. */
   readonly time: number | null;
   readonly differs_at: number | null;
-  /** Why the last attempt had no result. */
+  /** The error of the last attempt, or null if that attempt was completed. */
   readonly error: string | null;
 }
 
@@ -75,12 +81,12 @@ export interface KeptReplica {
   readonly node: string;
   /** When it was replaced. */
   readonly time: number;
-  /** It had every acknowledged write at that time. */
+  /** Whether the replica had every acknowledged write when it was replaced. */
   readonly in_sync: boolean;
 }
 
 export interface Disk extends Infer<typeof schemas.newDisk>, Stamps {
-  /** Set while no instance has it. */
+  /** Set while the disk belongs to no instance. */
   readonly detached?: {
     /** The uuid of the node that has its data; null if every node reaches it. */
     readonly node: string | null;

@@ -1,6 +1,6 @@
 /**
- * What a storage driver is told about a disk. Steps record it, so a disk without parameters of its own has no
- * `params`.
+ * Builds the description of a disk that is passed to a storage driver. Job steps store this description, so
+ * `params` is omitted for a disk that has no parameters of its own.
  */
 
 import { usesProviders } from '../disk-templates.ts';

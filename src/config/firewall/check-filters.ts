@@ -1,4 +1,7 @@
-/** Keeps the state from promising a filter that no host could enforce. Every function throws `Refused`. */
+/**
+ * Checks that refuse a NIC filter (security groups, source checks, DHCP) that no host could enforce. Every
+ * check throws `Refused` if it fails.
+ */
 
 import { hypervisorHas } from '../hypervisors/index.ts';
 import { checkLevel } from '../levels.ts';
@@ -13,7 +16,7 @@ import { isFilterName, namesFilters, onlyFilters, parseFilterParams } from './fi
 import { isBlocked, needsFilter, ownGroups } from './nic-filter.ts';
 import { networkOfNic } from './policy.ts';
 
-/** A draft, or the state as an opcode sees it. */
+/** The access that the checks need. Both a command's draft and an opcode's view of the state provide it. */
 export interface FilterView extends Pick<Draft, 'get' | 'cluster'> {
   values(table: 'groups'): Iterable<NodeGroup>;
 }
@@ -42,7 +45,10 @@ export function checkInheritedParams(nicparams: Params): void {
     refuse('invalid', `${name} cannot be a default; set it on a NIC, or see skein network modify --help`);
 }
 
-/** All connections count, so that neither a failover nor a change of node group can take a filter away. */
+/**
+ * Checks that the network has a mode that supports filters in every node group to which it is connected. Thus
+ * neither a failover nor a change of node group can remove a filter.
+ */
 function checkConnections(view: FilterView, network: Network, subject: string): void {
   for (const group of view.values('groups')) {
     if (group.networks?.[network.uuid] === undefined) continue;

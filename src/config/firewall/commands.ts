@@ -1,4 +1,7 @@
-/** Commands on security groups. Every group that a NIC, a network or a rule names exists. */
+/**
+ * The commands on security groups. They ensure that every group that a NIC, a network or a rule refers to
+ * exists.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -35,7 +38,7 @@ export const commands = {
       put(draft, { ...group, ...born({ time }, group.uuid) });
     },
   }),
-  /** Replaces the fields named. */
+  /** Replaces the fields of a security group that are listed in `changes`. */
   'security-group-set': command({
     level: 4,
     fields: { name: is.name, changes: z.strictObject(is.optional(group_fields)) },
@@ -76,7 +79,7 @@ function put(draft: Draft, group: SecurityGroup): void {
   const drop = refuseRangeError(() => storedRules(group.drop));
   if (namesIcmpTypes({ ...group, allow, drop }))
     checkLevel('a rule with an ICMP type', draft.cluster().feature_level);
-  // It is written first, because a group may name itself.
+  // The group is stored before its references are checked, because its rules may refer to the group itself.
   draft.put('security_groups', group.name, { ...group, allow, drop });
   for (const rule of [...allow, ...drop]) needSecurityGroups(draft, parseRule(rule).groups);
 }

@@ -8,7 +8,7 @@ import { nicFilter } from './nic-filter.ts';
 import { addressScope, networkOfNic } from './policy.ts';
 
 export interface Endpoint {
-  /** Such as `web1:0`, or an address. */
+  /** The name that is shown: an instance and a NIC index such as `web1:0`, or an IP address. */
   readonly label: string;
   /** Null for an address that no instance has. */
   readonly guest: { readonly instance: Instance; readonly nic: Nic } | null;
@@ -16,7 +16,10 @@ export interface Endpoint {
   readonly addresses: readonly string[];
 }
 
-/** An address in its stored spelling, or the NICs of an instance that may be meant. */
+/**
+ * One end of a connection as the user has named it: either an IP address in its stored spelling, or the
+ * candidate NICs of an instance.
+ */
 export type NamedEnd = string | readonly Endpoint[];
 
 export function nicEndpoints(state: TableReader, instance: Instance): readonly Endpoint[] {
@@ -38,8 +41,8 @@ function formerHolder(state: TableReader, instance: Instance, address: string): 
 }
 
 /**
- * Guests that share an address, as with VRRP, usually share their groups too, so one stands for all in each
- * scope.
+ * Returns the NICs that list the address in `extra_sources`. Guests that share an address, as with VRRP,
+ * usually have the same security groups, so only one NIC is returned for each address scope.
  */
 function extraHolders(state: TableReader, address: string): readonly Endpoint[] {
   const hasIt = (nic: Nic): boolean => nicFilter(nic, undefined).extra_sources.includes(address);
@@ -66,7 +69,7 @@ function holdersOf(state: TableReader, address: string): readonly Endpoint[] {
   }));
 }
 
-/** What an address means to someone in the network `seen_from`. */
+/** Returns the endpoint that a guest in the network `seen_from` reaches at this address. */
 export function addressEndpoint(state: TableReader, address: string, seen_from?: Network): Endpoint {
   const is_inside = seen_from?.vni !== undefined && isInNetwork(seen_from, parseRange(address)!);
   const network = is_inside ? seen_from : undefined;
@@ -78,7 +81,10 @@ export function addressEndpoint(state: TableReader, address: string, seen_from?:
   );
 }
 
-/** Guests route by themselves. This is how likely they are to use a pair of NICs; lower is likelier. */
+/**
+ * Estimates how likely two guests are to use this pair of NICs; lower is likelier. It is only an estimate,
+ * because the routing inside the guests is unknown.
+ */
 function distance([from, to]: readonly [Endpoint, Endpoint]): number {
   const isNeighbor = ({ network }: Endpoint, { addresses }: Endpoint): boolean =>
     network !== undefined && addresses.some((address) => isInNetwork(network, parseRange(address)!));
@@ -87,7 +93,10 @@ function distance([from, to]: readonly [Endpoint, Endpoint]): number {
   return from.network?.nat && addressScope(to.network) === '' ? 2 : 3;
 }
 
-/** @throws RangeError if two addresses leave it open which guests are meant */
+/**
+ * Chooses the most likely pair of endpoints for a connection.
+ * @throws RangeError if both ends are addresses and several NICs have the source address
+ */
 export function chooseEndpoints(
   state: TableReader,
   from: NamedEnd,

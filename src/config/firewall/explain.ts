@@ -1,6 +1,6 @@
 /**
- * Explains from the configuration what happens to a new connection. It cannot know of routers or of a guest's
- * own firewall.
+ * Explains from the configuration whether a new connection is allowed, and by which rule. It cannot take
+ * routers or a guest's own firewall into account.
  */
 
 import { cluster_key } from '../keys.ts';
@@ -16,7 +16,10 @@ import { type Direction, protocolNumbers } from './rule.ts';
 type Family = 'IPv4' | 'IPv6';
 
 export interface CheckStep extends Decision {
-  /** The sender's filter, the way between the two, or the receiver's filter. */
+  /**
+   * Where this step takes place: in the sender's filter (`out`), in the network between the two, or in the
+   * receiver's filter (`in`).
+   */
   readonly at: Direction | 'network';
   readonly reason: string;
 }
@@ -35,7 +38,7 @@ export interface CheckedPath {
 export interface Probe {
   readonly from: Endpoint;
   readonly to: Endpoint;
-  /** As `parseProtocol` spells it, but not `any`. */
+  /** The protocol in the spelling that `parseProtocol` returns. It is never `any`. */
   readonly protocol: string;
   readonly port: number;
   readonly icmp_type?: string | undefined;
@@ -83,7 +86,10 @@ function filterSteps(
 
 const special_prefixes = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'];
 
-/** Why NAT never reaches the address, or undefined. Only the hosts know the addresses of storage servers. */
+/**
+ * Returns the class of addresses that NAT never reaches and that contains this address, or undefined if there
+ * is none. Storage servers are blocked too, but only the hosts know their addresses.
+ */
 function whyBlocked(state: TableReader, address: string): string | undefined {
   const { master_ip = '', nat_blocked = [] } = state.get('cluster', cluster_key) ?? {};
   const blocked = {
@@ -96,7 +102,10 @@ function whyBlocked(state: TableReader, address: string): string | undefined {
   return Object.entries(blocked).find(([, ranges]) => ranges.some(covers))?.[0];
 }
 
-/** What lies between the two filters, and what of the connection it rewrites. */
+/**
+ * The step between the sender's and the receiver's filters, such as NAT or a port forward, with the parts of
+ * the connection that it rewrites.
+ */
 interface Crossing extends Partial<Pick<Probe, 'to' | 'port'>> {
   readonly step: CheckStep;
   readonly source?: string;

@@ -1,4 +1,4 @@
-/** Reads the filter parameters of a NIC, and tells them from its other parameters. */
+/** Parses the filter parameters of a NIC, and separates them from its other parameters. */
 
 import { addressValue, prefixRange } from '../networks/addresses.ts';
 import { isRateName } from '../networks/nic-rates.ts';
@@ -22,7 +22,10 @@ export const isFilterName = (name: string): name is FilterName => filter_names.s
 
 export const namesFilters = (nicparams: object): boolean => Object.keys(nicparams).some(isFilterName);
 
-/** Rate limits and filters. Hosts apply them to a running guest, which sees no change of its NIC. */
+/**
+ * Whether a NIC parameter is a rate limit or a filter. Hosts can change these for a running guest, which
+ * notices no change of its NIC.
+ */
 export const isTrafficName = (name: string): boolean => isRateName(name) || isFilterName(name);
 
 const keeping =
@@ -57,10 +60,11 @@ function parseSource(typed: string): string {
   );
 }
 
-/** Each returns the stored value, or null if nothing is stored. */
+/** The parser of each parameter. It returns the value to store, or null if nothing should be stored. */
 const parsers: Readonly<Record<FilterName, (text: string) => Params[string]>> = {
   firewall: (text) => parseList(text, max_nic_groups, parseGroup),
-  // The groups of the original's network may be among them.
+  // The limit is doubled, because the list may also contain the groups that the original instance inherited
+  // from its network.
   missing_firewall: (text) => parseList(text, 2 * max_nic_groups, parseGroup),
   extra_sources: (text) => parseList(text, 64, parseSource),
   source_check(text) {

@@ -1,10 +1,10 @@
-/** The lists of rules in a security group. */
+/** Normalizes, searches and measures the lists of rules in security groups. */
 
 import { shown } from '../store/refused.ts';
 import { parseRule, ruleText } from './rule.ts';
 import type { SecurityGroup } from './tables.ts';
 
-/** `allow` and `drop` may each have this many. */
+/** The maximum number of rules in each of a group's lists, `allow` and `drop`. */
 export const max_rules = 256;
 export const max_rule_chars = 2_048;
 
@@ -35,8 +35,8 @@ export function groupsNaming(groups: Iterable<SecurityGroup>, name: string): rea
 }
 
 /**
- * A host loads the rules of a NIC with 16 groups of this size within three seconds. Stored groups may be
- * larger.
+ * The limit on the size of a group, as {@link entryCount} measures it. A host loads the rules of a NIC with
+ * 16 groups of this size within three seconds. Groups that are already stored may be larger.
  */
 export const max_entries = 1_536;
 

@@ -6,7 +6,7 @@ export const icmp6 = 58;
 
 type Row = readonly [name: string, ipv4: number | null, ipv6: number | null, ...aliases: string[]];
 
-/** Rules are stored with these names, so naming another number needs a feature level. */
+/** Rules are stored with these names, so adding a name for another type number needs a new feature level. */
 const rows: readonly Row[] = [
   ['echo-request', 8, 128, 'ping', 'echo'],
   ['echo-reply', 0, 129, 'pong'],
@@ -37,13 +37,20 @@ export const opensConnection = (protocol: number, type: number): boolean =>
 export const icmpTypeName = (protocol: number, type: number): string =>
   rows.find((row) => numberIn(protocol, row) === type)?.[0] ?? String(type);
 
-/** The number of a type in its stored spelling, or null if this version of ICMP lacks it. */
+/**
+ * Returns the number of a type that is given in its stored spelling, or null if this version of ICMP does not
+ * have the type.
+ */
 export function icmpTypeNumber(protocol: number, type: string): number | null {
   const row = rows.find(([name]) => name === type);
   return row ? numberIn(protocol, row) : Number(type);
 }
 
-/** Returns the stored spelling. A number belongs to the first of the protocols. @throws RangeError */
+/**
+ * Returns the stored spelling of an ICMP type. A numeric type is interpreted according to the first of the
+ * protocols.
+ * @throws RangeError
+ */
 export function parseIcmpType(protocols: readonly number[], typed: string): string {
   const word = typed.toLowerCase();
   if (/^\d{1,3}$/.test(word) && Number(word) <= 255) return icmpTypeName(protocols[0]!, Number(word));

@@ -4,7 +4,7 @@ import type { Instance } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { isBlocked, nicFilter } from './nic-filter.ts';
 
-/** Those with a NIC that has the group, by itself or through its network. */
+/** Returns the instances with a NIC that is in the security group, directly or through its network. */
 export function memberInstances(
   state: Pick<TableReader, 'list' | 'find'>,
   group: string,

@@ -1,7 +1,7 @@
 /**
- * Gives each NIC its missing security groups as soon as it may have them. Until then they are not in its
- * parameter `firewall`, so that a group of another project with the same name neither filters its traffic nor
- * trusts it.
+ * Adds a NIC's missing security groups (`missing_firewall`) to its parameter `firewall` as soon as they exist
+ * and the NIC may use them. Until then they are not in `firewall`, so that another project's group of the
+ * same name neither filters the NIC's traffic nor treats it as a member.
  */
 
 import { levelHas } from '../levels.ts';
@@ -12,7 +12,10 @@ import { type Draft, touched } from '../store/draft.ts';
 import { max_nic_groups } from './filter-params.ts';
 import { isBlocked, missingGroups, ownGroups } from './nic-filter.ts';
 
-/** The warning of a standby begins with this text. Replicas compare it, so it must not change. */
+/**
+ * The beginning of the warning that a standby gets about a NIC with missing groups. Every node searches for
+ * this text when it applies commands, so it must not change.
+ */
 export const blockedText = (mac: string): string => `NIC ${mac} drops all traffic`;
 
 export function withGroups(nicparams: Params, own: readonly string[], missing: readonly string[]): Params {
@@ -25,7 +28,10 @@ export function withGroups(nicparams: Params, own: readonly string[], missing: r
   };
 }
 
-/** Returns the same object if the NIC can have none of its missing groups. */
+/**
+ * Moves the groups that the NIC can now use from `missing_firewall` to `firewall`. Returns the same object if
+ * there are none.
+ */
 export function withFoundGroups<T extends Pick<Nic, 'nicparams'>>(
   groups: readonly SecurityGroup[],
   project: string | undefined,
@@ -55,7 +61,7 @@ function dropWarnings(draft: Draft, { uuid, nics }: Instance): void {
   if (warnings.length < replica.warnings.length) draft.put('site_replicas', uuid, { ...replica, warnings });
 }
 
-/** Runs after every command. */
+/** Gives NICs the missing security groups that have become available. It runs after every command. */
 export function attachMissingGroups(change: Transition, time: number): void {
   const { after } = change;
   const affected =

@@ -9,11 +9,14 @@ export interface FilterParams {
   /** Names of security groups, joined by `+`. They apply in addition to those of the NIC's network. */
   readonly firewall?: string;
   /**
-   * Groups that it must have too, but that this cluster lacks. Until they exist, it drops all traffic.
-   * Feature level 5.
+   * Further groups that the NIC must have, but that this cluster lacks. Until they exist, the NIC drops all
+   * traffic. This needs feature level 5.
    */
   readonly missing_firewall?: string;
-  /** If absent, the NIC's network decides. */
+  /**
+   * Whether the guest may only send from its own addresses. If this is absent, the setting of the NIC's
+   * network applies.
+   */
   readonly source_check?: boolean;
   /** Further MAC addresses, IP addresses and prefixes that the guest may send from, joined by `+`. */
   readonly extra_sources?: string;
@@ -22,7 +25,7 @@ export interface FilterParams {
 
 export const default_max_connections = 65_536;
 
-/** What applies to a NIC, including what it inherits from its network. */
+/** The filter settings that apply to a NIC, including those that it inherits from its network. */
 export interface NicFilter {
   readonly groups: readonly string[];
   readonly source_check: boolean;

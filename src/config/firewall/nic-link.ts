@@ -1,4 +1,7 @@
-/** What a node is asked about before it gets a NIC. */
+/**
+ * Describes what a NIC requires of its host, so that a node can be asked whether it supports the NIC before
+ * it gets the instance.
+ */
 
 import type { NicParams } from '../defaults.ts';
 import { cluster_key } from '../keys.ts';
@@ -22,7 +25,9 @@ export function nicLink(
   };
 }
 
-/** The same for a failover, which a missing DHCP server must not prevent. */
+/**
+ * Like {@link nicLink}, but without DHCP. It is for failovers, which a missing DHCP server must not prevent.
+ */
 export function essentialLink(...args: Parameters<typeof nicLink>): ReturnType<typeof nicLink> {
   const { dhcp: _optional, ...link } = nicLink(...args);
   return link;

@@ -1,4 +1,7 @@
-/** What a NIC's security groups mean. Hosts enforce the result, and `skein firewall check` explains it. */
+/**
+ * Resolves a NIC's security groups into ordered lists of rules. Hosts enforce the result, and
+ * `skein firewall check` explains it.
+ */
 
 import type { Network, Nic } from '../model.ts';
 import { addressValue, contains, parseRange } from '../networks/addresses.ts';
@@ -14,7 +17,7 @@ type Reader = Pick<TableReader, 'get' | 'list' | 'find'>;
 export interface IcmpType {
   readonly protocol: number;
   readonly type: number;
-  /** Whether it opens a connection. Messages of other types are judged one by one. */
+  /** Whether this type opens a tracked connection. Messages of other types are filtered individually. */
   readonly opens: boolean;
 }
 
@@ -22,7 +25,9 @@ export interface ResolvedRule {
   readonly group: string;
   readonly text: string;
   readonly allows: boolean;
-  /** An empty list means all, as it does for `ports`. */
+  /**
+   * The IP protocol numbers. An empty list matches all protocols, just as an empty `ports` matches all ports.
+   */
   readonly protocols: readonly number[];
   readonly ports: readonly PortRange[];
   /** If absent, all types match. */
@@ -47,8 +52,9 @@ export function networkOfNic(
 }
 
 /**
- * Private networks may overlap, so an address identifies a guest only within one of them, or outside all of
- * them ('').
+ * Returns the scope in which an address is unique: the UUID of a private network, or '' for all other
+ * networks. Private networks may use the same addresses, so an address identifies a guest only within one
+ * scope.
  */
 export const addressScope = (network: Network | undefined): string =>
   network?.vni === undefined ? '' : network.uuid;
@@ -62,7 +68,8 @@ export function memberAddresses(state: Reader, group: string, scope: string): re
       const network = networkOfNic(state, held);
       const { groups, extra_sources } = nicFilter(nic, network);
       if (addressScope(network) !== scope || !groups.includes(group)) return [];
-      // A router's extra prefix could be 0.0.0.0/0, which would make everyone a member.
+      // Only single addresses count. A router's `extra_sources` could have the prefix 0.0.0.0/0, which would
+      // make every address a member.
       return [...addressesOf(held), ...extra_sources.filter((source) => addressValue(source) !== null)];
     }),
   );
@@ -78,7 +85,10 @@ function resolveTypes({ protocol: name, icmp_types = [] }: Rule): readonly IcmpT
 
 const parsed_lists = new WeakMap<readonly string[], ReadonlyMap<string, Rule>>();
 
-/** A stored list never changes, and its rules are needed for every NIC at every update. */
+/**
+ * Parses a stored list of rules and caches the result. Such a list is never modified, and its rules are
+ * needed for every NIC at every update.
+ */
 function parsedRules(texts: readonly string[]): ReadonlyMap<string, Rule> {
   const parsed = parsed_lists.get(texts) ?? new Map(texts.map((text) => [text, parseRule(text)]));
   parsed_lists.set(texts, parsed);
@@ -86,8 +96,9 @@ function parsedRules(texts: readonly string[]): ReadonlyMap<string, Rule> {
 }
 
 /**
- * Returns null if the NIC has no security group.
- * @param members lets a caller with many NICs remember the members of groups
+ * Returns the rules that apply to the NIC, or null if it has no security group.
+ * @param members Looks up the addresses of a group's members. A caller with many NICs can pass a function
+ * that caches them.
  */
 export function policyOf(
   state: Reader,
@@ -112,7 +123,8 @@ export function policyOf(
           ports,
           ...(parsed.icmp_types && { icmp_types: resolveTypes(parsed) }),
         };
-        // The lists stay apart, so that a host loads the members of a group once, however many rules name it.
+        // Each list of peers becomes a separate rule, so that a host loads the members of a group only once,
+        // however many rules refer to it.
         for (const list of lists.length === 0 ? [null] : lists)
           rules[direction].push({ ...rule, peers: list });
       }
@@ -137,7 +149,7 @@ export interface Connection {
 
 export interface Decision {
   readonly allowed: boolean;
-  /** null if no rule matched. */
+  /** The rule that matched, or null if none did. */
   readonly rule: Pick<ResolvedRule, 'group' | 'text'> | null;
 }
 

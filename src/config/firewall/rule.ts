@@ -129,7 +129,8 @@ export function parseService(
   if (!protocolNumbers(protocol).some(isIcmp))
     throw new RangeError('only tcp and udp rules can have ports, and only icmp rules can have types');
   const words = list.split(',');
-  // A number means different types in the two versions of ICMP. As in other firewalls, it is that of IPv4.
+  // The same number means different types in ICMPv4 and ICMPv6. As in other firewalls, a number after `icmp`
+  // is taken as an ICMPv4 type.
   if (protocol === 'icmp' && words.some((word) => /^\d+$/.test(word))) {
     if (words.every((word) => Number(word) < 128)) return parseService('icmpv4', list);
     throw new RangeError(`${shown(list)} is ambiguous after icmp: use only names, or write icmpv4 or icmpv6`);
@@ -164,7 +165,8 @@ export const portsText = ([first, last]: PortRange): string =>
 /** The spelling in which a rule is stored and shown. */
 export function ruleText({ direction, protocol, ports, icmp_types, addresses, groups }: Rule): string {
   const peers = [...addresses, ...groups.map((name) => group_prefix + name)].join();
-  // Without types, these two keep the numbers under which earlier releases store them.
+  // A rule without ICMP types spells ICMPv4 and ICMPv6 as the protocol numbers 1 and 58, because earlier
+  // releases store them that way.
   const name = (icmp_types && { [icmp4]: 'icmpv4', [icmp6]: 'icmpv6' }[protocol]) ?? protocol;
   const words = [
     direction,

@@ -1,6 +1,6 @@
 /**
- * What other firewalls call protocols and ports. These words are only read, so a stored rule never depends on
- * them.
+ * The names that other firewalls use for protocols and ports. They are only accepted as input, so a stored
+ * rule never depends on them.
  */
 
 export const meansAll = (word: string): boolean => /^(any|all|\*)$/i.test(word);

@@ -1,4 +1,4 @@
-/** Security groups as the state holds them. */
+/** Declares the table of the replicated state that holds security groups. */
 
 import type { Stamps } from '../cluster/tables.ts';
 import { table } from '../store/declare-table.ts';
@@ -16,6 +16,6 @@ export interface SecurityGroup extends Stamps {
   readonly description: string;
   /** Rules as `ruleText` spells them. Their order has no meaning. */
   readonly allow: readonly string[];
-  /** These win over the `allow` rules of all of a NIC's groups. */
+  /** The rules that drop traffic. They take precedence over the `allow` rules of all of a NIC's groups. */
   readonly drop: readonly string[];
 }

@@ -1,4 +1,7 @@
-/** Why a guest waits after the whole cluster was down. Pure. */
+/**
+ * Explains why a guest may not start yet after a cold start, which follows when the whole cluster was down.
+ * The functions have no side effects.
+ */
 
 import { meta_key } from '../keys.ts';
 import type { Instance } from '../model.ts';
@@ -7,7 +10,10 @@ import { instancePriority } from './start-order.ts';
 
 type Reader = Pick<TableReader, 'get'>;
 
-/** It holds back every start, because the guest may be running at the other site. */
+/**
+ * Returns a reason to wait if the instance's paired site has not answered yet, and otherwise null. This
+ * blocks manual starts too, because the guest may be running at that site.
+ */
 export function waitForSite(state: Reader, { uuid }: Instance): string | null {
   const sites = state.get('meta', meta_key)?.cold_start?.sites;
   const site = sites && state.get('site_replicas', uuid)?.site;
@@ -15,7 +21,10 @@ export function waitForSite(state: Reader, { uuid }: Instance): string | null {
   return `the cluster has just started, and waits for site ${site} to say whether the instance was promoted there (to stop waiting: skein site modify --start-wait 0 ${site})`;
 }
 
-/** It holds back only automatic starts. */
+/**
+ * Returns a reason to wait if instances with a higher priority are not ready yet, and otherwise null. This
+ * blocks only automatic starts.
+ */
 export function waitForTurn(state: Reader, instance: Instance): string | null {
   const priority = state.get('meta', meta_key)?.cold_start?.priority ?? null;
   if (priority === null || instancePriority(instance) >= priority) return null;

@@ -1,4 +1,7 @@
-/** Commands that say what may be fenced, and by what (docs/internals/fencing.md). */
+/**
+ * The commands for high availability. They record cold starts, whether HA is armed, which instances a node
+ * has stopped by itself, and the nodes' watchdogs (docs/internals/fencing.md).
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -16,7 +19,10 @@ export function forgetAbove(draft: Draft, level: number): void {
 }
 
 export const commands = {
-  /** Records what guests wait for after a cold start. If that is nothing, the cold start is over. */
+  /**
+   * Records what guests are waiting for after a cold start. If there is no site and no priority to wait for,
+   * the cold start is over.
+   */
   'cold-start': command({
     level: 4,
     fields: { sites: z.array(is.name).max(64), priority: z.nullable(z.number()) },
@@ -27,8 +33,8 @@ export const commands = {
     },
   }),
   /**
-   * Turns high availability off on every node for a limited time. From here on no node's silence proves
-   * anything.
+   * Turns high availability off on every node for a limited time. From now on, missing heartbeats do not
+   * prove that a node's guests have stopped.
    */
   'ha-disarm': command({
     level: 1,
@@ -40,7 +46,7 @@ export const commands = {
         draft.put('nodes', node.uuid, touched({ ...node, disarmed: id }, time));
     },
   }),
-  /** Turns high availability on again. Does nothing unless the disarming `id` is in effect. */
+  /** Turns high availability on again. Does nothing unless `id` identifies the current disarmed period. */
   'ha-arm': command({
     level: 1,
     fields: { id: is.id },
@@ -49,7 +55,10 @@ export const commands = {
       if (disarmed?.id === id) draft.put('meta', meta_key, meta);
     },
   }),
-  /** The node's keeper fences its guests again after the disarming `id`. Refused while that is in effect. */
+  /**
+   * Records that the node's keeper fences its guests again after the disarmed period `id`. It is refused
+   * while that period lasts.
+   */
   'node-armed': command({
     level: 1,
     fields: { uuid: is.id, id: is.id },
@@ -84,8 +93,8 @@ export const commands = {
     },
   }),
   /**
-   * Records the keeper's watchdog, or null for none. Refused in another boot. Within a boot, the timeout only
-   * rises.
+   * Records the watchdog that the node's keeper uses, or null for none. It is refused unless `boot` is the
+   * node's current boot. Within one boot, the recorded timeout can only increase.
    */
   'node-watchdog': command({
     level: 1,

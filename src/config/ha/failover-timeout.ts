@@ -1,10 +1,13 @@
 /**
- * How long after a node's last lease renewal its loss may be acted upon (docs/internals/fencing.md, rule 6
- * for the leader).
+ * Computes the failover timeout: how long the leader must wait after a node's last lease renewal before it
+ * treats the node as lost (docs/internals/fencing.md, rule 6 for the leader).
  */
 import type { HaParams } from '../model.ts';
 
-/** What the node's keeper may still have in force: the largest values it may hold, not the ones set last. */
+/**
+ * The timing parameters that the node's keeper may still be using. These are the largest values that it may
+ * have, not necessarily the latest ones.
+ */
 export interface HeldLease {
   readonly lease_ms: number;
   readonly guard_slack_ms: number;
@@ -12,24 +15,30 @@ export interface HeldLease {
 }
 
 /**
- * T = (L + K + 2 W)(1 + 2 drift) + G, in milliseconds, rounded up. W counts twice because a keeper that
- * stalls may act once more, late; drift counts twice because both clocks may be off, in opposite directions.
+ * Returns the failover timeout in milliseconds, rounded up: (lease + guard slack + 2 × kill time) × (1 + 2 ×
+ * drift) + margin. In docs/internals/fencing.md this is T = (L + K + 2 W)(1 + 2 drift) + G. The kill time
+ * counts twice because a keeper that stalls may act once more, late. The drift counts twice because both
+ * clocks may be off, in opposite directions.
  */
 export function horizonMs(ha: Pick<HaParams, 'drift' | 'margin_ms'>, held: HeldLease): number {
   const own_ms = held.lease_ms + held.guard_slack_ms + 2 * held.kill_ms;
   return Math.ceil(own_ms * (1 + 2 * ha.drift) + ha.margin_ms);
 }
 
-/** The leases in force at a change, and how T is kept from shrinking before they are over. */
+/**
+ * A temporary margin that keeps the failover timeout from shrinking until the leases from before a change
+ * have expired, which takes `wait_ms`.
+ */
 export interface Shrinking {
-  /** G meanwhile. */
+  /** The value of the HA parameter `margin_ms` during the wait. */
   readonly margin_ms: number;
   readonly wait_ms: number;
 }
 
 /**
- * For shorter leases: a host that fell silent just before them holds a longer one, and a leader that is
- * elected after them has not heard that host and cannot tell. null: no lease gets shorter.
+ * Returns the temporary margin for a change that shortens leases, or null if no lease gets shorter. A host
+ * that became unreachable just before the change still holds a longer lease. A leader that is elected after
+ * the change has had no contact with that host, and cannot know this.
  */
 export function shrinking(before: HaParams, changes: Partial<HaParams>): Shrinking | null {
   const { lease_ms = before.lease_ms, guard_slack_ms = before.guard_slack_ms } = changes;

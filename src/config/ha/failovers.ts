@@ -1,29 +1,34 @@
 /**
- * The history of node failures, which every replica keeps (apply-failovers.ts). Nothing is decided from it.
+ * The types of the history of node failures, which every node stores (see apply-failovers.ts). The history is
+ * only informational, and no decision depends on it.
  */
 
-/** The feature level from which it is kept. */
+/** The feature level from which the history is recorded. */
 export const failover_history_level = 3;
 
 /**
- * Nodes are recorded by name, because the history outlasts them. Times are in seconds, by the leader's clock.
+ * The record of one node failure. It has the names of nodes, because the history outlasts them. Times are in
+ * seconds, by the leader's clock.
  */
 export interface Failover {
   readonly id: number;
   readonly node: string;
   readonly node_uuid: string;
-  /** The boot of the node that failed. */
+  /** The node's boot number at the time of the failure. */
   readonly boot: number;
   /**
-   * null if the leader that declared the node lost had never heard from it, as when the node itself was the
-   * leader.
+   * The time of the node's last heartbeat. Null if the leader that declared the node lost had never received
+   * one, for example because the failed node was the previous leader.
    */
   readonly last_heartbeat: number | null;
-  /** The first one is the failure. `member` ends the record: a later failure starts a new one. */
+  /**
+   * The first event is the failure. An event of the kind `member` (healthy again) closes the record, and a
+   * later failure starts a new record.
+   */
   readonly events: readonly NodeEvent[];
   /** The instances that should have been running on the node. */
   readonly instances: readonly FailoverInstance[];
-  /** How many more there were than a record may hold. */
+  /** The number of further instances that did not fit into `instances`. */
   readonly instances_omitted: number;
 }
 
@@ -37,8 +42,8 @@ export interface FailoverInstance {
   readonly name: string;
   readonly uuid: string;
   /**
-   * When it was assigned to a node again, and the proof that it no longer ran on the failed one. null: not
-   * yet.
+   * When and to which node the instance was reassigned, and the proof that it no longer ran on the failed
+   * node. Null if it has not been reassigned yet.
    */
   readonly assigned: {
     readonly time: number;

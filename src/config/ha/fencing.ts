@@ -1,13 +1,15 @@
 /**
- * What a host's watchdog is worth (docs/internals/fencing.md, "Watchdog"): how long it makes a leader wait,
- * and whether a host that stands still as a whole is sure to be reset by it. Pure.
+ * Evaluates a host's watchdog (docs/internals/fencing.md, "Watchdog"): how long the leader must wait because
+ * of it, and whether it is certain to reset a host that hangs completely. Also has helpers for disarmed HA.
+ * The functions have no side effects.
  */
 
 import type { Disarmed, HaParams, Meta, Node } from '../model.ts';
 import type { HeldLease } from './failover-timeout.ts';
 
 /**
- * What may be in force on a node that nobody has heard: what is set, and its watchdog's W if that is longer.
+ * Returns the lease timing to assume for a node from which the leader has had no heartbeat. These are the
+ * configured values, but `kill_ms` is raised to the node's watchdog timeout if that is longer.
  */
 export function loggedLease(
   ha: Pick<HaParams, 'lease_ms' | 'guard_slack_ms' | 'kill_ms'>,
@@ -17,7 +19,10 @@ export function loggedLease(
   return { lease_ms, guard_slack_ms, kill_ms: Math.max(kill_ms, node?.watchdog?.timeout_ms ?? 0) };
 }
 
-/** '' when the node is fenced by its watchdog; otherwise why it is protected by time only. */
+/**
+ * Returns '' if the node is fenced by a tested watchdog. Otherwise returns the reason why its fencing relies
+ * only on the expiry of its lease.
+ */
 export function timeOnlyReason({ watchdog }: Pick<Node, 'watchdog'>): string {
   if (watchdog === undefined || watchdog.identity === '') return 'no watchdog';
   const { identity, timeout_ms, time_only, test } = watchdog;
@@ -27,12 +32,18 @@ export function timeOnlyReason({ watchdog }: Pick<Node, 'watchdog'>): string {
   return '';
 }
 
-/** Whether the disarming `id` is still in effect. A node that it has disarmed must arm again afterwards. */
+/**
+ * Whether the disarmed period `id` still lasts. When it is over, each node that it has disarmed must arm
+ * itself again.
+ */
 export function isDisarmInEffect(meta: Meta | undefined, id: string | undefined): boolean {
   return id !== undefined && (meta?.disarmed?.id === id || meta?.shutdown_disarm === id);
 }
 
-/** Seconds until it arms again by itself, as far as two wall clocks agree. */
+/**
+ * Returns the seconds until HA is armed again automatically. This is an estimate, because it compares the
+ * wall clocks of two hosts.
+ */
 export function disarmedLeft_s({ time, for_s }: Disarmed, wall_s: number): number {
   return Math.round(Math.min(for_s, Math.max(0, time + for_s - wall_s)));
 }

@@ -1,6 +1,6 @@
 /**
- * Mirrored disks whose owner's copy has failed: where the better one is (docs/internals/mirror.md, "Disk
- * errors"). Pure.
+ * Finds the node with the good replicas when a primary replica of a mirrored disk has failed or is outdated
+ * (docs/internals/mirror.md, "Disk errors"). The functions have no side effects.
  */
 
 import {
@@ -16,8 +16,8 @@ import type { Disk, Instance, Node } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
 
 /**
- * The node that has all of a disk whose owner's copy may not; null: there is none, or it was marked offline,
- * which gives up what it has.
+ * Returns the secondary node if it has all writes of a disk while the owner's replica may lack some. Returns
+ * null if there is no such node, or if it is marked offline, which gives up its replicas.
  */
 export function soundNode(
   { disks, owner }: Pick<Instance, 'disks' | 'owner'>,
@@ -29,8 +29,9 @@ export function soundNode(
     if (mirror?.own_failed !== true) continue;
     const node = nodeOf(mirror.in_sync.find((one) => one !== owner.node) ?? '');
     if (node?.offline === false) return node;
-    // The primary replica lacks acknowledged writes, so only an explicit failover to it gives the other one
-    // up.
+    // The instance has switched to its secondary, so the primary replica lacks acknowledged writes. Marking
+    // the secondary offline is then not enough to give it up; that takes an explicit failover to the primary
+    // replica.
     if (node !== undefined && isSwitched(mirror, owner.node)) return node;
   }
   const mirrors = disks.flatMap((uuid) => diskOf(uuid)?.mirror ?? []);
@@ -60,7 +61,7 @@ export function outdatedPrimary(state: Pick<TableReader, 'get'>, instance: Insta
   return `${found}; no replica of ${name} is known to be current, so none is used or overwritten; bring the current data back${choice}`;
 }
 
-/** {@link soundNode}, by a state or a draft of one. */
+/** Calls {@link soundNode} with the disks and nodes of a state or a draft. */
 export function soundNodeIn(state: Pick<TableReader, 'get'>, instance: Instance): Node | null {
   return soundNode(
     instance,
@@ -70,8 +71,9 @@ export function soundNodeIn(state: Pick<TableReader, 'get'>, instance: Instance)
 }
 
 /**
- * uuid of the node whose copies were the sound ones until the cluster was recovered; null: there is none.
- * Either side may lack writes now: a person chooses, and until then these are not written over.
+ * Returns the UUID of the secondary node if a primary replica has failed and the secondary replicas were in
+ * sync until the cluster was recovered. Otherwise returns null. Either side may now lack writes, so an
+ * administrator must choose one. Until then the secondary replicas are not overwritten.
  */
 export function contestedCopy(
   { disks, owner }: Pick<Instance, 'disks' | 'owner'>,
@@ -83,7 +85,8 @@ export function contestedCopy(
 }
 
 /**
- * The choice that a person has to make of a {@link contestedCopy}; null: none, or its node is marked offline.
+ * Returns a message that asks the administrator to use or discard a {@link contestedCopy}. Returns null if
+ * there is no such replica, or if its node is marked offline.
  */
 export function openChoice(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
   const node = state.get('nodes', contestedCopy(instance, (uuid) => state.get('disks', uuid)) ?? '');
@@ -92,7 +95,10 @@ export function openChoice(state: Pick<TableReader, 'get'>, instance: Instance):
   return `a disk of instance ${name} has failed on its primary node, and the replica on node ${node.name} was in sync until the cluster was recovered; either use that replica with skein instance failover --ignore-consistency ${name}, or discard it with skein instance replace-disks -s ${name} (if that node is gone for good, mark it offline instead)`;
 }
 
-/** Why the owner's copies are not to be read for a backup or the like; null if they can be. */
+/**
+ * Returns the reason why the owner's replicas must not be read, for example for a backup. Returns null if
+ * they may be read.
+ */
 export function unfitSource(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
   const outdated = outdatedPrimary(state, instance);
   if (outdated !== null) return outdated;

@@ -16,10 +16,10 @@ export interface HaParameter {
 
 const day_ms = 86_400_000;
 /**
- * Half of what a keeper accepts (`max_ahead_ms`). If it rejected a lease, it would keep the last one and stop
- * every guest with it.
+ * This is half of the longest lease that a keeper accepts (`max_ahead_ms`). If a keeper rejected a lease, it
+ * would keep the previous one and stop every guest when that expires.
  */
-const longest_lease_ms = 300_000;
+const max_lease_ms = 300_000;
 
 export const ha_parameters = {
   renew_ms: {
@@ -29,7 +29,7 @@ export const ha_parameters = {
     help: 'Heartbeat interval: how often each node renews its lease. A node renews it at least five times within lease_ms.',
   },
   lease_ms: {
-    type: integer(1, longest_lease_ms),
+    type: integer(1, max_lease_ms),
     unit: 'ms',
     default: 10_000,
     help: 'How long a lease is valid; at least three times renew_ms. A node that cannot renew its lease pauses its HA-managed instances before the lease expires.',
@@ -133,7 +133,8 @@ export const ha_parameter_list = Object.entries<HaParameter>(ha_parameters) as r
 ])[];
 
 /**
- * The longest time for moving guests while systemd stops the service. It forces a reboot or a poweroff after
- * 30 minutes, and the remaining guests and the host's other services must have stopped by then.
+ * The maximum time for moving guests away while systemd stops the service. systemd forces the reboot or
+ * poweroff after 30 minutes, and the remaining guests and the host's other services must have stopped by
+ * then.
  */
 export const longest_service_moves_ms = 22 * 60_000;

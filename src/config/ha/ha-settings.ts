@@ -13,8 +13,8 @@ export function copyPatienceMs(ha: Pick<HaParams, 'fix_storage_after_ms'>): numb
 }
 
 /**
- * Times are given for the default lease of 10 s. A cluster with a shorter lease reacts sooner, and so do its
- * alerts.
+ * Returns the factor, at most 1, by which to scale times that were chosen for the default lease of 10 s. A
+ * cluster with a shorter lease reacts sooner, and so do its alerts.
  */
 export function timeScale({ ha }: Pick<Cluster, 'ha'>): number {
   return Math.min(1, ha.lease_ms / 10_000);

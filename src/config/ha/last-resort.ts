@@ -1,6 +1,7 @@
 /**
- * A drained or returning node takes no instances, unless it has the only replica from which a guest can be
- * started. Pure.
+ * Normally no instance fails over to a node that is drained or has only just returned. This file has the
+ * exception: such a node is used if it has the only replicas from which the guest can start. The function has
+ * no side effects.
  */
 
 import type { Instance, Node } from '../model.ts';
@@ -8,9 +9,9 @@ import type { TableReader } from '../store/table-reader.ts';
 import { nodesInSync } from './protected.ts';
 
 /**
- * For an instance whose primary node is down: its secondary node, if only this rule lets the instance fail
- * over to it.
- * @param wanted the UUID of the only node that will do, or null
+ * For an instance whose primary node is down, returns the secondary node and a warning if only this exception
+ * allows a failover to that node. Otherwise returns null.
+ * @param wanted The UUID of the requested target node, or null if any node will do.
  */
 export function lastResort(
   state: Pick<TableReader, 'get'>,
@@ -22,7 +23,8 @@ export function lastResort(
   if (node === undefined || (wanted ?? node.uuid) !== node.uuid) return null;
   if (node.offline || !node.vm_capable || (node.health !== 'member' && node.health !== 'returning'))
     return null;
-  // A host that has returned stays marked as shutting down for a while.
+  // This node is shutting down. `returns` alone does not show that, because it stays set for a while on a
+  // node that is `returning`.
   if (node.returns !== undefined && node.health === 'member') return null;
   if (!node.drained && node.health === 'member') return null;
   const condition = node.health === 'returning' ? 'has only just returned' : 'is drained';

@@ -9,7 +9,10 @@ import type { TableReader } from '../store/table-reader.ts';
 
 type Reader = Pick<TableReader, 'get'>;
 
-/** It tells a node's `disarmed` from that of `skein ha disarm`. */
+/**
+ * The prefix of a node's `disarmed` ID if a planned shutdown has disarmed the node, rather than
+ * `skein ha disarm`.
+ */
 export const shutdown_disarm_prefix = 'shutdown-';
 
 /**
@@ -36,7 +39,9 @@ export const isDisarmedForShutdown = ({ disarmed }: Pick<Node, 'disarmed'>): boo
 export const isPlannedDown = (node: Pick<Node, 'returns' | 'disarmed'>): boolean =>
   node.returns !== undefined || isDisarmedForShutdown(node);
 
-/** Whether too few of the reachable voters are left once the leaving hosts are off. */
+/**
+ * Whether too few reachable voters for a quorum will be left once the hosts that are shutting down are off.
+ */
 export function endsQuorum(
   state: Reader,
   { reachable, needed }: { readonly reachable: readonly string[]; readonly needed: number },
@@ -45,8 +50,8 @@ export function endsQuorum(
 }
 
 /**
- * Whether a running guest must stop writing to its secondary replica on this node now. Once the quorum has
- * ended, no replica could be given up any more, and the guest would stall when that host is switched off.
+ * Whether a running guest must now stop writing to its secondary replica on this node. Once the quorum is
+ * lost, no replica can be marked out of sync, and the guest would stall when that host is switched off.
  */
 export function secondaryLeaves(state: Reader, secondary: string): boolean {
   return (

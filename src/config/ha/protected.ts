@@ -1,7 +1,7 @@
 /**
- * Which instances may be started elsewhere without a person, and so are paused, killed and fenced when their
- * host is cut off (docs/internals/fencing.md). Every replica, agent and keeper must come to the same answer:
- * pure, and time comes in.
+ * Decides which instances may fail over automatically (docs/internals/fencing.md). These instances are
+ * paused, killed and fenced when their host is cut off. Every node, agent and keeper must reach the same
+ * decision, so the functions are pure and take the time as a parameter.
  */
 import { isReplicated, runsOnAnyNode, usesDrbd } from '../disk-templates.ts';
 import { currentNodes } from '../disks/generations.ts';
@@ -10,7 +10,10 @@ import type { Cluster, Disk, HaParams, Instance, Node, NodeGroup } from '../mode
 
 export type AutorepairPolicy = HaParams['autorepair'];
 
-/** From the least to the most that is permitted; a type permits the ones before it. */
+/**
+ * The autorepair policies from the least to the most invasive. Each policy also permits the repairs before
+ * it.
+ */
 const autorepair_order: readonly AutorepairPolicy[] = [
   'off',
   'fix-storage',
@@ -19,10 +22,16 @@ const autorepair_order: readonly AutorepairPolicy[] = [
   'reinstall',
 ];
 const tag_prefix = 'ganeti:watcher:autorepair:';
-/** Alone, or with `:` and the time until which it holds. */
+/**
+ * The tag that suspends automatic repair. It may be followed by `:` and the time at which the suspension
+ * ends.
+ */
 export const suspend_tag = `${tag_prefix}suspend`;
 
-/** What one object's tags say; null when they say nothing. A suspension beats an enabling tag beside it. */
+/**
+ * Returns the autorepair policy that one object's tags set, or null if they set none. A suspension overrides
+ * the other tags of the object.
+ */
 export function policyOfTags(tags: readonly string[], time: number): AutorepairPolicy | null {
   let enabled: AutorepairPolicy | null = null;
   for (const tag of tags) {
@@ -31,7 +40,7 @@ export function policyOfTags(tags: readonly string[], time: number): AutorepairP
     const rest = tag.slice(tag_prefix.length);
     if (rest.startsWith('suspend:')) {
       const until = Number(rest.slice('suspend:'.length));
-      // A suspension that cannot be read is one that somebody meant.
+      // A tag with an invalid end time still suspends repair, because that was clearly the intention.
       if (!Number.isFinite(until) || until > time) return 'off';
       continue;
     }
@@ -51,7 +60,7 @@ export function ignoredRepairTags(tags: readonly string[]): readonly string[] {
   return (
     tags
       .filter((tag) => tag.startsWith(tag_prefix) && policyOfTags([tag], Number.NEGATIVE_INFINITY) === null)
-      // Ganeti's harep records its own progress in these.
+      // Ganeti's repair tool, harep, records its progress in these tags, so they need no warning.
       .filter((tag) => !/^(pending|result):/.test(tag.slice(tag_prefix.length)))
       .map(
         (tag) =>
@@ -62,9 +71,10 @@ export function ignoredRepairTags(tags: readonly string[]): readonly string[] {
 }
 
 /**
- * The autorepair policy in force: the nearest object with tags decides (instance, its node, group, cluster),
- * then the cluster's default. Of several types on one object the least counts. `time` in seconds ends
- * suspensions that carry one.
+ * Returns the autorepair policy of an instance. The first of these objects that has a policy tag decides: the
+ * instance, its node, the node group, the cluster. Without any tag, the cluster's HA parameter applies. If
+ * one object has several policy tags, the least invasive one counts. `time` is the current time in seconds,
+ * for suspensions that have an end time.
  */
 export function autorepairPolicy(
   cluster: Pick<Cluster, 'tags' | 'ha'>,
@@ -87,25 +97,28 @@ export function permitsFailover(policy: AutorepairPolicy): boolean {
   return autorepair_order.indexOf(policy) >= autorepair_order.indexOf('failover');
 }
 
-/** Whether `policy` includes moving the running instance off a node that is not well. */
+/** Whether `policy` includes migrating the running instance off a node that is not healthy. */
 export function permitsMigration(policy: AutorepairPolicy): boolean {
   return autorepair_order.indexOf(policy) >= autorepair_order.indexOf('migrate');
 }
 
-/** Whether `policy` includes making a lost copy of a disk anew, on another node. */
+/** Whether `policy` includes re-creating a lost replica of a disk on another node. */
 export function permitsFixStorage(policy: AutorepairPolicy): boolean {
   return autorepair_order.indexOf(policy) >= autorepair_order.indexOf('fix-storage');
 }
 
-/** Whether `policy` includes making an instance anew whose data is lost for good: no cheaper one does. */
+/**
+ * Whether `policy` includes re-creating an instance whose data is permanently lost. Only the most invasive
+ * policy does.
+ */
 export function permitsReinstall(policy: AutorepairPolicy): boolean {
   return policy === 'reinstall';
 }
 
 /**
- * Whether an instance's data is lost for good: every host that has any of it is off by an operator's word, in
- * the last boot that was seen of it, and marked offline besides. A host that is silent, or has no power, may
- * come back with its disks.
+ * Whether an instance's data is permanently lost. Every host that has any of the data must be marked offline,
+ * and an operator must have confirmed that the host is off (`word`) since its last known boot. It is not
+ * enough that a host is unreachable or powered off, because it may come back with its disks.
  */
 export function isDataLost(
   instance: Pick<Instance, 'disk_template' | 'owner'>,
@@ -134,8 +147,8 @@ export function isReachableEverywhere(
 }
 
 /**
- * Whether its disks can be used elsewhere once its host is lost: from any node, or from the one that has the
- * other copy.
+ * Whether the instance's disks can still be used after its host is lost, either from any node or from the
+ * node with the secondary replicas.
  */
 export function outlivesItsHost(
   instance: Pick<Instance, 'disk_template'>,
@@ -146,8 +159,8 @@ export function outlivesItsHost(
 }
 
 /**
- * Nodes whose copies of all of an instance's mirrored disks count; null: it has none, and any node that
- * reaches its disks will do.
+ * Returns the nodes that have current replicas of all these mirrored disks. Returns null if no disk is
+ * mirrored, so that any node that can access the disks will do.
  */
 export function nodesInSync(disks: readonly Pick<Disk, 'mirror'>[]): ReadonlySet<string> | null {
   const sets = disks.flatMap(({ mirror }) => (mirror === undefined ? [] : [currentNodes(mirror)]));
@@ -156,26 +169,28 @@ export function nodesInSync(disks: readonly Pick<Disk, 'mirror'>[]): ReadonlySet
   return new Set(first.filter((node) => sets.every((set) => set.includes(node))));
 }
 
-/** With fewer hosts that may vote nobody can tell a lost peer from a lost link. */
-const least_voting_nodes = 3;
+/** With fewer voters, a node cannot distinguish a failed peer from a failed network link. */
+const min_voting_nodes = 3;
 
-/** What a cluster of these nodes cannot do, and what ends that; '' when enough of them may vote. */
+/** Returns a warning that explains the consequences if too few nodes can vote, or '' if there are enough. */
 export function tooFewHosts(nodes: readonly Pick<Node, 'master_capable'>[]): string {
   if (nodes.length === 1)
     return 'the cluster has a single node: if it fails, its instances are down until it is back';
-  if (nodes.length === 0 || nodes.filter((node) => node.master_capable).length >= least_voting_nodes)
-    return '';
+  if (nodes.length === 0 || nodes.filter((node) => node.master_capable).length >= min_voting_nodes) return '';
   return 'fewer than three nodes can vote, so there is no automatic failover; if the only voter fails, you need skein cluster recover, which may lose the latest changes; add a witness as a third node: skein node add --vm-capable no';
 }
 
-/** The same of a cluster that has hosts enough, and lets too few of them vote; '' when it lets enough. */
+/**
+ * Returns a warning if `candidate_pool_size` lets too few nodes vote for automatic failover, and otherwise
+ * ''.
+ */
 export function tooSmallPool({ candidate_pool_size }: Pick<Cluster, 'candidate_pool_size'>): string {
-  if (candidate_pool_size >= least_voting_nodes) return '';
+  if (candidate_pool_size >= min_voting_nodes) return '';
   return `only one node votes, because candidate_pool_size is ${candidate_pool_size}: if it fails, HA-managed instances on all nodes are paused until it is back or you run skein cluster recover; for three voters: skein cluster modify --candidate-pool-size 3`;
 }
 
 /**
- * Whether a guest that is started now, under a new epoch, is to be guarded ({@link Instance.guarded}). `time`
+ * Whether a guest that starts now, in a new epoch, should be HA-managed ({@link Instance.guarded}). `time` is
  * in seconds.
  */
 export function isToBeGuarded(
@@ -189,12 +204,12 @@ export function isToBeGuarded(
 ): boolean {
   let voting = 0;
   for (const node of nodes) if (node.master_capable) voting += 1;
-  return voting >= least_voting_nodes && isProtected(cluster, instance, disks, group, time, node);
+  return voting >= min_voting_nodes && isProtected(cluster, instance, disks, group, time, node);
 }
 
 /**
- * May it be started elsewhere without a person? `node` owns it and is in `group` (null: unknown), `time` is
- * in seconds.
+ * Whether the instance may fail over automatically. `node` is its owner and `group` is that node's group;
+ * null means unknown. `time` is in seconds.
  */
 export function isProtected(
   cluster: Pick<Cluster, 'tags' | 'ha'>,

@@ -1,7 +1,8 @@
 /**
- * Whether an instance may be made anew from its OS definition, elsewhere and on empty disks: Ganeti's repair
- * `reinstall`. Pure. Its data is given up with that, so three things have to say so: the policy, an
- * operator's word on each host that has any of it, and that these are marked offline.
+ * Decides whether an instance may be re-created from its OS definition, on another node and with empty disks.
+ * This is Ganeti's repair type `reinstall`. It gives up the instance's data, so three conditions must hold:
+ * the autorepair policy allows it, an operator has confirmed that each host with any of the data is off, and
+ * these hosts are marked offline. The functions have no side effects.
  */
 
 import { byUuid } from '../by-uuid.ts';
@@ -16,7 +17,10 @@ export interface RemakeView {
   readonly disks: readonly Disk[];
 }
 
-/** Why not, after `instance NAME `; null: it may. `time` in seconds, for suspensions that end. */
+/**
+ * Returns why the instance may not be re-created, as text that follows `instance NAME `, or null if it may.
+ * `time` is in seconds, for suspensions that have an end time.
+ */
 export function remakeProblem(
   { cluster, groups, nodes, disks: all }: RemakeView,
   instance: Pick<Instance, 'tags' | 'os' | 'osparams' | 'disk_template' | 'disks' | 'owner'>,
@@ -38,7 +42,7 @@ export function remakeProblem(
   return `will be re-created from its OS definition, losing its data, once ${names.join(' and ')} ${names.length > 1 ? 'are' : 'is'} confirmed to be powered off (skein node confirm-off) and marked offline (skein node modify --offline yes --force)`;
 }
 
-/** What the tables say now. There has to be a cluster. */
+/** Collects the current objects that {@link remakeProblem} needs. */
 export function remakeView(cluster: Cluster, state: Pick<TableReader, 'list'>): RemakeView {
   return {
     cluster,
@@ -49,8 +53,8 @@ export function remakeView(cluster: Cluster, state: Pick<TableReader, 'list'>): 
 }
 
 /**
- * Instances that should run, and whose data is given up once this node is vouched off and marked offline, and
- * not before.
+ * Returns the instances that should be running and that would be re-created, losing their data, if this node
+ * were confirmed to be off and marked offline. Instances that already qualify for that are not included.
  */
 export function givenUpWith(
   cluster: Cluster,

@@ -11,14 +11,20 @@ function numberInTag({ tags }: Tagged, prefix: string): number {
   return Number.isFinite(value) ? value : 0;
 }
 
-/** From the tag `skein:priority:N`. Higher goes first, and the default is 0. */
+/**
+ * Returns the priority from the tag `skein:priority:N`. Instances with a higher priority start first. The
+ * default is 0.
+ */
 export const instancePriority = (instance: Tagged): number => numberInTag(instance, 'skein:priority:');
 
-/** From the tag `skein:start-wait:SECONDS`: how long lower priorities wait for this guest to be ready. */
+/**
+ * Returns the seconds from the tag `skein:start-wait:SECONDS`. Instances with a lower priority wait up to
+ * this long for this guest to be ready.
+ */
 export const startWaitS = (instance: Tagged): number =>
   Math.min(max_start_wait_s, Math.max(0, numberInTag(instance, 'skein:start-wait:')));
 
-/** The instances of each priority, the highest first. */
+/** Groups the instances by priority, with the highest priority first. */
 export function startGroups<T extends Tagged>(instances: readonly T[]): T[][] {
   return [...Map.groupBy(instances, instancePriority)].sort(([a], [b]) => b - a).map(([, group]) => group);
 }

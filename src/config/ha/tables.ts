@@ -1,4 +1,4 @@
-/** Node failures as the state holds them. */
+/** Declares the table of the replicated state that holds the history of node failures. */
 
 import { table } from '../store/declare-table.ts';
 import { type Failover, failover_history_level } from './failovers.ts';

@@ -1,15 +1,18 @@
 /**
- * `gnt-cluster watcher pause`: beside a suspension of repair, which moves nothing, a tag of the cluster by
- * which nothing is started where it is either. Whoever pauses Ganeti's watcher counts on that while working
- * on a guest's disks. Pure.
+ * Reads the cluster tag behind `gnt-cluster watcher pause`. Suspending repair only stops instances from being
+ * moved. This additional tag also stops guests from being restarted on their own node. Administrators who
+ * pause Ganeti's watcher rely on that while they work on a guest's disks. The functions have no side effects.
  */
 import type { OpInput } from '../model.ts';
 import { suspend_tag } from './protected.ts';
 
-/** Unix seconds follow. */
+/** The tag continues with the end of the pause in Unix seconds. */
 const pause_prefix = 'ganeti:watcher:pause:until:';
 
-/** When the pause ends, in Unix seconds as `time` is; null: there is none now. @param tags the cluster's */
+/**
+ * Returns when the pause ends, or null if there is no pause at `time`. Both times are in Unix seconds.
+ * @param tags The tags of the cluster.
+ */
 export function pausedUntil(tags: readonly string[], time: number): number | null {
   const ends = tags
     .filter((tag) => tag.startsWith(pause_prefix))
@@ -18,11 +21,14 @@ export function pausedUntil(tags: readonly string[], time: number): number | nul
   return ends.length === 0 ? null : Math.max(...ends);
 }
 
-/** As {@link pausedUntil}. */
+/** Whether the watcher is paused at `time`. The parameters are those of {@link pausedUntil}. */
 export const isWatcherPaused = (tags: readonly string[], time: number): boolean =>
   pausedUntil(tags, time) !== null;
 
-/** Whether it only pauses or continues. Ganeti needs no queue for that, so a drained one lets it through. */
+/**
+ * Whether the opcode only pauses or resumes the watcher. Ganeti does that without a job, so such an opcode is
+ * accepted even while the job queue is drained.
+ */
 export function isPauseOp({ OP_ID, kind, tags }: OpInput): boolean {
   return (
     (OP_ID === 'OP_TAGS_SET' || OP_ID === 'OP_TAGS_DEL') &&

@@ -1,20 +1,24 @@
 /**
- * `cpu_type=common`: the best CPU model that all nodes of a group can run. Each node records what it supports
- * in the configuration, so the choice asks nobody and also counts nodes that are down. Pure.
+ * Implements `cpu_type=common`, which selects the best CPU model that all nodes of a group can run. Each node
+ * records the models that it supports in the configuration. The choice therefore needs no requests to nodes,
+ * and also covers nodes that are down. The functions have no side effects.
  */
 import type { CpuSupport, Node, Params } from '../model.ts';
 
-/** QEMU starts with this model on any host, if need be without some of its flags. */
+/** The fallback CPU model. QEMU starts with it on any host, if necessary without some of its flags. */
 const last_resort = 'qemu64';
 
-/** Options may follow, as in `common,+vmx`. */
+/** Whether `cpu_type` is `common`. Options may follow, as in `common,+vmx`. */
 export const wantsCommonCpu = (hvparams: Params): boolean =>
   /^common(,|$)/.test(String(hvparams['cpu_type']));
 
-/** Under KVM, an empty `cpu_type` means `host`. */
+/** Whether the guest gets the host's own CPU model. Under KVM, an empty `cpu_type` means `host`. */
 export const wantsHostCpu = ({ cpu_type }: Params): boolean => /^((host|max)(,|$)|$)/.test(String(cpu_type));
 
-/** A guest can migrate only between hosts of one kind, whatever its model is. */
+/**
+ * Whether two hosts have the same accelerator and CPU vendor. A guest can only migrate between such hosts,
+ * whatever its CPU model is.
+ */
 export const isSameKind = (a: CpuSupport, b: CpuSupport): boolean =>
   a.accel === b.accel && a.vendor === b.vendor;
 
@@ -22,10 +26,13 @@ function inAll([first = [], ...others]: readonly (readonly string[])[]): readonl
   return first.filter((item) => others.every((list) => list.includes(item)));
 }
 
-/** The value for QEMU's `-cpu`. It does not depend on the order of the hosts, which must be of one kind. */
+/**
+ * Returns the value for QEMU's `-cpu` that works on all these hosts, regardless of their order. The hosts
+ * must have the same accelerator and CPU vendor.
+ */
 export function commonCpu(hosts: readonly CpuSupport[]): string {
   const shared = inAll(hosts.map(({ models }) => models));
-  // Versions of QEMU may rank two models differently.
+  // Different versions of QEMU may rank two models differently, so the ranks of all hosts are added up.
   const rankings = hosts.map(({ models }) => models.filter((model) => shared.includes(model)));
   const [best] = shared
     .map((model) => ({ model, rank: rankings.reduce((sum, ranking) => sum + ranking.indexOf(model), 0) }))
@@ -44,11 +51,11 @@ export function cpuKind(support: CpuSupport): string {
 
 type Host = Pick<Node, 'name' | 'vm_capable' | 'cpu_support'>;
 
-/** Nodes of one kind, and the CPU that their guests get. */
+/** A set of nodes with the same accelerator and CPU vendor, and the CPU model that their guests get. */
 export interface CpuPool {
   readonly cpu_type: string;
   readonly nodes: readonly string[];
-  /** The nodes that keep the others from a better CPU. Empty if all are alike. */
+  /** The nodes that prevent the pool from using a better CPU model. Empty if all nodes support the same. */
   readonly limited_by: readonly string[];
 }
 
@@ -66,8 +73,8 @@ function poolOf(members: readonly { readonly name: string; readonly support: Cpu
 }
 
 /**
- * The nodes of a group by the accelerator and the vendor that new guests get there, the largest pool first.
- * Nodes that take no guests or have recorded nothing are left out.
+ * Divides the nodes of a group into pools by the accelerator and the CPU vendor that new guests get on them.
+ * The largest pool comes first. Nodes that cannot run guests or have not recorded their CPU are left out.
  */
 export function cpuPools(nodes: readonly Host[]): readonly CpuPool[] {
   const members = nodes.flatMap(({ name, vm_capable, cpu_support: [support] = [] }) =>

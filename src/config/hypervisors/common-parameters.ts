@@ -1,4 +1,4 @@
-/** Parameters that Skein itself reads, whatever the hypervisor. */
+/** The hypervisor parameters that Skein's core reads itself, for every hypervisor. */
 import { bool, oneOf, parameter } from './parameter.ts';
 
 export const migration_mode = parameter(

@@ -7,7 +7,7 @@ export const fake: HypervisorTraits = {
   help: 'Runs no guests; for tests and for trying out a cluster',
   params: {
     migration_mode,
-    // Ganeti has no default for it, but every migration reads it.
+    // Ganeti has no default for this parameter. It is declared here because every migration reads it.
     migration_caps: parameter('host', text, null, 'Migration capabilities, as for kvm; for tests'),
     user_shutdown,
   },

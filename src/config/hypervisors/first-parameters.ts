@@ -1,4 +1,7 @@
-/** What `cluster init` stores instead of a default. A new default would also change existing clusters. */
+/**
+ * Returns the hypervisor parameters that `cluster init` stores in a new cluster. They are not built-in
+ * defaults, because changing a default would also affect existing clusters.
+ */
 import type { Cluster } from '../model.ts';
 import { default_hvparams } from './index.ts';
 
@@ -7,7 +10,9 @@ export function firstHvParams(hypervisors: readonly string[]): Cluster['hvparams
   return Object.fromEntries(limited.map((name) => [name, { migration_bandwidth: 0 }]));
 }
 
-/** Leaves only what an administrator must have set. */
+/**
+ * Removes the values that `cluster init` stores, which leaves only those that an administrator must have set.
+ */
 export function withoutFirstHvParams(hvparams: Cluster['hvparams']): Cluster['hvparams'] {
   const first = firstHvParams(Object.keys(hvparams));
   return Object.fromEntries(

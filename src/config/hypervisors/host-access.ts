@@ -1,6 +1,7 @@
 /**
- * What follows from the `HostAccess` of the parameters, for standbys, rehearsals, backups and the members of
- * projects. Pure.
+ * Classifies hypervisor parameters by how much access to the host they give (`HostAccess`). This decides
+ * which values are accepted for standbys and rehearsals, from backups, and from members of projects. The
+ * functions have no side effects.
  */
 import { hypervisors, hypervisorTraits } from './index.ts';
 import type { Concern, HostAccess, HypervisorParameter, Value } from './parameter.ts';
@@ -11,8 +12,8 @@ export function parametersConcerning(hypervisor: string, concern: Concern): read
 }
 
 /**
- * Whether a value gives its guest no file, device or privilege of the host. Free text for the host could name
- * any of them.
+ * Whether a value is safe, which means that it gives the guest no file, device or privilege of the host. By
+ * default, free text in a parameter that concerns the host is unsafe, because it could name any of these.
  */
 export function isSafeValue({ concerns, choices, isSafe }: HypervisorParameter, value: Value): boolean {
   const is_free_text = typeof value === 'string' && value !== '' && choices === undefined;
@@ -20,7 +21,8 @@ export function isSafeValue({ concerns, choices, isSafe }: HypervisorParameter, 
 }
 
 /**
- * A member's job is checked before its hypervisor is known, so a row speaks for all parameters of its name.
+ * The values that project members may set, by parameter name. A member's job is checked before its hypervisor
+ * is known, so an entry applies to the parameters of that name in all hypervisors.
  */
 export const member_values: ReadonlyMap<string, NonNullable<HostAccess['members']>> = new Map(
   Object.values(hypervisors)

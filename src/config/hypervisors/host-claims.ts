@@ -11,7 +11,7 @@ export interface HostClaim {
   readonly id: string;
 }
 
-/** The parameters that claims come from. */
+/** The hypervisor parameters that can claim a device or a port of the host. */
 export const claiming_parameters = ['kvm_extra', 'usb_devices', 'pci_pass'] as const;
 
 const first_vnc_port = 5900;
@@ -36,7 +36,10 @@ function deviceClaims(option: ExtraOption): readonly HostClaim[] {
     : [];
 }
 
-/** The ports on which QEMU listens for an option. With `to=`, it looks for a free one itself. */
+/**
+ * Returns the ports on which QEMU listens because of this option. With `to=`, QEMU picks a free port itself,
+ * so no port is claimed.
+ */
 function listeningPorts(option: ExtraOption): readonly (string | undefined)[] {
   const { name, value = '' } = option;
   if (property(option, 'to') !== undefined) return [];
@@ -81,5 +84,8 @@ export function hostClaims(params: Readonly<Record<string, unknown>>): readonly 
 
 export const claimText = ({ type, id }: HostClaim): string => `${type} ${id}`;
 
-/** QEMU starts without a device that is named by its model, and attaches it when it appears. */
+/**
+ * Whether the guest can start without the device. QEMU starts without a USB device that is named by its
+ * model, and attaches it when it appears.
+ */
 export const isOptional = ({ type }: HostClaim): boolean => type === 'USB model';

@@ -1,4 +1,6 @@
-/** The table of hypervisors. Code asks it what a hypervisor can do, and does not compare names. */
+/**
+ * The table of hypervisors. Other code looks up a hypervisor's features here instead of comparing its name.
+ */
 import type { Params } from '../model.ts';
 import { fake } from './fake.ts';
 import { kvm } from './kvm.ts';
@@ -12,7 +14,7 @@ export const hypervisors = { kvm, fake, 'xen-pvm': xen_pvm, 'xen-hvm': xen_hvm }
 
 export type HypervisorName = keyof typeof hypervisors;
 
-/** All that this release supports. Each cluster enables some of them. */
+/** The names of all hypervisors that this release supports. Each cluster enables some of them. */
 export const hypervisor_names: readonly string[] = Object.keys(hypervisors);
 
 /** Undefined for a hypervisor that this release does not support. */
@@ -25,8 +27,7 @@ export function hypervisorHas(name: string, feature: HypervisorFeature): boolean
 }
 
 /**
- * Leaves out the parameters that a cluster at this feature level does not have, and that a guest can do
- * without.
+ * Removes the optional parameters (`is_dispensable`) that a cluster at this feature level does not support.
  */
 export function withoutDispensable(hypervisor: string, hvparams: Params, feature_level: number): Params {
   const table = hypervisorTraits(hypervisor)?.params ?? {};
@@ -46,7 +47,7 @@ function defaultsOf({ params }: HypervisorTraits): Params {
   return Object.fromEntries(defaults.filter(([, value]) => value !== null));
 }
 
-/** By hypervisor: the lowest layer of parameter inheritance. */
+/** The default parameters of each hypervisor, which apply when no level of inheritance sets a value. */
 export const default_hvparams: { readonly [hypervisor: string]: Params } = Object.fromEntries(
   Object.entries(hypervisors).map(([name, traits]) => [name, defaultsOf(traits)]),
 );

@@ -1,10 +1,16 @@
-/** Reads the parameter `kvm_extra`: its words, and which accelerator and bus addresses they claim. Pure. */
+/**
+ * Parses the parameter `kvm_extra`, which holds extra QEMU options. Splits it into words, and finds the
+ * accelerator and the bus addresses that the options use. The functions have no side effects.
+ */
 
 /** A JSON argument, or a run of quoted and unquoted pieces. */
 const word_pattern = /\{\S*|(?:[^\s'"\\]|\\.|'[^']*'|"(?:[^"\\]|\\.)*")+/gs;
 const piece_pattern = /\\(.)|'([^']*)'|"((?:[^"\\]|\\.)*)"/gs;
 
-/** As Ganeti up to 3.0 and hardware revision 1 split it. */
+/**
+ * Splits the text at spaces only, as Ganeti up to 3.0 does, and as Skein does for guests of hardware revision
+ * 1.
+ */
 export const splitAtSpaces = (text: string): readonly string[] => text.match(/\S+/g) ?? [];
 
 /**
@@ -25,9 +31,9 @@ export function extraWords(text: string): readonly string[] {
 }
 
 export interface ExtraOption {
-  /** With one dash: QEMU takes two as well. */
+  /** The option's name with one leading dash. QEMU also accepts two dashes, which are reduced to one here. */
   readonly name: string;
-  /** Undefined for an option that takes none. */
+  /** The option's argument, or undefined if it has none. */
   readonly value: string | undefined;
 }
 
@@ -64,8 +70,8 @@ export function namedAccelerators(options: readonly ExtraOption[]): readonly str
 }
 
 /**
- * QEMU refuses `-enable-kvm` and `-machine accel=` beside `-accel`. Only an `-accel` for the accelerator in
- * use stays.
+ * Removes the options that select an accelerator, except an `-accel` for the accelerator in use. QEMU refuses
+ * `-enable-kvm` and `-machine accel=` together with `-accel`.
  */
 export function withAccelerator(options: readonly ExtraOption[], accel: string): readonly ExtraOption[] {
   return options.flatMap((option) => {

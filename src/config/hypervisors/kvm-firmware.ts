@@ -19,8 +19,8 @@ export const firmware_parameters: ParameterTable = {
 };
 
 /**
- * The state disks that a guest uses. Secure Boot has variables of its own, because it would not be enforced
- * with variables that were created without keys.
+ * Returns the roles of the state disks that a guest uses. Secure Boot has its own disk of UEFI variables,
+ * because it would not be enforced with variables that were created without keys.
  */
 export function rolesInUse(params: Params): readonly DiskRole[] {
   return disk_roles.filter(
@@ -32,7 +32,10 @@ export function rolesInUse(params: Params): readonly DiskRole[] {
 export const holdsState = (template: string): boolean =>
   hasDisks(template) && templateOf(template).adoption !== 'only';
 
-/** Only q35 can keep the guest's operating system from writing the keys. */
+/**
+ * Sets the machine type to q35 if Secure Boot is on and no type is set. Only q35 can prevent the guest's
+ * operating system from overwriting the keys.
+ */
 export function withImpliedMachine(params: Params): Params {
   return params['secure_boot'] === true && !params['machine_version']
     ? { ...params, machine_version: 'q35' }
@@ -54,7 +57,8 @@ function problemOf(role: DiskRole, params: Params): string | null {
       return 'cannot be combined with kernel_path, which bypasses the signature check';
   }
   if (role === 'tpm') {
-    // The TPM's programs must have QEMU's user, and QEMU must be able to open a socket for them later.
+    // The TPM emulator must run as the same user as QEMU, and QEMU must still be able to open a socket for it
+    // later.
     if (params['use_chroot'] === true) return 'cannot be combined with use_chroot';
     if (['user', 'pool'].includes(String(params['security_model'])))
       return `cannot be combined with security_model=${params['security_model']}`;
@@ -64,7 +68,10 @@ function problemOf(role: DiskRole, params: Params): string | null {
   return found && `cannot be combined with ${found[0]} in kvm_extra`;
 }
 
-/** @param disk_template undefined if it is not known */
+/**
+ * Returns the firmware and TPM parameters that conflict with the instance's other settings.
+ * @param disk_template Undefined if the template is not known.
+ */
 export function firmwareConflicts(params: Params, disk_template?: string): readonly Conflict[] {
   return rolesInUse(params).flatMap((name) => {
     const problem =

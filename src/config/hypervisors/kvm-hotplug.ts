@@ -5,21 +5,21 @@ import { withImpliedMachine } from './kvm-firmware.ts';
 import { bool, integer, type ParameterTable, parameterSince, size } from './parameter.ts';
 import type { Conflict } from './traits.ts';
 
-/** More vCPUs need an emulated IOMMU. */
-const most_vcpus = 255;
-const most_memory_mib = 4 * 1024 * 1024;
+/** More vCPUs than this would need an emulated IOMMU. */
+const vcpu_limit = 255;
+const memory_limit_mib = 4 * 1024 * 1024;
 
 export const hotplug_parameters: ParameterTable = {
   max_vcpus: parameterSince(
     3,
     'guest',
-    integer(0, most_vcpus),
+    integer(0, vcpu_limit),
     'Number of vCPUs up to which the running guest can grow; 0 disables vCPU hotplug',
   ),
   max_memory: parameterSince(
     3,
     'guest',
-    size(most_memory_mib),
+    size(memory_limit_mib),
     'Memory up to which the running guest can grow; 0 disables memory hotplug',
   ),
   q35_hotplug: parameterSince(
@@ -33,8 +33,8 @@ export const hotplug_parameters: ParameterTable = {
 export const isQ35 = (params: Params): boolean => /^(pc-)?q35/.test(String(params['machine_version']));
 
 /**
- * The bridge changes the names that a guest gives its NICs, so only a system that is yet to be installed gets
- * it unasked.
+ * Turns on `q35_hotplug` by default for a new q35 instance. Its PCI bridge changes the names that a guest
+ * gives its NICs, so it is only a default for systems that are not installed yet.
  */
 export function hotplugForNewInstance(params: Params, level: number): Params {
   return level >= 3 && isQ35(withImpliedMachine(params)) && params['q35_hotplug'] === undefined
@@ -55,7 +55,9 @@ function maximumProblem(params: Params, options: readonly string[]): string | nu
   return option === undefined ? null : `cannot be combined with ${option.name} in kvm_extra`;
 }
 
-/** The topology describes all vCPUs that the guest may ever have. */
+/**
+ * Checks that `max_vcpus` matches the CPU topology, which describes all vCPUs that the guest may ever have.
+ */
 function topologyProblem(params: Params): string | null {
   const given = ['cpu_sockets', 'cpu_cores', 'cpu_threads'].filter((name) => params[name]);
   const product = given.reduce((all, name) => all * Number(params[name]), 1);
@@ -71,10 +73,10 @@ function topologyProblem(params: Params): string | null {
  * fit.
  */
 function addressProblem(params: Params): string | null {
-  const most_gib = 896;
+  const max_gib = 896;
   const has_more_bits = /^(host\b|$)|phys-bits/.test(String(params['cpu_type'] ?? ''));
-  if (has_more_bits || Number(params['max_memory']) <= most_gib * 1024) return null;
-  return `is above ${most_gib} GiB, which requires cpu_type=host or a cpu_type with phys-bits`;
+  if (has_more_bits || Number(params['max_memory']) <= max_gib * 1024) return null;
+  return `is above ${max_gib} GiB, which requires cpu_type=host or a cpu_type with phys-bits`;
 }
 
 export function hotplugConflicts(params: Params): readonly Conflict[] {

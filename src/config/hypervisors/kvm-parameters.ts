@@ -58,10 +58,16 @@ function diskType(...more: readonly string[]): ValueRule {
   };
 }
 
-/** Some other types pass SCSI commands on to the host's device. */
+/**
+ * The disk types that members of projects may choose. Some other types pass SCSI commands on to the host's
+ * device.
+ */
 const member_disk_types = ['paravirtual', 'sata', 'ide', 'scsi-hd', 'scsi-cd'];
 
-/** It becomes a list of QEMU's options, in which other characters could name a file. */
+/**
+ * Whether `cpu_type` has only harmless characters. The value becomes a list of QEMU options, in which other
+ * characters could name a file.
+ */
 const isPlainCpuModel = (value: Value): boolean => /^[\w.,=+-]*$/.test(String(value));
 
 const nic_type = oneOf(
@@ -88,7 +94,8 @@ const extra_options = textRule(
   `text without ${forbidden_extra.join(', ')}`,
   (value) =>
     text.accepts(value) &&
-    // Split both ways, because a guest of hardware revision 1 is split at spaces.
+    // Check both ways of splitting, because for a guest of hardware revision 1 the text is split at spaces
+    // only.
     ![...extraWords(value), ...splitAtSpaces(value)].some((word) =>
       forbidden_extra.includes(word.replace(/^--/, '-')),
     ),

@@ -40,14 +40,17 @@ export function needsRoot(params: Params): string | null {
   return null;
 }
 
-/** Why a new instance gets no sandbox unless it asks for one; null if it gets one. */
+/** Returns the reason why a new instance gets no sandbox by default, or null if it gets one. */
 function sandboxObstacle(params: Params): string | null {
   if (String(params['migration_caps']).includes(postcopy_capability))
     return 'post-copy migration in the sandbox needs QEMU 8.0, or the sysctl vm.unprivileged_userfaultfd=1';
   return needsRoot(params);
 }
 
-/** A new instance gets the sandbox, unless it or the cluster says otherwise. */
+/**
+ * Turns on the sandbox for a new instance if possible, unless the instance or the cluster sets `sandbox`
+ * explicitly.
+ */
 export function sandboxByDefault(params: Params, level: number): NewInstanceParams {
   if (typeof params['sandbox'] === 'boolean' || level < kvm_parameters['sandbox']!.level!)
     return { params: {} };

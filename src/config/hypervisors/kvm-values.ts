@@ -5,7 +5,10 @@ import { postcopy_capability } from './common-parameters.ts';
 /** The parameters that name a CD-ROM image. */
 export const cdrom_images = ['cdrom_image_path', 'cdrom2_image_path'] as const;
 
-/** A URL with a user or password does not count, because everyone with read access can see parameters. */
+/**
+ * Whether the value is an HTTP or FTP URL. A URL with a user name or password is rejected, because everyone
+ * with read access can see parameters.
+ */
 export const isUrl = (value: unknown): boolean =>
   /^(http|ftp)s?:\/\/[^\s\0/@]+\/[^\s\0]+$/.test(String(value));
 
@@ -22,7 +25,10 @@ export const changesRoot = (params: Params): boolean => !isSandboxed(params) && 
 /** Whether QEMU loses access to the host's files after it has started. */
 export const isConfined = (params: Params): boolean => changesUser(params) || changesRoot(params);
 
-/** Of `migration_downtime`. A migration raises only this value by itself. */
+/**
+ * The default of `migration_downtime`. A migration raises the allowed downtime automatically only if the
+ * parameter has this value.
+ */
 export const default_downtime_ms = 30;
 
 /** QEMU's migration capabilities that `migration_caps` may name. */
@@ -39,7 +45,10 @@ export const send_capabilities: readonly string[] = [
   'multifd',
 ];
 
-/** QEMU's devices by `soundhw`; the last of each makes the sound. */
+/**
+ * The QEMU devices for each value of `soundhw`. The last device of each list is the one that outputs the
+ * sound.
+ */
 export const sound_cards: Readonly<Record<string, readonly string[]>> = {
   ac97: ['AC97'],
   es1370: ['ES1370'],
@@ -48,7 +57,7 @@ export const sound_cards: Readonly<Record<string, readonly string[]>> = {
   adlib: ['adlib'],
   gus: ['gus'],
   cs4231a: ['cs4231a'],
-  // Part of the machine.
+  // The PC speaker needs no device, because it is built into the machine.
   pcspk: [],
 };
 

@@ -47,11 +47,12 @@ export function kvmParameterConflict(params: Params): Conflict | null {
       'sandbox',
       `is not possible, because ${privileged} (sandbox=false runs QEMU as root)`,
     );
-  // Each new connection needs the host's resolver and CA certificates.
+  // For each new connection to the URL, QEMU needs the host's resolver and CA certificates, which a chroot
+  // hides.
   const remote = cdrom_images.find((name) => isUrl(params[name]));
   if (remote && changesRoot(params))
     return conflict(params, remote, 'is a URL, which cannot be combined with use_chroot');
-  // QEMU opens host USB devices whenever they are plugged in.
+  // QEMU opens a host USB device whenever it is plugged in, which a confined QEMU cannot do.
   const usb = usbDevices(String(params['usb_devices'] ?? ''));
   if (isConfined(params) && usb.some((device) => device?.startsWith('usb-host')))
     return conflict(params, 'usb_devices', 'cannot be combined with use_chroot or security_model');
@@ -60,7 +61,8 @@ export function kvmParameterConflict(params: Params): Conflict | null {
 
 function diskConflicts(params: Params, disk_template: string): readonly Conflict[] {
   const found: Conflict[] = [];
-  // This ignores whether the instance is HA-managed now, because a tag or a third host changes that.
+  // This check applies even if the instance is not HA-managed now, because a tag or a third host can change
+  // that.
   if (changesUser(params) && !isLocal(disk_template)) {
     const why = 'a QEMU that changes its user survives its keeper and could keep running after a failover';
     found.push(
@@ -105,12 +107,12 @@ export const kvm: HypervisorTraits = {
   },
   forNewInstance: (params, level) => ({
     ...hotplugForNewInstance(params, level),
-    // QEMU 7.2 empties the filter in a migration, and the guest then receives no tagged frames.
+    // QEMU 7.2 empties the VLAN filter during a migration, and the guest then receives no tagged frames.
     ...(level >= 3 && params['virtio_net_vlan_filter'] === undefined && { virtio_net_vlan_filter: false }),
     ...(level >= 6 && params['pvpanic'] === undefined && isPc(params) && { pvpanic: true }),
   }),
   confineNewInstance: sandboxByDefault,
-  // In Ganeti an empty type is QEMU's default model, which can migrate between different CPUs. Here it is the
-  // host's.
+  // In Ganeti, an empty `cpu_type` selects QEMU's default model, which can migrate between different CPUs. In
+  // Skein it selects the host's CPU.
   fromGaneti: (params) => (params['cpu_type'] === '' ? { ...params, cpu_type: 'qemu64' } : params),
 };

@@ -1,5 +1,6 @@
 /**
- * Describes one hypervisor parameter. Validation, defaults, help and the reference manual all come from this.
+ * The types and helpers that describe a hypervisor parameter. Validation, defaults, help and the reference
+ * manual are all derived from these descriptions.
  */
 import type { Params } from '../model.ts';
 
@@ -14,46 +15,48 @@ export interface ValueRule {
   readonly syntax: string;
   /** All accepted values, if they can be listed. */
   readonly choices?: readonly Value[];
-  /** The feature levels of the choices that came later than the parameter. */
+  /** For choices that were added later than the parameter itself, the feature level that introduced them. */
   readonly choice_levels?: ReadonlyMap<Value, number>;
-  /** It is a number of MiB, which may also be given with a unit. */
+  /** Set if the value is a size in MiB, which may also be given with a unit. */
   readonly is_size?: true;
   readonly accepts: (value: Value) => boolean;
 }
 
 /**
- * - `guest`: virtual hardware, which names no file, device, port or user of the host. Only this is replicated
- *   to a standby.
- * - `host`: how the host runs the guest. The guest works with another value too.
- * - `host-resource`: something of the host that the guest may not work without.
- * - `host-device`: a resource that can also connect the guest to a real device or network.
+ * What a parameter affects:
+ * - `guest`: virtual hardware, without naming a file, device, port or user of the host. Only these parameters
+ *   are replicated to a standby.
+ * - `host`: how the host runs the guest. The guest also works with another value.
+ * - `host-resource`: a resource of the host, without which the guest may not work.
+ * - `host-device`: a resource of the host that can also connect the guest to a real device or network.
  */
 export type Concern = 'guest' | 'host' | 'host-resource' | 'host-device';
 
-/** How far a parameter reaches into the host, and so who may set it (host-access.ts). */
+/** How much access to the host a parameter gives, and therefore who may set it (see host-access.ts). */
 export interface HostAccess {
   readonly concerns: Concern;
   /**
-   * The values that the members of a project may choose, besides "" and the default. Without it, they may not
-   * set it.
+   * The values that the members of a project may choose, besides "" and the default. If this is undefined,
+   * members may not set the parameter.
    */
   readonly members?: 'any' | readonly string[];
   /**
-   * Whether a value from an untrusted source gives the guest nothing of the host. It replaces the rule of
-   * `isSafeValue`.
+   * Returns whether a value from an untrusted source gives the guest no access to the host. If defined, this
+   * replaces the default rule of `isSafeValue`.
    */
   readonly isSafe?: (value: Value) => boolean;
 }
 
 export interface HypervisorParameter extends ValueRule, HostAccess {
-  /** null: the parameter is absent unless it is set. */
+  /** The default value, or null if the parameter is absent unless it is set. */
   readonly default: Value;
   /** One line of plain English, with units. */
   readonly help: string;
-  /** The feature level that introduced it, if that is not the first. */
+  /** The feature level that introduced the parameter. The default is 1. */
   readonly level?: number;
   /**
-   * Instances get it unasked and work without it, so it is left out below its level instead of being refused.
+   * Set if instances get the parameter automatically and also work without it. Below its feature level, such
+   * a parameter is dropped instead of being refused.
    */
   readonly is_dispensable?: true;
 }
@@ -75,8 +78,8 @@ export function parameter(
 }
 
 /**
- * A parameter that older releases refuse. It is absent unless it is set, so that other guests can still start
- * on and migrate to their hosts.
+ * Declares a parameter that was added in a later feature level, so that older releases refuse it. It has no
+ * default, so that guests that do not set it can still start on and migrate to hosts with an older release.
  */
 export function parameterSince(
   level: number,
@@ -108,7 +111,7 @@ export function oneOf(...choices: readonly string[] | readonly number[]): ValueR
   };
 }
 
-/** Marks the choices that older releases, and Ganeti, refuse. */
+/** Marks some choices of a rule as needing this feature level. Older releases and Ganeti refuse them. */
 export function choicesSince(level: number, choices: readonly string[], rule: ValueRule): ValueRule {
   return { ...rule, choice_levels: new Map(choices.map((choice) => [choice, level])) };
 }
@@ -122,9 +125,9 @@ export function integer(min: number, max: number): ValueRule {
   };
 }
 
-export function size(most_mib: number): ValueRule {
-  const expected = `a size such as 512m or 16g, from 0 to ${most_mib} MiB`;
-  return { ...integer(0, most_mib), is_size: true, syntax: 'size in MiB, or such as 16g', expected };
+export function size(max_mib: number): ValueRule {
+  const expected = `a size such as 512m or 16g, from 0 to ${max_mib} MiB`;
+  return { ...integer(0, max_mib), is_size: true, syntax: 'size in MiB, or such as 16g', expected };
 }
 
 export const bool: ValueRule = {

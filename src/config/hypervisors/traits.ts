@@ -23,7 +23,7 @@ export type HypervisorFeature =
   | 'console'
   /** Its NICs can have security groups, source checks and DHCP, and can be in private networks. */
   | 'filter'
-  /** It really connects NICs, so their links must exist and routed NICs need an address. */
+  /** The hypervisor really connects NICs, so their links must exist and routed NICs need an address. */
   | 'network';
 
 /** A parameter whose value cannot be combined with the other settings of an instance. */
@@ -42,29 +42,42 @@ export interface GuestDevices {
 
 export interface NewInstanceParams {
   readonly params: Params;
-  /** A warning for whoever creates the instance. */
+  /** A warning for the user who creates the instance. */
   readonly warning?: string;
 }
 
 export interface HypervisorTraits {
   /** One line of plain English. */
   readonly help: string;
-  /** The feature level that introduced it, if that is not the first. */
+  /** The feature level that introduced the hypervisor. The default is 1. */
   readonly level?: number;
   readonly params: ParameterTable;
   readonly features: readonly HypervisorFeature[];
-  /** @param params with defaults filled in */
+  /**
+   * Returns the parameters that conflict with each other or with the disk template.
+   * @param params The parameters with their defaults filled in.
+   */
   conflicts(params: Params, disk_template: string): readonly Conflict[];
-  /** Parameters that are stored with a new, empty instance. @param params with defaults filled in */
+  /**
+   * Returns additional parameters to store with a new instance that has empty disks.
+   * @param params The parameters with their defaults filled in.
+   */
   forNewInstance?(params: Params, feature_level: number): Params;
   /**
-   * The confinement that is stored with every new instance, also a restored one.
-   * @param params with defaults filled in
+   * Returns the sandbox parameters to store with every new instance, including one that is restored from a
+   * backup.
+   * @param params The parameters with their defaults filled in.
    */
   confineNewInstance?(params: Params, feature_level: number): NewInstanceParams;
-  /** Why it cannot use these devices, worded to follow its name; null if it can. */
+  /**
+   * Returns why the hypervisor cannot use these devices, as text that follows its name. Returns null if it
+   * can use them.
+   */
   deviceProblem?(params: Params, devices: GuestDevices): string | null;
-  /** Why the keeper cannot fence its guests, which therefore never fail over automatically. */
+  /**
+   * Set if the keeper cannot fence this hypervisor's guests, which therefore never fail over automatically.
+   * The text gives the reason.
+   */
   readonly unfenced?: string;
   /** Rewrites values that mean something else in Ganeti, when a cluster is imported. */
   fromGaneti?(params: Params): Params;

@@ -1,6 +1,6 @@
 /**
- * The parameters of `xen-pvm` and `xen-hvm`, with Ganeti's names. `xl` splits some values again after it has
- * read them, so their rules exclude its separators.
+ * The parameters of `xen-pvm` and `xen-hvm`, with Ganeti's names. Xen's tool `xl` splits some values into
+ * parts after it has read them, so the rules for these values forbid its separator characters.
  */
 import { isIP } from 'node:net';
 import { migration_mode, user_shutdown } from './common-parameters.ts';

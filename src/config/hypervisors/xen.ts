@@ -60,8 +60,8 @@ export const xen_hvm: HypervisorTraits = {
   unfenced: "its emulated disks write through the host's page cache, which could overwrite newer data",
   conflicts: () => [],
   deviceProblem,
-  // Under Ganeti these have no effect. Here their defaults would name missing files, and pause guests that
-  // migrate.
+  // These parameters have no effect in Ganeti, so the import drops them. In Skein, Ganeti's defaults for them
+  // would name missing files, and would pause guests during a migration.
   fromGaneti: ({ kernel_path: _, device_model: __, migration_mode: ___, ...params }) => params,
   toGaneti: ({ user_shutdown: _, kernel_path: __, device_model: ___, vnc_password_file, ...params }) => ({
     ...params,

@@ -1,4 +1,7 @@
-/** Commands on the catalog of images. The files are on the nodes; the state holds what they must contain. */
+/**
+ * The commands that change the catalog of images. The image files are on the nodes, and the replicated state
+ * holds only their descriptions and checksums.
+ */
 
 import * as is from '../field-schemas.ts';
 import { command } from '../store/declare-command.ts';

@@ -1,4 +1,4 @@
-/** Images as the state holds them. */
+/** Declares the table of the replicated state that holds the catalog of images. */
 
 import { table } from '../store/declare-table.ts';
 import type { Infer } from '../table-schema.ts';

@@ -1,6 +1,7 @@
 /**
- * Commands on instances. The rule of this file: an instance has one owner at any index, and every change of
- * owner raises the epoch and is conditional on the old one (docs/internals/fencing.md).
+ * The commands that create, change, move and remove instances. An instance always has exactly one owner node.
+ * Every change of owner raises the instance's epoch, and is refused unless the command names the previous
+ * epoch (docs/internals/fencing.md).
  */
 
 import * as z from 'zod';
@@ -40,9 +41,9 @@ import * as schemas from './instance-schemas.ts';
 
 export const instance_commands = {
   /**
-   * Creates the instance, usually with epoch 1, and its disks. Refused if a name, MAC address, uuid or
+   * Creates the instance, usually with epoch 1, and its disks. It is refused if a name, MAC address, UUID or
    * network address is in use. The addresses `pool`, `pool4` and `pool6` stand for the next free address of
-   * the NIC's network. Result: the `Owner`.
+   * the NIC's network. Returns the instance's `Owner`.
    */
   'instance-add': command({
     level: 1,
@@ -50,7 +51,10 @@ export const instance_commands = {
       instance: schemas.newInstance,
       disks: z.array(newDisk).max(limits.disks_per_instance),
       boot: is.count,
-      /** An administrator restores an instance of a lost cluster. */
+      /**
+       * Allows the instance to exceed its project's quota. This is for an administrator who restores an
+       * instance of a lost cluster.
+       */
       beyond_quota: z.exactOptional(z.literal(true)),
       ...is.kept,
     },
@@ -80,8 +84,9 @@ export const instance_commands = {
       if (instance.original_uuid) checkLevel('the original UUID of an instance', cluster.feature_level);
       if (instance.burnin) checkLevel('a burn-in', cluster.feature_level);
       if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
-      // Nothing runs under a reservation's epoch, and it must come back when its making fails because the
-      // host restarts.
+      // A reservation (`forthcoming`) uses the node's current boot number instead of the given one. This is
+      // safe because it runs no guest. It lets a rollback restore the reservation when creating the instance
+      // has failed because the host restarted.
       const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;
       const node = ownerNode(draft, instance.primary_node, boot, instance);
       refuseIfShuttingDown(draft, null, node);
@@ -110,7 +115,10 @@ export const instance_commands = {
       return owner;
     },
   }),
-  /** Parameter sets given replace the instance's own as a whole; `memory` stands for maxmem and minmem. */
+  /**
+   * Changes an instance's settings. Each given set of parameters replaces the instance's whole set. The
+   * backend parameter `memory` sets both `maxmem` and `minmem`.
+   */
   'instance-set': command({
     level: 1,
     fields: {
@@ -124,9 +132,12 @@ export const instance_commands = {
         osparams: z.exactOptional(osParams),
         osparams_private: z.exactOptional(privateOsParams),
         os: z.exactOptional(is.text),
-        /** '' removes it. */
+        /** An empty string removes the description. */
         description: z.exactOptional(is.text),
-        /** null: the instance belongs where it is. */
+        /**
+         * The node to which the instance should return later. Null clears it, so that the instance stays
+         * where it is.
+         */
         home: z.exactOptional(z.nullable(is.id)),
       }),
     },
@@ -163,7 +174,7 @@ export const instance_commands = {
       );
     },
   }),
-  /** Sets the instance's NICs. Addresses are as in `instance-add`. Result: the NICs. */
+  /** Sets the instance's NICs, and returns them. Addresses are handled as in `instance-add`. */
   'instance-nics': command({
     level: 1,
     fields: { uuid: is.id, nics: schemas.nics },
@@ -182,9 +193,9 @@ export const instance_commands = {
     },
   }),
   /**
-   * Gives the instance to `node` for its boot `boot`, under an epoch that was never used before, and ends any
-   * migration. Refused unless the epoch is `if_epoch` and `boot` is the node's current boot. With the
-   * evidence `migrated`, the node must also be the target of the migration. Result: the new `Owner`.
+   * Makes `node` the owner of the instance, with an epoch that was never used before, and ends any migration.
+   * It is refused unless the instance's epoch is `if_epoch` and `boot` is the node's current boot number.
+   * With the evidence `migrated`, the node must also be the target of the migration. Returns the new `Owner`.
    */
   'instance-owner': command({
     level: 1,
@@ -235,8 +246,8 @@ export const instance_commands = {
     },
   }),
   /**
-   * Records that the guest is about to be migrated to `node`, in its boot `boot`. Result: the `Migration`,
-   * which is the same if the job repeats the command.
+   * Records that the guest is about to be migrated to `node`, whose current boot number must be `boot`.
+   * Returns the `Migration`. If the job repeats the command, it gets the same result.
    */
   'migration-begin': command({
     level: 1,
@@ -275,20 +286,21 @@ export const instance_commands = {
     },
   }),
   /**
-   * Before the switch: the guest stays where it is, and the target can never take it over. After the switch:
-   * the source process is no longer needed. Does nothing unless this job has a migration.
+   * Ends a migration. If the owner has not changed yet, the guest stays where it is, and the target can never
+   * take it over. If the owner has changed, this records that the source process is no longer needed. Does
+   * nothing unless the migration belongs to this job.
    */
   'migration-end': command({
     level: 1,
     fields: { uuid: is.id, job: is.jobId },
     apply(draft, command): void {
       const { migration, memory_from, ...rest } = draft.instance(command.uuid);
-      // There is never more than one of the two.
+      // `migration` and `memory_from` are never both set.
       if ((migration ?? memory_from)?.job === command.job)
         draft.put('instances', rest.uuid, touched(rest, command.time));
     },
   }),
-  /** Refused if the name is in use. The disks stay where they are. */
+  /** Renames an instance. It is refused if the name is in use. The disks are not moved or renamed. */
   'instance-rename': command({
     level: 1,
     fields: { uuid: is.id, if_epoch: is.ordinal, name: is.instanceName },
@@ -296,13 +308,13 @@ export const instance_commands = {
       const { uuid, name, time } = command;
       const before = draft.instance(uuid);
       checkEpoch(before, command.if_epoch);
-      // Both hosts know its copies by the former name.
+      // During a migration, both hosts refer to the instance by its old name.
       if (before.migration !== undefined) refuse('in-use', `instance ${before.name} is being migrated`);
       if ((draft.holder('instances', `name ${name}`)?.uuid ?? uuid) !== uuid)
         refuse('exists', `instance ${name} already exists`);
       if (name.includes('_')) checkLevel('an underscore in an instance name', draft.cluster().feature_level);
-      // Its backups stay where they are, under the old name. A reservation has none, and `instance-add` must
-      // accept it again.
+      // The old name is recorded because the instance's backups stay under it. A reservation has no backups,
+      // and must not get `former_names` because `instance-add` must be able to accept it again.
       const remembers =
         !before.forthcoming &&
         levelHas(draft.cluster().feature_level, 'the former names of an instance') &&
@@ -319,7 +331,10 @@ export const instance_commands = {
     fields: {
       uuid: is.id,
       if_epoch: z.nullable(is.ordinal),
-      /** Its host is dead, and the removal is refused unless a failover would accept this evidence. */
+      /**
+       * Given if the instance's host is dead. The removal is then refused unless a failover would accept this
+       * evidence.
+       */
       evidence: z.exactOptional(schemas.evidence),
     },
     apply(draft, command): void {
@@ -331,7 +346,8 @@ export const instance_commands = {
       }
       removeSnapshotsOf(draft, instance);
       for (const disk of instance.disks) deleteDisk(draft, disk);
-      // Only where its node is lost are there any left: the log keeps track of their files.
+      // Retired disks only remain here if the instance's node is lost. They become detached disks, so that
+      // the cluster keeps track of their files.
       for (const { uuid } of instance.retired?.disks ?? [])
         detachRetired(draft, instance, uuid, command.time);
       forgetBackupStatus(draft, instance.uuid);
@@ -357,7 +373,7 @@ function checkEvidence(
   }
 }
 
-/** From here on the instance is that node's, under an epoch of its own, and no migration is under way. */
+/** Makes `node` the owner of the instance with a new epoch, and clears any migration. */
 export function giveTo(
   draft: Draft,
   before: Instance,
@@ -376,18 +392,21 @@ export function giveTo(
   return owner;
 }
 
-/** The epoch of the next owner: no copy was ever started under it. */
+/** Returns the epoch for the next owner. No guest process was ever started with this epoch. */
 export function nextEpoch({ owner, last_epoch }: Pick<Instance, 'owner' | 'last_epoch'>): number {
   return Math.max(owner.epoch, last_epoch ?? 0) + 1;
 }
 
-/** @throws a refusal unless the instance is being sent to this boot of this node */
+/**
+ * Returns the instance's migration.
+ * @throws a refusal unless the instance is being migrated to this node in its current boot
+ */
 function migrationTo({ name, migration }: Instance, node: Node): Migration {
   if (migration?.node === node.uuid && migration.boot === node.boot) return migration;
   return refuse('stale', `instance ${name} is not being migrated to node ${node.name} in boot ${node.boot}`);
 }
 
-/** A node that may own an instance, in that very boot: an epoch is good for one boot. */
+/** Whether the instance will be HA-managed if its guest starts on this node now. */
 function isGuarded(
   draft: Draft,
   instance: Pick<Instance, 'tags' | 'disk_template' | 'disks' | 'hypervisor'>,
@@ -399,7 +418,10 @@ function isGuarded(
   return isToBeGuarded(draft.cluster(), instance, disks, group, draft.values('nodes'), time, node);
 }
 
-/** A shutdown waits for no lock, so it may begin after a job has chosen the node. */
+/**
+ * Refuses to give an instance to a node that is shutting down. A shutdown takes no locks, so it may begin
+ * after a job has chosen the node.
+ */
 function refuseIfShuttingDown(draft: Draft, before: Instance | null, node: Node): void {
   if (node.uuid === before?.owner.node || node.returns === undefined) return;
   if (levelHas(draft.cluster().feature_level, 'a shutdown that ends with a boot'))
@@ -468,7 +490,9 @@ function refuseTakenMacs(
   }
 }
 
-/** @throws a refusal unless these can be the disks of that instance, and of no other */
+/**
+ * @throws a refusal unless these new disks are valid for the instance and do not conflict with any other disk
+ */
 export function checkNewDisks(
   draft: Draft,
   {
@@ -519,7 +543,7 @@ export function checkNewDisks(
   checkDrbdDisks(draft, disks);
   if (places.size !== disks.length)
     refuse('exists', `two disks of ${instance.name} have the same logical_id`);
-  // A file on two nodes' own file systems may well have one path; shared ones may not.
+  // Local files on different nodes may have the same path, but disks on shared storage may not.
   if (!isShared(instance.disk_template)) return;
   for (const place of places) {
     const other = draft.holder('disks', `place ${place}`);

@@ -1,7 +1,7 @@
 /**
- * Disks and NICs that an instance has lost in the configuration while its guest goes on with them until its
- * next start. They stay the instance's until then, so that nobody else is given an address that is in use and
- * no disk is deleted under the guest.
+ * The commands on retired devices. These are disks and NICs that were removed from an instance's
+ * configuration, but that its running guest still uses until its next start. They stay assigned to the
+ * instance until then, so that no address in use is given to another instance and no disk in use is deleted.
  */
 
 import * as z from 'zod';
@@ -21,8 +21,9 @@ import { checkEpoch } from './epoch.ts';
 
 export const retired_commands = {
   /**
-   * Keeps these disks and NICs, as they are now, for the guest that is still running with them. Comes before
-   * the `disks-set` and `instance-nics` that take them, in the same entry.
+   * Retires these disks and NICs, which keeps them unchanged for the guest that is still running with them.
+   * This command must come before the `disks-set` and `instance-nics` that remove them, in the same Raft log
+   * entry.
    */
   'devices-retire': command({
     level: 3,
@@ -66,7 +67,10 @@ export const retired_commands = {
       draft.put('instances', instance.uuid, { ...instance, disks: left, retired: { disks, nics } });
     },
   }),
-  /** Frees the addresses that `devices-retire` has kept, and detaches or forgets its disks. */
+  /**
+   * Releases the retired devices: frees the addresses of the NICs, and detaches the disks or deletes them
+   * from the state.
+   */
   'devices-release': command({
     level: 3,
     fields: { uuid: is.id },

@@ -1,6 +1,6 @@
 /**
- * The OS parameters of an instance. From feature level 4, its SSH keys and user data may be longer than other
- * values.
+ * The schemas of an instance's OS parameters. From feature level 4, the SSH keys and the user data for
+ * cloud-init may be longer than other values.
  */
 
 import * as z from 'zod';
@@ -14,7 +14,7 @@ import {
   user_data_params,
 } from './os-parameters.ts';
 
-/** Base64 and the seal each add a third. */
+/** Base64 encoding and encryption each increase the size by a third. */
 const max_sealed_chars = 2 * max_user_data_bytes;
 
 function withLongValues(

@@ -1,4 +1,7 @@
-/** The commands on instances, and the rules for a downgrade. */
+/**
+ * Collects the commands on instances. Also defines which instances prevent lowering the feature level, and
+ * which data is dropped when the level is lowered.
+ */
 
 import { wantsCommonCpu } from '../hypervisors/common-cpu.ts';
 import { withoutDispensable } from '../hypervisors/index.ts';
@@ -36,7 +39,8 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
     hvparams: withoutDispensable(hypervisor, hvparams, level),
   }));
   const uses = [...hypervisorUses(draft.cluster()), ...own];
-  // Older releases store this value like any other, so only a cluster that is at level 3 may refuse it.
+  // Older releases store `cpu_type=common` like any other value, so it only blocks a downgrade that starts
+  // from level 3 or higher.
   const loses_cpus = draft.cluster().feature_level >= 3 && level < 3;
   if (loses_cpus && uses.some(({ hvparams }) => wantsCommonCpu(hvparams)))
     yield [9, 'cpu_type=common; change it first'];

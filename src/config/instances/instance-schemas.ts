@@ -1,4 +1,4 @@
-/** Instances and their NICs as commands carry them. */
+/** The schemas of instances and their NICs, as they appear in commands. */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -7,7 +7,10 @@ import { address_wishes } from '../networks/addresses.ts';
 import { checkMac } from '../validate.ts';
 import { osParams, privateOsParams } from './cloud-init-values.ts';
 
-/** Who may run an instance. Every change raises `epoch` and is conditional on the old one. */
+/**
+ * The node that may run an instance, and the boot of that node in which it may do so. Every change of owner
+ * raises `epoch`, and must name the previous epoch.
+ */
 export const owner = z.strictObject({
   /** The uuid of the node. */
   node: is.id,
@@ -32,7 +35,10 @@ export const nic = z.strictObject({
   more_ips: z.exactOptional(z.array(address).max(limits.addresses_per_nic - 1)),
   /** The uuid of its network. */
   network: z.nullable(is.name),
-  /** Only the mode, link and vlan that the NIC sets itself; empty for a NIC in a network. */
+  /**
+   * Only the parameters that the NIC sets itself. A NIC in a network inherits its mode, link and VLAN from
+   * the network.
+   */
   nicparams: is.params,
   /**
    * The PCI slot that it had in Ganeti, because guests name NICs by it (`ens13`). If absent, the hypervisor
@@ -46,18 +52,18 @@ export const nics = z.array(nic).max(limits.nics_per_instance);
 export const adminState = z.enum(['up', 'down', 'offline']);
 export const adminStateSource = z.enum(['admin', 'user']);
 
-/** An instance as `instance-add` carries it. */
+/** A new instance, as it appears in the command `instance-add`. */
 export const newInstance = z.strictObject({
   uuid: is.id,
   tags: is.tags,
   name: is.instanceName,
   /** The name of the project that owns it. */
   project: z.exactOptional(is.name),
-  /** Free text of the administrators. */
+  /** A free-form description that administrators can set. */
   description: z.exactOptional(is.text),
   /** The uuid of the node that owns it; always equal to `owner.node`. */
   primary_node: is.id,
-  /** `name` or `name+variant`; '' for none. */
+  /** The OS definition, as `name` or `name+variant`, or '' if the instance has none. */
   os: is.text,
   hypervisor: is.name,
   hvparams: is.params,
@@ -66,22 +72,26 @@ export const newInstance = z.strictObject({
   /** The values are encrypted. */
   osparams_private: z.exactOptional(privateOsParams),
   /**
-   * Set if it was re-created from a backup of a removed instance: the uuid that it had first
-   * (backup-owner.ts).
+   * Set if the instance was re-created from a backup of a removed instance. It is the UUID that the instance
+   * had originally (see backup-owner.ts).
    */
   original_uuid: z.exactOptional(is.id),
   /**
-   * It is a temporary copy for a rehearsal of that site. Its guest is told the original's name and identity.
+   * Set if the instance is a temporary copy of a standby, for a rehearsal of this site. Its guest gets the
+   * name and the identity of the original instance.
    */
   rehearsal: z.exactOptional(z.strictObject({ site: is.name, name: is.instanceName, identity: is.id })),
-  /** It is a test guest of the burn-in with this UUID. */
+  /** Set if the instance is a test guest of a burn-in. It is the UUID of that burn-in. */
   burnin: z.exactOptional(is.id),
-  /** It is only a reservation: no host has its disks or anything else of it, and it is never up. */
+  /**
+   * Set if the instance is only a reservation. It has no disks or other resources on any host, and is never
+   * started.
+   */
   forthcoming: z.exactOptional(z.literal(true)),
   admin_state: adminState,
   admin_state_source: adminStateSource,
   disk_template: is.name,
-  /** The uuids, in order. */
+  /** The UUIDs of the instance's disks, in order. */
   disks: z.array(is.id).max(limits.disks_per_instance),
   nics,
 });

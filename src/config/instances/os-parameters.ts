@@ -7,23 +7,28 @@ export const os_image_param = 'os-image';
 /** The name of an ISO in the catalog, for the first CD-ROM drive. */
 export const os_iso_param = 'os-iso';
 
-/** The same for the second drive, which the cloud-init volume cannot use then. */
+/**
+ * The name of an ISO for the second CD-ROM drive. If it is set, the cloud-init volume cannot use that drive.
+ */
 export const os_iso2_param = 'os-iso2';
 
 export const os_iso_params: readonly string[] = [os_iso_param, os_iso2_param];
 
 export const cloud_init_params = {
   enabled: 'cloud-init',
-  /** One on each line. */
+  /** SSH public keys, one per line. */
   ssh_keys: 'cloud-init-ssh-keys',
-  /** It may be private. */
+  /** The user data. It may be given as a private (encrypted) OS parameter. */
   user_data: 'cloud-init-user-data',
-  /** In place of `user_data`, for data that is not UTF-8 text. It must be private. */
+  /**
+   * Base64-encoded user data, which is used instead of `user_data` if the data is not UTF-8 text. It must be
+   * a private OS parameter.
+   */
   user_data_base64: 'cloud-init-user-data-base64',
   dns: 'cloud-init-dns',
   /**
-   * When the guest applies its network settings: `every-boot` or `first-boot`. Without it, the volume is as
-   * at feature level 3.
+   * When the guest applies its network settings: `every-boot` or `first-boot`. If this is not set, the
+   * cloud-init volume is built as it was at feature level 3.
    */
   network: 'cloud-init-network',
 } as const;
@@ -34,7 +39,7 @@ export const user_data_params: readonly string[] = [
 ];
 
 export const max_user_data_bytes: number = 256 * 1024;
-/** Even in UTF-8, this fits into one environment variable of an OS script. */
+/** Even when encoded as UTF-8, this many characters fit into one environment variable of an OS script. */
 export const max_ssh_keys_chars = 32_768;
 
 export const own_os_params: readonly string[] = [

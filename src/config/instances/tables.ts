@@ -1,4 +1,4 @@
-/** Instances as the state holds them. */
+/** Declares the table of the replicated state that holds instances, and the types of its records. */
 
 import type { Stamps } from '../cluster/tables.ts';
 import { table } from '../store/declare-table.ts';
@@ -26,7 +26,10 @@ export interface Migration {
   /** The uuid and the boot of the target node. */
   readonly node: string;
   readonly boot: number;
-  /** The instance gets these two at the switch. The target process was started with them. */
+  /**
+   * The instance gets this `epoch` and this `guarded` when the target becomes its owner. The target process
+   * was started with both.
+   */
   readonly epoch: number;
   readonly guarded: boolean;
 }
@@ -40,12 +43,16 @@ export interface Instance extends Infer<typeof schemas.newInstance>, Stamps {
     readonly disks: readonly { readonly uuid: string; readonly keep: boolean }[];
     readonly nics: readonly Nic[];
   };
-  /** Only in a project: what its guest may still have, although it was lowered (projects/running-size.ts). */
+  /**
+   * The size that the running guest may still have, after the configured size was lowered. Only instances in
+   * a project have this (see projects/running-size.ts).
+   */
   readonly running_size?: { readonly vcpus: number; readonly maxmem: number };
   readonly owner: Owner;
   /**
-   * The owner's keeper stops the guest when its lease expires. Only then may missing heartbeats alone cause a
-   * failover. It is decided with each epoch, because the keeper learns it when the guest is started.
+   * True if the guest is HA-managed, which means that the owner's keeper stops it when the lease expires.
+   * Only then may missing heartbeats alone cause a failover. The value is fixed for each epoch, because the
+   * keeper receives it when the guest is started.
    */
   readonly guarded: boolean;
   readonly migration?: Migration;
@@ -59,9 +66,9 @@ export interface Instance extends Infer<typeof schemas.newInstance>, Stamps {
    * meanwhile.
    */
   readonly overwritten_by?: string;
-  /** The uuid of the drained node that it left, and returns to with `node undrain`. */
+  /** The UUID of the drained node that the instance has left, and to which it returns with `node undrain`. */
   readonly home?: string;
-  /** Its node has stopped it and will never start it again under this epoch. */
+  /** Set if the owner has stopped the guest, and will never start it again in this epoch. */
   readonly released?: { readonly epoch: number; readonly text: string };
   /**
    * The highest epoch that must not be reused, if that is above the owner's. A migration target may still be

@@ -1,5 +1,6 @@
 /**
- * Commands on jobs as a whole: accepted once, started once, ended once.
+ * The commands that submit, start, cancel, end and archive jobs. They ensure that a job is accepted, started
+ * and ended only once.
  */
 
 import * as z from 'zod';
@@ -36,13 +37,13 @@ const job_submit_fields = {
 
 export const job_commands = {
   /**
-   * Result: the job ids, in order; for a known request id, the same ids as before. A negative `depends[].job`
-   * counts back within this request, so -1 is the previous job.
+   * Submits jobs, and returns their IDs in order. For a request ID that is already known, it returns the same
+   * IDs as before. A negative `depends[].job` is relative within this request, so -1 is the previous job.
    */
   'job-submit': command({ level: 1, fields: job_submit_fields, apply: applyJobSubmit }),
   /**
-   * Marks jobs that have not started as `waiting` for locks, or as `queued` again. The engine does not read
-   * it.
+   * Marks jobs that have not started as `waiting` for locks, or as `queued` again. The job engine does not
+   * depend on this distinction.
    */
   'jobs-wait': command({
     level: 2,
@@ -63,7 +64,10 @@ export const job_commands = {
     fields: {
       job: is.jobId,
       locks: z.array(schemas.lockRequest).max(limits.locks_per_job),
-      /** The UUIDs of further nodes whose locks it shares, separated by spaces. */
+      /**
+       * The UUIDs of further nodes on which the job holds shared locks, separated by spaces (see
+       * packed-locks.ts).
+       */
       shared_nodes: z.exactOptional(
         z
           .string()
@@ -85,7 +89,10 @@ export const job_commands = {
       });
     },
   }),
-  /** A running job releases these locks. One that has ended meanwhile has no locks. */
+  /**
+   * Releases these locks of a running job. Does nothing if the job has ended meanwhile, because it then has
+   * no locks.
+   */
   'job-unlock': command({
     level: 2,
     fields: { job: is.jobId, locks: z.array(is.text) },
@@ -97,18 +104,18 @@ export const job_commands = {
     },
   }),
   /**
-   * A job that has not started ends at once. Otherwise the request is recorded, and the engine rolls the job
-   * back. Result: the job's status from now on.
+   * Cancels a job. A job that has not started ends at once. For a running job, the request is recorded, and
+   * the job engine rolls the job back. Returns the job's new status.
    */
   'job-cancel': command({
     level: 1,
     fields: {
       job: is.jobId,
-      /** A job that has already ended is left unchanged, without an error. */
+      /** If set, a job that has already ended is left unchanged instead of causing an error. */
       or_ended: z.exactOptional(z.literal(true)),
-      /** A job that has started is left unchanged, as in Ganeti. */
+      /** If set, a job that has started is left unchanged, as in Ganeti. */
       unless_begun: z.exactOptional(z.literal(true)),
-      /** Becomes the result of the opcodes that never started. */
+      /** The reason, which becomes the result of the opcodes that never started. */
       why: z.exactOptional(is.text),
     },
     apply(draft, command): OpStatus {
@@ -131,7 +138,7 @@ export const job_commands = {
       return 'canceling';
     },
   }),
-  /** For the ops that have not ended. */
+  /** Changes the priority of the job's opcodes that have not ended. */
   'job-priority': command({
     level: 1,
     fields: { job: is.jobId, priority: is.priority },
@@ -143,7 +150,8 @@ export const job_commands = {
     },
   }),
   /**
-   * Makes a job wait at its next hold point, if it has one, for the reason `why`. With null, it continues.
+   * Makes a job wait at its next hold point, if it has one, and records `why` as the reason. If `why` is
+   * null, the job continues.
    */
   'job-hold': command({
     level: 1,
@@ -155,8 +163,8 @@ export const job_commands = {
     },
   }),
   /**
-   * Ends the job and removes its steps. Opcodes that have not ended become `canceled` or `error`. Result: the
-   * status that its ops give the job.
+   * Ends the job and removes its steps. Opcodes that have not ended become `canceled` or `error`. Returns the
+   * job's final status, which is derived from its opcodes.
    */
   'job-end': command({
     level: 1,
@@ -171,7 +179,10 @@ export const job_commands = {
       return endJob(draft, job, command.status, command.time);
     },
   }),
-  /** Refused if one of the jobs has not ended. Result: the number of jobs that were still there. */
+  /**
+   * Removes jobs from the state. It is refused if one of them has not ended. Returns the number of jobs that
+   * were removed.
+   */
   'job-archive': command({
     level: 1,
     fields: { jobs: z.array(is.jobId).max(limits.finished_jobs + limits.pending_jobs) },
@@ -199,8 +210,8 @@ export const job_commands = {
 };
 
 /**
- * Value: the new ids, in order; for a request id that was accepted before, the ids of then, and nothing
- * changes.
+ * Creates the jobs and returns their IDs, in order. If the request ID was accepted before, it returns the
+ * earlier IDs and changes nothing.
  */
 export function applyJobSubmit(
   draft: Draft,
@@ -246,7 +257,7 @@ export function applyJobSubmit(
 }
 
 function refuseFullQueue(draft: Draft, more: number): void {
-  // Mostly there is room even if none of them had ended: then nobody need look at each.
+  // Usually the total number of jobs is below the limit, so the unfinished ones need not be counted.
   if (draft.count('jobs') + more <= limits.pending_jobs) return;
   const pending = draft.find('jobs', 'open').length;
   if (pending + more <= limits.pending_jobs) return;
@@ -256,7 +267,10 @@ function refuseFullQueue(draft: Draft, more: number): void {
   );
 }
 
-/** Members cannot fill the queue, which repairs need too. No project exists below feature level 4. */
+/**
+ * Limits the unfinished jobs of projects, so that their members cannot fill the queue, which repairs need
+ * too. No project exists below feature level 4.
+ */
 function checkMemberJobs(draft: Draft, jobs: readonly Pick<Job, 'project'>[]): void {
   for (const uuid of new Set(jobs.flatMap(({ project }) => project ?? []))) {
     const project = [...draft.values('projects')].find((each) => each.uuid === uuid);
@@ -286,7 +300,10 @@ function newOp(input: JobOp['input'], priority: number): JobOp {
   };
 }
 
-/** -1 is the job before, in the same request; a positive number must be a job that is known. */
+/**
+ * Resolves a dependency to a job ID. A negative number is relative, so -1 is the previous job of the same
+ * request. A positive number must be the ID of a known job.
+ */
 function dependency(draft: Draft, job: number, at: number, first: number): number {
   if (job < 0) {
     if (at + job < 0)
@@ -298,7 +315,7 @@ function dependency(draft: Draft, job: number, at: number, first: number): numbe
   return draft.job(job).id;
 }
 
-/** Makes room for one more. */
+/** Deletes the oldest accepted requests, so that one more fits into the limit. */
 function forgetOldestRequests(draft: Draft): void {
   const surplus = draft.count('requests') + 1 - limits.requests;
   if (surplus <= 0) return;
@@ -310,7 +327,10 @@ function released(job: Job): Job {
   return rest;
 }
 
-/** @param why it never began */
+/**
+ * Ends the job and its unfinished opcodes, and returns the job's final status.
+ * @param why The reason why the job never started. It becomes the result of its opcodes.
+ */
 function endJob(
   draft: Draft,
   job: Job,
@@ -325,7 +345,7 @@ function endJob(
     return { ...op, status, end_timestamp: time, result };
   });
   const all = { ...released(job), ops, status: statusOfOps(ops), locks: [], end_timestamp: time };
-  // Nobody needs its secrets any more.
+  // The job's secret parameters are no longer needed, so they are redacted.
   const ended = shownJob(all);
   if (!isFinal(ended.status)) throw new Error(`job ${job.id} ended as ${ended.status}`);
   putJob(draft, ended);
@@ -335,8 +355,8 @@ function endJob(
 }
 
 /**
- * Keeps the last finished jobs; one that a job still waiting depends on stays, so that its state can be
- * asked.
+ * Deletes the oldest finished jobs that exceed the limit. A job on which an unfinished job depends is kept,
+ * so that its status can still be checked.
  */
 function dropOldestFinished(draft: Draft, ended: Job): void {
   if (draft.count('jobs') <= limits.finished_jobs) return;
@@ -357,7 +377,10 @@ function dropOldestFinished(draft: Draft, ended: Job): void {
 
 const dependency_keys = new WeakMap<Job['depends'], ReadonlySet<string>>();
 
-/** They are remembered, because every job that ends asks again, and one job may depend on a thousand. */
+/**
+ * Returns the table keys of the jobs in `depends`. The result is cached, because it is needed whenever any
+ * job ends, and one job may depend on a thousand others.
+ */
 function keysOf(depends: Job['depends']): ReadonlySet<string> {
   const keys = dependency_keys.get(depends) ?? new Set(depends.map(({ job }) => jobKey(job)));
   dependency_keys.set(depends, keys);
@@ -368,7 +391,10 @@ export function putJob(draft: Draft, job: Job): void {
   draft.put('jobs', jobKey(job.id), job);
 }
 
-/** A job that may act; anything else is a late call of an engine that has been overtaken. */
+/**
+ * Returns the job if it is running or being canceled. Otherwise refuses the command, which must be a late one
+ * from a job engine that has been superseded.
+ */
 export function activeJob(draft: Draft, id: number): Job {
   const job = draft.job(id);
   if (!isActive(job.status)) refuse('stale', `job ${id} is ${job.status}: expected running`);

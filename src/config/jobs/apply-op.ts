@@ -37,7 +37,10 @@ export const op_commands = {
       putOp(draft, job, command.op, { ...op, status, version, start_timestamp: time, exec_timestamp: time });
     },
   }),
-  /** Result: the line's serial number, which rises through all ops of the job (Ganeti's log serial). */
+  /**
+   * Appends a line to an opcode's log. Returns the line's serial number, which increases across all opcodes
+   * of the job, like Ganeti's log serial.
+   */
   'op-log': command({
     level: 1,
     fields: { ...schemas.opAt, kind: is.name, text: schemas.anything },
@@ -54,7 +57,8 @@ export const op_commands = {
           `a log line of ${length} characters is too long: expected ${limits.log_text_chars} at most`,
         );
       }
-      // The last line of an op is never dropped, so the highest serial is always among these.
+      // The last line of an opcode's log is never dropped, so the highest serial is always that of one of the
+      // last lines.
       const serial = Math.max(0, ...job.ops.map((one) => one.log.at(-1)?.[0] ?? 0)) + 1;
       const seconds = Math.floor(command.time);
       const micros = Math.min(999_999, Math.floor((command.time - seconds) * 1e6));
@@ -63,7 +67,7 @@ export const op_commands = {
       return serial;
     },
   }),
-  /** An op that never began may fail or be canceled, but not succeed. */
+  /** Ends an opcode. An opcode that never started may fail or be canceled, but cannot succeed. */
   'op-end': command({
     level: 1,
     fields: {
@@ -98,7 +102,7 @@ export const op_commands = {
   }),
 };
 
-/** The op at a position; refused when the job has no such op. */
+/** Returns the job's opcode at this index, or refuses the command if there is none. */
 export function opOf(job: Job, at: number): JobOp {
   return job.ops[at] ?? refuse('not-found', `job ${job.id} has no op ${at}: it has ${job.ops.length}`);
 }

@@ -1,6 +1,4 @@
-/**
- * Commands on the job queue as a whole: its rules, and whether it takes jobs.
- */
+/** The commands on the job queue as a whole. They set and remove job filters, and drain the queue. */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -11,7 +9,10 @@ import { refuse } from '../store/refused.ts';
 import * as schemas from './job-schemas.ts';
 
 export const queue_commands = {
-  /** Creates or replaces a job filter, and records the highest job id with it. Result: the uuid. */
+  /**
+   * Creates or replaces a job filter, and records the highest job ID so far as its `watermark`. Returns the
+   * filter's UUID.
+   */
   'filter-set': command({
     level: 1,
     fields: { filter: schemas.newFilter },

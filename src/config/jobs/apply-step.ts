@@ -1,6 +1,6 @@
 /**
- * Steps of a running opcode: what was begun, and what came of it. A step's result and the changes of
- * configuration that belong to it are one command, so no leader ever sees the one without the other.
+ * The commands that record the start and the result of each step of a running opcode. A step's result and its
+ * configuration changes are in a single command, so no leader ever sees one without the other.
  */
 
 import * as z from 'zod';
@@ -29,7 +29,10 @@ const step_end_fields = {
 };
 
 export const step_commands = {
-  /** Begun again with the same content while still open: fine, a retry of unknown outcome. */
+  /**
+   * Records the start of a step. Repeating the command for an open step with the same content is accepted,
+   * because the sender may not know whether its first attempt succeeded.
+   */
   'step-begin': command({
     level: 1,
     fields: { step: schemas.newStep },
@@ -42,7 +45,7 @@ export const step_commands = {
         if (sameData(present, opened)) return;
         refuse('stale', `step ${key} has already started, as ${present.name} (${present.status})`);
       }
-      checkMayAct(draft, step);
+      checkStepMayStart(draft, step);
       draft.put('steps', key, opened);
     },
   }),
@@ -50,8 +53,8 @@ export const step_commands = {
    * Records the step's result together with its changes: either all `commands` are applied and the step has
    * its result, or nothing changes. A step that only changes the configuration or records a value begins and
    * ends in one entry, and is then given in `begin`. An ended step may still become `undone`, and a repeated
-   * end changes nothing. Result: the results of `commands`. They are recorded in place of a null `result`,
-   * for a later leader to return.
+   * end changes nothing. Returns the results of `commands`. If `result` is null, they are stored in its
+   * place, so that a later leader can return them.
    */
   'step-end': command({
     level: 1,
@@ -73,7 +76,7 @@ export const step_commands = {
       const values = applyAll(command.commands);
       const given = command.result ?? null;
       const result = given === null && command.commands.length > 0 ? values : given;
-      // `cluster-destroy` takes the job that asked for it along: there is nobody left to tell.
+      // `cluster-destroy` also deletes the job that requested it, so the result cannot be recorded.
       if (draft.get('jobs', jobKey(command.job)) === undefined) return values;
       draft.put('steps', key, { ...step, status: command.status, result });
       return values;
@@ -90,7 +93,7 @@ function stepToEnd(
   if (command.begin !== null) {
     if (present !== undefined)
       refuse('stale', `step ${key} has already started, as ${present.name} (${present.status})`);
-    checkMayAct(draft, command.begin);
+    checkStepMayStart(draft, command.begin);
     return openedStep(command.begin);
   }
   if (present === undefined)
@@ -103,8 +106,8 @@ function stepToEnd(
 }
 
 /**
- * Not null: this very end was applied before; with the values that it answered then, as far as they were
- * recorded.
+ * Detects a repeated `step-end`. If the same command was applied before, returns the values that it returned
+ * then, as far as they were recorded. Otherwise returns null.
  */
 function repeatedEnd(
   present: Step,
@@ -129,7 +132,7 @@ function openedStep(step: NewStep): Step {
   return { ...step, args: step.args ?? null, undo, status: 'open', result: null };
 }
 
-function checkMayAct(draft: Draft, step: NewStep): void {
+function checkStepMayStart(draft: Draft, step: NewStep): void {
   const job = activeJob(draft, step.job);
   const op = opOf(job, step.op);
   if (!isActive(op.status))

@@ -1,8 +1,9 @@
 /**
- * Which jobs a rule of the queue is about: Ganeti's predicates, compiled once. Pure.
+ * Compiles the predicates of a job filter (Ganeti's gnt-filter) into a function that tests whether a job
+ * matches. The code has no side effects.
  *
- * A comparison holds only for what is there and of the same type; `!=` is the opposite of `==`. Regular
- * expressions take no more time than the text is long.
+ * A comparison is only true if the field exists and has the same type as the value. `!=` is the negation of
+ * `==`. Regular expressions run in time that is linear in the length of the text.
  */
 import { RE2JS } from 're2js';
 import { refuse, shown } from '../store/refused.ts';
@@ -12,11 +13,14 @@ type Fields = { readonly [name: string]: unknown };
 type Test = (fields: Fields) => boolean;
 type Subject = SubmittedJob & { readonly reason: ReasonTrail };
 
-const most_levels = 20;
-const most_parts = 1_000;
-const most_pattern_chars = 1_000;
+const max_levels = 20;
+const max_parts = 1_000;
+const max_pattern_chars = 1_000;
 
-/** What each kind of predicate looks at; it holds if one of them passes. */
+/**
+ * For each kind of predicate, the records of a job that it tests. The predicate is true if at least one
+ * record matches.
+ */
 const subjects: { readonly [kind: string]: (job: Subject) => readonly Fields[] } = {
   jobid: ({ id }) => [{ id }],
   opcode: ({ ops }) => ops.map(({ input }) => input),
@@ -43,14 +47,18 @@ function invalid(part: unknown, expected: string): never {
 
 export interface CompiledFilter {
   (job: Subject): boolean;
-  /** Its parts, and the instructions of its regular expressions. A test takes time in proportion. */
+  /**
+   * The number of expression parts plus the number of instructions in the regular expressions. The time to
+   * test a job is proportional to it.
+   */
   readonly size: number;
 }
 
 /**
- * @param most_size a larger filter is refused as soon as that is known. Entries of the log are checked
- * without a limit.
- * @throws Refused `invalid` for a predicate that means nothing
+ * Compiles a job filter.
+ * @param max_size A larger filter is refused as soon as its size exceeds this. Filters in Raft log entries
+ * are checked without a limit.
+ * @throws Refused `invalid` if a predicate is malformed
  */
 export function compileJobFilter(
   {
@@ -60,25 +68,25 @@ export function compileJobFilter(
     readonly predicates: readonly (readonly [string, unknown])[];
     readonly watermark: number;
   },
-  most_size = Number.POSITIVE_INFINITY,
+  max_size = Number.POSITIVE_INFINITY,
 ): CompiledFilter {
   let parts = 0;
   let size = 0;
 
   function grow(more: number): void {
     size += more;
-    if (size > most_size)
+    if (size > max_size)
       refuse(
         'full',
-        `the job filter is too complex: there is room for ${Math.max(0, most_size)} parts and instructions of regular expressions; simplify it, or delete other filters`,
+        `the job filter is too complex: there is room for ${Math.max(0, max_size)} parts and instructions of regular expressions; simplify it, or delete other filters`,
       );
   }
 
   function compile(part: unknown, level: number): Test {
     if (!Array.isArray(part)) return invalid(part, 'a list such as ["==", FIELD, VALUE]');
     parts += 1;
-    if (level > most_levels || parts > most_parts)
-      return invalid(part, `at most ${most_levels} levels and ${most_parts} parts`);
+    if (level > max_levels || parts > max_parts)
+      return invalid(part, `at most ${max_levels} levels and ${max_parts} parts`);
     grow(1);
     const [operator, ...operands] = part as readonly unknown[];
     if (operator === '&' || operator === '|') {
@@ -143,8 +151,8 @@ export function compileStoredFilter(filter: Parameters<typeof compileJobFilter>[
 }
 
 function pattern(part: unknown, text: unknown): RE2JS {
-  if (typeof text !== 'string' || text.length > most_pattern_chars)
-    return invalid(part, `a regular expression of at most ${most_pattern_chars} characters`);
+  if (typeof text !== 'string' || text.length > max_pattern_chars)
+    return invalid(part, `a regular expression of at most ${max_pattern_chars} characters`);
   try {
     return RE2JS.compile(text);
   } catch (error) {
@@ -152,7 +160,7 @@ function pattern(part: unknown, text: unknown): RE2JS {
   }
 }
 
-/** Ganeti's truth: of lists and objects, those that have something. */
+/** Whether a value counts as true in Ganeti, where empty lists and objects are false. */
 function isTrue(value: unknown): boolean {
   return typeof value === 'object' && value !== null ? Object.keys(value).length > 0 : Boolean(value);
 }

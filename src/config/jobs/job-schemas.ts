@@ -1,4 +1,4 @@
-/** Jobs, steps and job filters as commands carry them. */
+/** The schemas of jobs, steps and job filters, as they appear in commands. */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -12,7 +12,10 @@ export const opInput = z.looseObject({
   OP_ID: z.string().regex(/^OP_[A-Z0-9_]{1,60}$/, 'expected an opcode like OP_INSTANCE_CREATE'),
 });
 
-/** The job must have ended in one of these states; in any final state if the list is empty. */
+/**
+ * A dependency on another job. That job must have ended in one of `states`, or in any final state if the list
+ * is empty.
+ */
 export const dependency = z.strictObject({ job: z.int(), states: z.array(opStatus).max(7) });
 
 export const lockRequest = z.strictObject({
@@ -23,14 +26,18 @@ export const lockRequest = z.strictObject({
 
 export const reasonTrail = z.array(z.tuple([is.text, is.text, z.number()])).max(100);
 
-/** A job filter (Ganeti's gnt-filter) as `filter-set` carries it. */
+/** A job filter (Ganeti's gnt-filter), as it appears in the command `filter-set`. */
 export const newFilter = z
   .strictObject({
     uuid: is.id,
-    /** The lowest is checked first. Ties go to the lower watermark, then to the lower uuid. */
+    /**
+     * The filter with the lowest priority is checked first. Ties are broken by the lower watermark, and then
+     * by the lower UUID.
+     */
     priority: z.int().min(0).max(1_000_000),
     /**
-     * All must hold. Each names a subject (`jobid`, `opcode` or `reason`) and an expression (job-filter.ts).
+     * A job matches if all predicates are true. Each has a subject (`jobid`, `opcode` or `reason`) and an
+     * expression (see job-filter.ts).
      */
     predicates: z.array(z.tuple([is.text, z.unknown()])).max(limits.filter_predicates),
     action: z.union([
@@ -40,7 +47,7 @@ export const newFilter = z
     reason_trail: reasonTrail,
   })
   .check(({ value }) => {
-    // It throws its own refusal.
+    // This throws `Refused` for an invalid predicate, so no zod issue is needed.
     compileJobFilter({ predicates: value.predicates, watermark: 0 });
   });
 
@@ -62,10 +69,13 @@ export const newStep = z.strictObject({
     .min(0)
     .max(limits.steps_per_op - 1),
   name: z.string().min(1).max(limits.text_chars),
-  /** The uuid of the node that acts; '' for the leader itself. */
+  /** The UUID of the node that executes the step, or '' for the leader itself. */
   node: z.union([z.literal(''), is.id]),
   verb: z.string().max(limits.id_chars),
-  /** The hash of verb and arguments. A replay that asks for something else fails. */
+  /**
+   * The hash of `verb` and `args`. When a job is replayed, it fails if it requests a step with a different
+   * hash.
+   */
   args_hash: z.string().max(limits.id_chars),
   args: anything,
   /** What to call on the same node to roll the step back; null if there is nothing to do. */

@@ -1,24 +1,25 @@
-/**
- * What the states of jobs and opcodes mean, as Ganeti has them.
- */
+/** Classifies the statuses of jobs and opcodes, which are the same as in Ganeti. */
 import type { Job, OpStatus } from '../model.ts';
 
-/** Ended: nothing changes any more. */
+/** Whether the job or opcode has ended, so that its status no longer changes. */
 export function isFinal(status: OpStatus): boolean {
   return status === 'success' || status === 'error' || status === 'canceled';
 }
 
-/** Accepted, not begun. */
+/** Whether the job or opcode has been accepted but has not started. */
 export function isPending(status: OpStatus): boolean {
   return status === 'queued' || status === 'waiting';
 }
 
-/** Between its start and its end: it may act, or undo. */
+/** Whether the job or opcode has started and not yet ended. Only then may it execute or undo steps. */
 export function isActive(status: OpStatus): boolean {
   return status === 'running' || status === 'canceling';
 }
 
-/** All succeeded: success; otherwise the first error, cancellation or opcode under way decides. */
+/**
+ * Derives a job's status from its opcodes. It is `success` if all have succeeded. Otherwise the first opcode
+ * that has not succeeded determines it.
+ */
 export function statusOfOps(ops: Job['ops']): OpStatus {
   for (const { status } of ops) {
     switch (status) {

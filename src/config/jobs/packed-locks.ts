@@ -1,13 +1,14 @@
 /**
- * A job that chooses a node shares the locks of all nodes. Its `job-start` entry names them in one text,
- * because every replica would otherwise decode, check and freeze an object for each node and job.
+ * Packs a job's shared node locks into one string. A job that chooses a node holds a shared lock on every
+ * node. Its `job-start` entry lists these locks in one string, because every node would otherwise have to
+ * decode, check and freeze one object for each node and job.
  */
 import { type Kept, keep } from '../memoize.ts';
 import type { LockRequest } from '../model.ts';
 
 const prefix = 'node/';
-/** Fewer locks than this are cheap enough as they are. */
-const least_packed = 16;
+/** Fewer locks than this are not worth packing. */
+const min_packed_locks = 16;
 
 export interface PackedLocks {
   readonly locks: readonly LockRequest[];
@@ -19,11 +20,11 @@ export function packLocks(all: readonly LockRequest[]): PackedLocks {
   const isPacked = ({ name, exclusive }: LockRequest) =>
     !exclusive && name.startsWith(prefix) && !name.includes(' ');
   const uuids = all.filter(isPacked).map(({ name }) => name.slice(prefix.length));
-  if (uuids.length < least_packed) return { locks: all };
+  if (uuids.length < min_packed_locks) return { locks: all };
   return { locks: all.filter((lock) => !isPacked(lock)), shared_nodes: uuids.join(' ') };
 }
 
-/** Successive jobs mostly name the same nodes. */
+/** The last result is cached, because successive jobs usually lock the same nodes. */
 let last: Kept<readonly LockRequest[]> | undefined;
 
 export function unpackLocks({ locks, shared_nodes }: PackedLocks): readonly LockRequest[] {

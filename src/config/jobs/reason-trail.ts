@@ -1,6 +1,6 @@
 /**
- * Ganeti's queue adds a line to the reasons of each opcode. All of it follows from the job, so it is not
- * kept.
+ * Reads a job's reason trail, which is Ganeti's list of who requested the job and why. Ganeti's queue also
+ * adds an entry for each opcode. Skein computes these entries from the job instead of storing them.
  */
 
 export type ReasonTrail = readonly (readonly [source: string, reason: string, time_ns: number])[];
@@ -11,7 +11,7 @@ export interface SubmittedJob {
   readonly received_timestamp: number;
 }
 
-/** That of each of its opcodes, in order. */
+/** Returns the reason trail entries that Ganeti's queue would add for the job's opcodes, in order. */
 export function opcodeReasons(job: SubmittedJob): ReasonTrail {
   return job.ops.map(({ input }, index) => [
     `gnt:opcode:${input.OP_ID.replace(/^OP_/, '').toLowerCase()}`,
@@ -21,11 +21,14 @@ export function opcodeReasons(job: SubmittedJob): ReasonTrail {
 }
 
 /**
- * The source of the line that names the token by which a job came. No client of the remote API can choose
- * sources.
+ * The source of the entry that names the API token with which a job was submitted. Clients of the remote API
+ * cannot choose sources, so they cannot forge this entry.
  */
 export const token_source = 'skein:token';
-/** The same for a user of the cluster, and for a user of the users file. */
+/**
+ * `user_source` marks the entry that names the submitting user of the cluster, and `file_user_source` the
+ * entry for a user of the users file.
+ */
 export const user_source = 'skein:user';
 export const file_user_source = 'skein:file';
 /** The source of the line that names the Unix user who ran a command on a node. */
@@ -37,8 +40,9 @@ export function hasLimitedSubmitter(reason: ReasonTrail): boolean {
 }
 
 /**
- * Who submitted a job, such as `user alice`, `token ci`, `file bob` or `local root`; empty if the cluster
- * did. The first such line counts, because the reasons that an opcode brings along come later.
+ * Returns who submitted a job, such as `user alice`, `token ci`, `file bob` or `local root`. Returns '' if
+ * the cluster itself did. The first matching entry is used, because the entries that were supplied with an
+ * opcode come later.
  */
 export function submitterOf(reason: ReasonTrail): string {
   const sources = [token_source, user_source, file_user_source, local_source];
@@ -51,7 +55,10 @@ export function submitterOf(reason: ReasonTrail): string {
 /** The source of the line that has the UUID and the name of the job's object. */
 export const name_source = 'skein:object';
 
-/** The name that the job's object had when the job was submitted, by its UUID. */
+/**
+ * Returns the name that the job's object had when the job was submitted, keyed by the object's UUID. The
+ * result is empty if no name was recorded.
+ */
 export function recordedNames({
   reason,
 }: {
@@ -63,8 +70,8 @@ export function recordedNames({
 }
 
 /**
- * For display only. The check of rights has replaced the name that the user gave with a UUID, and this puts
- * it back.
+ * Returns the job with its object's name in place of the UUID, for display only. The permission check has
+ * replaced the name that the user gave with that UUID.
  */
 export function withNames<T extends SubmittedJob & { readonly reason: ReasonTrail }>(job: T): T {
   const [[uuid, name] = []] = Object.entries(recordedNames(job));

@@ -1,7 +1,7 @@
 /**
- * Parameters of opcodes that nobody is to read: in the log and in the state their values are sealed for the
- * cluster's nodes (src/node/base/secrets/cluster-key.ts), and whoever asks is shown `<redacted>`, as by
- * Ganeti. Pure.
+ * Handles the secret parameters of opcodes. In the Raft log and the state, their values are encrypted for the
+ * cluster's nodes (src/node/base/secrets/cluster-key.ts). Clients see `<redacted>` instead, as in Ganeti. The
+ * functions have no side effects.
  */
 import { redacted } from '../../text/redact.ts';
 import type { Job, JobOp, OpInput, Params } from '../model.ts';
@@ -9,7 +9,10 @@ import type { Job, JobOp, OpInput, Params } from '../model.ts';
 export { redacted };
 
 type Scalar = Params[string];
-/** `name` is the parameter of the opcode that the value is in, and `key` is the value's own name there. */
+/**
+ * Transforms a secret value. `name` is the opcode parameter that contains the value, and `key` is the value's
+ * key within that parameter.
+ */
 type Change = (value: NonNullable<Scalar>, name: string, key: string) => Scalar;
 
 const private_names = [
@@ -31,13 +34,13 @@ function changed(value: unknown, name: string, change: Change, own_key = ''): un
 }
 
 /**
- * An opcode with every such value replaced, those of the opcodes within it too. The same object where there
- * is none.
+ * Returns the opcode with `change` applied to every secret value, including those of nested opcodes. Returns
+ * the same object if it has no secrets.
  */
 export function mapSecrets(op: OpInput, change: Change): OpInput {
   const found: Record<string, unknown> = {};
   for (const name of private_names) if (op[name] != null) found[name] = changed(op[name], name, change);
-  // Of OP_INSTANCE_MULTI_ALLOC; elsewhere they are names.
+  // In OP_INSTANCE_MULTI_ALLOC, `instances` holds nested opcodes. In other opcodes it holds names.
   const { instances } = op as { readonly instances?: unknown };
   if (Array.isArray(instances)) {
     const inner = instances.map((one: unknown) =>
@@ -48,10 +51,13 @@ export function mapSecrets(op: OpInput, change: Change): OpInput {
   return Object.keys(found).length === 0 ? op : { ...op, ...found };
 }
 
-/** As it may be shown, and as it is kept once its job has ended. */
+/**
+ * Returns the opcode with its secrets redacted. This form is shown to clients, and is stored once the job has
+ * ended.
+ */
 export const withoutSecrets = (op: OpInput): OpInput => mapSecrets(op, () => redacted);
 
-/** A job as it may be shown. The same object where nothing is secret. */
+/** Returns the job with its secrets redacted, or the same object if it has none. */
 export function shownJob(job: Job): Job {
   const ops = job.ops.map((op): JobOp => {
     const input = withoutSecrets(op.input);
@@ -60,6 +66,6 @@ export function shownJob(job: Job): Job {
   return ops.some((op, at) => op !== job.ops[at]) ? { ...job, ops } : job;
 }
 
-/** A set of private parameters as it may be shown: only their names. */
+/** Returns private parameters with their values redacted, so that only their names are shown. */
 export const redactedParams = (params: Params | undefined): Params =>
   Object.fromEntries(Object.keys(params ?? {}).map((key) => [key, redacted]));

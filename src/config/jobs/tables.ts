@@ -1,4 +1,4 @@
-/** Jobs, steps, job filters and accepted requests as the state holds them. */
+/** Declares the tables of the replicated state that hold jobs, steps, job filters and accepted requests. */
 
 import { table } from '../store/declare-table.ts';
 import type { Infer } from '../table-schema.ts';
@@ -21,7 +21,8 @@ export type OpLogLine = readonly [number, readonly [number, number], string, unk
 export interface JobOp {
   readonly input: OpInput;
   /**
-   * The version of the opcode that started it, or 0 before it starts. Another version refuses to replay it.
+   * The version of the opcode's implementation that started it, or 0 before it starts. An implementation with
+   * another version refuses to replay it.
    */
   readonly version: number;
   readonly status: OpStatus;
@@ -44,7 +45,10 @@ export interface LockRequest extends Infer<typeof schemas.lockRequest> {}
 export interface Job {
   readonly id: number;
   readonly request_id: string;
-  /** The UUID of the project, if the submitter was allowed to submit it by a role there. */
+  /**
+   * The UUID of a project, if the submitter was only allowed to submit the job because of a role in that
+   * project.
+   */
   readonly project?: string;
   readonly ops: readonly JobOp[];
   readonly status: OpStatus;
@@ -52,7 +56,7 @@ export interface Job {
   /** The locks that it holds while it runs. A new leader takes them again before it grants any others. */
   readonly locks: readonly LockRequest[];
   readonly cancel_requested: boolean;
-  /** Why it waits at its next hold point until it is told to continue. */
+  /** If set, the job waits at its next hold point until it is released. The text is the reason. */
   readonly hold?: string;
   readonly received_timestamp: number;
   readonly start_timestamp: number | null;

@@ -1,4 +1,7 @@
-/** The command by which the leader records how much time has passed. */
+/**
+ * The command with which the leader records how much time has passed for records that expire, such as tokens
+ * and sessions. It also removes the expired ones.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -9,13 +12,16 @@ import { type Lifetime, lifetimes_level } from './tables.ts';
 import { type TimedRecord, timedRecords } from './timed-records.ts';
 
 export const max_counts = 5_000;
-/** The time to correct the clock before a record that it wrongly shows as expired ends for good. */
-const least_adopted_s = 86_400;
+/**
+ * The lifetime for a record that has none yet and already seems to be expired. The clock may be wrong, so
+ * this leaves a day to correct it before the record ends permanently.
+ */
+const expired_grace_s = 86_400;
 
 /** Gives a lifetime to a record that has none, for example because it is older than feature level 5. */
 function adopt(draft: Draft, { key, expires }: TimedRecord, time: number): Lifetime {
   const began = Math.min(draft.cluster().ctime, time);
-  const lasts_s = expires > time ? expires - time : least_adopted_s;
+  const lasts_s = expires > time ? expires - time : expired_grace_s;
   const lifetime = { key, index: draft.index, began, lasts_s, passed_s: 0 };
   draft.put('lifetimes', key, lifetime);
   return lifetime;
@@ -23,9 +29,9 @@ function adopt(draft: Draft, { key, expires }: TimedRecord, time: number): Lifet
 
 export const commands = {
   /**
-   * Raises these counts, and removes the records whose time is over. It also begins the missing lifetimes,
-   * and drops those whose record is gone. A count is a lower bound, so one that is late or repeated does no
-   * harm.
+   * Raises the elapsed time (`passed_s`) of these lifetimes, and removes the records that have expired. It
+   * also creates missing lifetimes, and deletes those whose record no longer exists. An elapsed time is a
+   * lower bound, so a late or repeated command does no harm.
    */
   'lifetimes-count': command({
     level: lifetimes_level,

@@ -1,6 +1,7 @@
 /**
- * Begins lifetimes, and judges credentials by them. The wall clock can only refuse a credential for as long
- * as it shows a time outside the lifetime. Only counted time ends one for good. Pure.
+ * Starts the lifetimes of records that expire, and checks whether a credential is still valid. A lifetime
+ * counts elapsed time independently of the wall clock. A wrong wall clock can make a credential invalid only
+ * for as long as it shows a time outside the lifetime. Only the counted time ends a credential permanently.
  */
 import { limits } from '../limits.ts';
 import type { Draft } from '../store/draft.ts';
@@ -30,15 +31,17 @@ export function beginLifetime(draft: Draft, key: string, began: number, expires:
 export const isOver = ({ passed_s, lasts_s }: Lifetime): boolean => passed_s >= lasts_s;
 
 /**
- * The count at which its record is removed. An API token stays even then, until an administrator removes it.
+ * Returns the elapsed time in seconds after which the lifetime's record is removed. An API token stays even
+ * then, until an administrator removes it.
  */
 export function keptFor({ key, lasts_s }: Lifetime): number {
   return key.startsWith(lifetimeKey('join-token', '')) ? lasts_s + limits.token_memory_s : lasts_s;
 }
 
 /**
- * `early` means that the clock shows a time before the credential was issued. One of the two clocks was wrong
- * then, so nobody can tell whether it has expired, and it is refused.
+ * Returns whether a credential is valid at the time `wall_s`. `early` means that the clock shows a time
+ * before the credential was issued. Either this clock or the issuer's must be wrong, so it is unknown whether
+ * the credential has expired, and it is refused.
  */
 export function validityOf(
   state: Lifetimes,
@@ -51,7 +54,7 @@ export function validityOf(
   return lifetime && wall_s < lifetime.began - clock_tolerance_s ? 'early' : 'valid';
 }
 
-/** For the kinds of credentials that are stored under their ID. */
+/** Whether a session or a join token is valid at the time `wall_s`. */
 export function isValidNow(
   state: Lifetimes,
   kind: 'session' | 'join-token',

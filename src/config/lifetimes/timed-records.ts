@@ -1,4 +1,4 @@
-/** Lists every record that has an expiry time, and says how each kind ends. Pure. */
+/** Lists every record that has an expiry time, together with the function that removes it when it expires. */
 import { cluster_key } from '../keys.ts';
 import type { TableName, Tables } from '../model.ts';
 import { type Draft, touched } from '../store/draft.ts';
@@ -11,7 +11,10 @@ export interface TimedRecord {
   /** The key of its lifetime. */
   readonly key: string;
   readonly expires: number;
-  /** Removes it. Absent for an API token, which stays, and for a disarm period, which the HA loop ends. */
+  /**
+   * Removes the expired record. Undefined for an API token, which is kept, and for a period of disarmed HA,
+   * which the leader's HA loop ends.
+   */
   readonly remove?: (draft: Draft, time: number) => void;
 }
 

@@ -4,13 +4,16 @@ import { beginLifetime, lifetimeKey } from './lifetime.ts';
 
 const timed_tag = /^ganeti:watcher:(?:autorepair:suspend|pause:until):(\d+(?:\.\d+)?)$/;
 
-/** In Unix seconds. Null for any other tag. */
+/** Returns the time at which a timed tag ends, in Unix seconds. Returns null for any other tag. */
 export function endOfTag(tag: string): number | null {
   const end = Number(timed_tag.exec(tag)?.[1]);
   return Number.isFinite(end) ? end : null;
 }
 
-/** Objects with the same tag share its lifetime, because the tag names its end. */
+/**
+ * Starts a lifetime for each timed tag that has none yet. Objects with the same tag share one lifetime,
+ * because the tag's text contains its end time.
+ */
 export function beginTagLifetimes(draft: Draft, tags: readonly string[], time: number): void {
   for (const tag of tags) {
     const [end, key] = [endOfTag(tag), lifetimeKey('tag', tag)];

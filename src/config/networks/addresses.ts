@@ -1,11 +1,11 @@
 /**
- * IP addresses as numbers, and sets of them as ranges. Pure. IPv4 addresses are where IPv6 has them
- * (`::ffff:0:0/96`, RFC 4291, section 2.5.5.2), so that one line of numbers holds both families, and a pool
- * of any size costs the same.
+ * Represents IP addresses as numbers, and sets of addresses as ranges, so that the cost of a pool does not
+ * depend on its size. IPv4 addresses are mapped into the IPv6 space (`::ffff:0:0/96`, RFC 4291, section
+ * 2.5.5.2), so that one number type covers both families. The functions have no side effects.
  */
 import { isIP, isIPv4 } from 'node:net';
 
-/** Both ends belong to it. */
+/** A range of addresses that includes both `first` and `last`. */
 export interface Range {
   readonly first: bigint;
   readonly last: bigint;
@@ -17,7 +17,7 @@ export function isIPv4Value(value: bigint): boolean {
   return value >= mapped.first && value <= mapped.last;
 }
 
-/** null: the text is no address. */
+/** Converts an address to a number. Returns null if the text is not an IP address. */
 export function addressValue(text: string): bigint | null {
   if (isIP(text) === 0 || text.includes('%')) return null;
   if (isIPv4(text)) return mapped.first + bytesValue(text);
@@ -36,7 +36,7 @@ function bytesValue(dotted: string): bigint {
   return dotted.split('.').reduce((value, byte) => value * 256n + BigInt(byte), 0n);
 }
 
-/** The one spelling of an address: RFC 5952 for IPv6. */
+/** Formats an address in its canonical form, which for IPv6 is that of RFC 5952. */
 export function addressText(value: bigint): string {
   if (isIPv4Value(value)) {
     const number = Number(value - mapped.first);
@@ -44,7 +44,8 @@ export function addressText(value: bigint): string {
   }
   const groups = value.toString(16).padStart(32, '0').match(/.{4}/g)!;
   const text = groups.map((group) => group.replace(/^0{1,3}/, '')).join(':');
-  // The longest run of zeros, the first of several, and never a single one.
+  // `::` replaces the longest run of zero groups, or the first one if several are equally long. It never
+  // replaces a single group.
   const [longest] = [...text.matchAll(/\b0(:0)+\b/g)].sort((a, b) => b[0].length - a[0].length);
   if (longest === undefined) return text;
   const before = text.slice(0, longest.index).replace(/:$/, '');
@@ -52,7 +53,10 @@ export function addressText(value: bigint): string {
   return `${before}::${after}`;
 }
 
-/** The addresses of `ADDRESS/LENGTH`; null: it is no prefix, or names an address inside of one. */
+/**
+ * Returns the addresses of the prefix `ADDRESS/LENGTH`. Returns null if the text is not a prefix, or if it
+ * has host bits set.
+ */
 export function prefixRange(text: string): Range | null {
   const [address = '', length = '', ...more] = text.split('/');
   const first = addressValue(address);
@@ -63,7 +67,7 @@ export function prefixRange(text: string): Range | null {
   return first % size === 0n ? { first, last: first + size - 1n } : null;
 }
 
-/** An address or a prefix in its one spelling. */
+/** Returns an address or a prefix in its canonical form. */
 export function canonical(text: string): string {
   const [address = '', length] = text.split('/');
   const value = addressValue(address);
@@ -71,7 +75,7 @@ export function canonical(text: string): string {
   return length === undefined ? addressText(value) : `${addressText(value)}/${Number(length)}`;
 }
 
-/** Reads `ADDRESS`, `FIRST-LAST` or `ADDRESS/LENGTH`; null: it is none of them. */
+/** Parses `ADDRESS`, `FIRST-LAST` or `ADDRESS/LENGTH`. Returns null for any other text. */
 export function parseRange(text: string): Range | null {
   if (text.includes('/')) return prefixRange(text);
   const ends = text.split('-');
@@ -89,7 +93,10 @@ export function contains(range: Range | null, inner: Range): boolean {
   return range !== null && range.first <= inner.first && inner.last <= range.last;
 }
 
-/** In order, none touching the next: one form for one set of addresses. */
+/**
+ * Sorts the ranges and merges those that overlap or touch, so that each set of addresses has exactly one
+ * representation.
+ */
 export function united(ranges: readonly Range[]): readonly Range[] {
   const result: Range[] = [];
   for (const range of [...ranges].sort((a, b) => (a.first < b.first ? -1 : a.first > b.first ? 1 : 0))) {
@@ -100,7 +107,7 @@ export function united(ranges: readonly Range[]): readonly Range[] {
   return result;
 }
 
-/** What of `ranges` is in none of `taken`, in order. */
+/** Returns the parts of `ranges` that are not in `taken`, in ascending order. */
 export function without(ranges: readonly Range[], taken: readonly Range[]): readonly Range[] {
   const holes = united(taken);
   const left: Range[] = [];
@@ -118,7 +125,10 @@ export function without(ranges: readonly Range[], taken: readonly Range[]): read
   return left;
 }
 
-/** The first of the ranges that does not end before `address`. They must be {@link united}. */
+/**
+ * Returns the first range that does not end before `address`, or null. The ranges must be sorted and merged
+ * by {@link united}.
+ */
 export function rangeFrom(ranges: readonly Range[], address: bigint): Range | null {
   let [low, high] = [0, ranges.length];
   while (low < high) {
@@ -134,7 +144,7 @@ export function countOf(ranges: readonly Range[]): bigint {
 }
 
 /**
- * These ask for the next free address: `pool4` for IPv4, `pool6` for IPv6, `pool` for IPv4 if the network has
- * it.
+ * The placeholders that request the next free address of a network: `pool4` for IPv4, `pool6` for IPv6, and
+ * `pool` for IPv4 if the network has it and otherwise IPv6.
  */
 export const address_wishes = ['pool', 'pool4', 'pool6'] as const;

@@ -1,7 +1,8 @@
 /**
- * Commands on networks, and what binds instances to them. The rules of this file: no address of a network is
- * ever two NICs', and whoever owns an instance reaches its networks. Addresses are given here, when the entry
- * is applied: whichever leader asked, and whatever it knew.
+ * The commands on networks, and the functions that assign addresses to NICs. They keep two invariants: no
+ * address of a network belongs to two NICs, and an instance's owner node is connected to all of the
+ * instance's networks. Addresses are assigned when the Raft log entry is applied, so the result does not
+ * depend on which leader proposed it or on what that leader knew.
  */
 
 import * as z from 'zod';
@@ -42,7 +43,10 @@ import {
 } from './services.ts';
 
 export const network_commands = {
-  /** With `overlay`, it gets a free `vni` and is connected to all node groups. Result: its uuid. */
+  /**
+   * Creates a network, and returns its UUID. With `overlay`, it is a private network, which gets a free `vni`
+   * and is connected to all node groups.
+   */
   'network-add': command({
     level: 2,
     fields: { network: schemas.newNetwork, overlay: z.exactOptional(z.literal(true)), ...is.kept },
@@ -61,8 +65,8 @@ export const network_commands = {
     },
   }),
   /**
-   * Replaces the fields named. The addresses in `release` are freed first, then those in `reserve` are
-   * reserved.
+   * Replaces the fields that are listed in `changes`. The addresses in `release` are freed first, and then
+   * those in `reserve` are reserved.
    */
   'network-set': command({
     level: 2,
@@ -80,7 +84,8 @@ export const network_commands = {
       reserve: schemas.ranges,
       release: schemas.ranges,
       /**
-       * This is not the whole list, which could bring back a forward that was just removed with its address.
+       * The port forwards to remove and to add. Replacing the whole list instead could restore a forward that
+       * was just removed together with its address.
        */
       forwards: z.exactOptional(
         z.strictObject({ remove: z.array(is.name).max(256), add: schemas.service_fields.forwards }),
@@ -103,7 +108,10 @@ export const network_commands = {
       put(draft, touched({ ...before, ...changes, forwards: [...kept, ...add] }, time), reserve, release);
     },
   }),
-  /** Refused while a node group is connected to the network. A private network is disconnected first. */
+  /**
+   * Removes a network. It is refused while a node group is connected to the network. A private network is
+   * disconnected from all groups automatically.
+   */
   'network-remove': command({
     level: 2,
     fields: { uuid: is.id },
@@ -186,7 +194,7 @@ function checkServiceLevel(draft: Draft): void {
   checkLevel('a network with filters, DHCP, an MTU or an overlay', draft.cluster().feature_level);
 }
 
-/** Enters a network as it is to be, if it may be so. */
+/** Validates and normalizes a new or changed network, and stores it. */
 function put(
   draft: Draft,
   { no_route, ...given }: Network,
@@ -231,7 +239,7 @@ function put(
   checkNetworkFilters(draft, network);
 }
 
-/** @throws a refusal unless nodes of the group reach every network that the instance is in */
+/** @throws a refusal unless the node group is connected to every network that the instance uses */
 export function refuseUnreached(
   draft: Draft,
   instance: Pick<Instance, 'name' | 'nics' | 'retired'>,
@@ -248,13 +256,15 @@ export function refuseUnreached(
 }
 
 /**
- * The instance's NICs as they go into the state: each with addresses that nobody else has, in one spelling.
+ * Returns the instance's NICs as they will be stored. Placeholders such as `pool` are replaced with free
+ * addresses, and all addresses are in canonical form. An address that is already in use in its network is
+ * refused.
  */
 export function withGivenAddresses(
   draft: Draft,
   instance: Pick<Instance, 'uuid' | 'name' | 'nics' | 'retired'>,
 ): readonly Nic[] {
-  /** Its own, as they are given, by network. */
+  /** The addresses that have been assigned to this instance so far, by network UUID. */
   const own = new Map<string, string[]>();
   const ownerOf = (network: string, address: string): typeof instance | undefined => {
     if (own.get(network)?.includes(address)) return instance;
@@ -268,7 +278,7 @@ export function withGivenAddresses(
     own.set(uuid, [...(own.get(uuid) ?? []), address]);
     return address;
   };
-  // First those that were named, so that none of them is drawn for another NIC.
+  // Explicit addresses are assigned first, so that none of them is taken from the pool for another NIC.
   const named = instance.nics.map((nic) => {
     const addresses = addressesOf(nic).map((address) => (isWish(address) ? address : canonical(address)));
     if (nic.network === null) {
@@ -288,7 +298,7 @@ export function withGivenAddresses(
   return named.map((nic) => {
     if (nic.network === null) return nic;
     const network = draft.network(nic.network);
-    // Another NIC of its running guest has these.
+    // The running guest still uses the addresses of its other, retired NICs, so they are not free.
     const others = instance.retired?.nics.filter(({ uuid }) => uuid !== nic.uuid) ?? [];
     const retired = addressesInUse([{ name: instance.name, nics: others }], network.uuid);
     const addresses = addressesOf(nic).map((address) => {

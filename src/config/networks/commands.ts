@@ -1,4 +1,6 @@
-/** The commands on networks, and the rules for a downgrade. */
+/**
+ * Exports the commands on networks, and defines which network settings prevent lowering the feature level.
+ */
 
 import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';

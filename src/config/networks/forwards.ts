@@ -12,7 +12,7 @@ import { addressesOf, heldNics } from './pool.ts';
 
 export type Forward = NonNullable<Network['forwards']>[number];
 
-/** Such as `tcp:8080`. It is unique in the cluster. */
+/** Returns the key of a port forward, such as `tcp:8080`, which is unique in the cluster. */
 export const forwardKey = ({ protocol, port }: Pick<Forward, 'protocol' | 'port'>): string =>
   `${protocol}:${port}`;
 
@@ -21,7 +21,10 @@ export const forwardText = (forward: Forward): string =>
 
 type UsedPorts = readonly [first: number, last: number, purpose: string];
 
-/** Replicas act on this list, so a change needs a new feature level. */
+/**
+ * The ports that the hosts use themselves. Every node checks this list when it applies a command, so changing
+ * it needs a new feature level.
+ */
 const own_ports: readonly UsedPorts[] = [
   [22, 22, 'SSH'],
   [1815, 1815, 'monitoring'],
@@ -33,7 +36,10 @@ const own_ports: readonly UsedPorts[] = [
   [drbd_ports.first, drbd_ports.last, 'DRBD and the tunnels of private networks'],
 ];
 
-/** Checks a forward that is being added. `skeind --listen` can move the agents' four ports. */
+/**
+ * Refuses a new port forward if the hosts use its port. The four ports of each agent are taken from its
+ * address, because `skeind --listen` can change them.
+ */
 export function checkForwardPort(draft: Draft, { port }: Forward): void {
   const agents = [...draft.values('nodes')]
     .flatMap(({ addresses }) => addresses.map((address) => Number(/\/tcp\/(\d+)/.exec(address)?.[1])))
@@ -60,7 +66,8 @@ export function checkForwards(draft: Draft, network: Network): void {
     if (address.includes(':')) refuse('invalid', `${cannot}: expected an IPv4 address`);
     if (address === network.gateway) refuse('invalid', `${cannot}, which is the gateway`);
     const holder = draft.holder('instances', `address ${network.uuid} ${address}`);
-    // Creating a forthcoming instance replaces it, which would remove the forward.
+    // When a reserved (`forthcoming`) instance is really created, its record is replaced, which would remove
+    // the forward.
     if (holder?.forthcoming) refuse('invalid', `${cannot}: instance ${holder.name} is only a reservation`);
     if (holder === undefined && !reserved.some((range) => contains(range, parseRange(address)!)))
       refuse(

@@ -1,11 +1,11 @@
-/** Networks as commands carry them. */
+/** The schemas of networks, as they appear in commands. */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
 import { checkMacPrefix } from '../validate.ts';
 
-/** `checkNetwork` checks that they fit together. */
+/** The basic fields of a network. `checkNetwork` checks that they are consistent with each other. */
 export const network_fields = {
   name: is.name,
   /** An IPv4 prefix such as `10.0.0.0/8`. A network has this, `network6`, or both. */
@@ -26,13 +26,18 @@ export const forward = z.strictObject({
   target_port: port,
 });
 
-/** These need feature level 4. A field that is off or empty is absent from the state. */
+/**
+ * The optional services of a network, which need feature level 4. A field that is off or empty is not stored.
+ */
 export const service_fields = {
   /** The security groups of all its NICs. */
   firewall: z.array(is.name).max(16),
   source_check: z.boolean(),
   dhcp: z.boolean(),
-  /** Where the names that are not instances' are resolved. The default is the host's own name servers. */
+  /**
+   * The DNS servers that resolve all names except those of instances. The default is the host's own name
+   * servers.
+   */
   dns_servers: z.array(is.ip).max(8),
   dns_domain: is.hostName,
   mtu: z.int().min(1_280).max(65_000),

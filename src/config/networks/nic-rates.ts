@@ -6,7 +6,7 @@ export const rate_names = ['rate_in', 'rate_out'] as const;
 
 type RateName = (typeof rate_names)[number];
 
-/** As stored, such as `100mbit`. `none` overrides an inherited limit. */
+/** The rate limits in their stored form, such as `100mbit`. `none` overrides an inherited limit. */
 export type RateParams = { readonly [name in RateName]?: string };
 
 /** Seen from the guest: `in` is what it receives. An absent direction has no limit. */
@@ -19,7 +19,7 @@ const units = { gbit: 1e9, mbit: 1e6, kbit: 1e3 } as const;
 const lowest_bit_s = 64 * units.kbit;
 const highest_bit_s = 100 * units.gbit;
 
-/** For errors: what was expected. */
+/** Describes the valid values, for error messages. */
 export const rate_grammar = 'none, or a rate from 64kbit to 100gbit with the unit kbit, mbit or gbit';
 
 export const isRateName = (name: string): name is RateName => rate_names.some((each) => each === name);
@@ -31,7 +31,10 @@ function bitsPerSecond(text = ''): number | undefined {
   return bit_s >= lowest_bit_s && bit_s <= highest_bit_s ? bit_s : undefined;
 }
 
-/** The stored form of what a user typed; null if it is not of {@link rate_grammar}. */
+/**
+ * Converts a rate that a user has typed to its stored form. Returns null if it does not match
+ * {@link rate_grammar}.
+ */
 export function parseRate(typed: string): string | null {
   const text = typed.toLowerCase();
   if (text === 'none' || text === '0') return 'none';

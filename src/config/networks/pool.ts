@@ -1,6 +1,6 @@
 /**
- * Which addresses of a network may be given to an instance. Pure: from the network and the NICs that are in
- * it, and from nothing that is kept beside them.
+ * Computes which addresses of a network can be assigned to an instance. Everything is derived from the
+ * network and the NICs in it, and no separate pool is stored. The functions have no side effects.
  */
 
 import type { Instance, Network, Nic } from '../model.ts';
@@ -22,7 +22,7 @@ import {
 export type AddressWish = (typeof address_wishes)[number];
 
 export function isWish(address: string): address is AddressWish {
-  return address_wishes.some((wish) => wish === address);
+  return address_wishes.some((placeholder) => placeholder === address);
 }
 
 type Prefixes = Pick<Network, 'network' | 'network6'>;
@@ -38,8 +38,9 @@ export function isInNetwork(network: Prefixes, range: Range): boolean {
 }
 
 /**
- * Of IPv4: the network's own address and its broadcast; of IPv6: the routers' (RFC 4291, section 2.6.1).
- * Links of two hosts have none.
+ * Returns the addresses of a prefix that no host may have. For IPv4 these are the network and broadcast
+ * addresses, and for IPv6 the subnet-router anycast address (RFC 4291, section 2.6.1). A point-to-point
+ * prefix has none.
  */
 function ownAddresses(prefix: Range): readonly Range[] {
   const { first, last } = prefix;
@@ -48,13 +49,19 @@ function ownAddresses(prefix: Range): readonly Range[] {
   return isIPv4Value(first) ? [lowest, { first: last, last }] : [lowest];
 }
 
-/** Routers announce themselves by such an address, which lies outside the network's prefix. */
+/**
+ * Whether the IPv6 gateway is a link-local address, which lies outside the network's prefix. Routers usually
+ * announce themselves with such an address.
+ */
 export function hasLinkLocalGateway({ network6, gateway6 }: Pick<Network, 'network6' | 'gateway6'>): boolean {
   const at = network6 === null || gateway6 === null ? null : parseRange(gateway6);
   return at !== null && contains(prefixRange('fe80::/10'), at) && !contains(prefixRange(network6!), at);
 }
 
-/** No instance is given these: what is reserved for others, the gateways, the network's own. In order. */
+/**
+ * Returns the sorted ranges that are never assigned automatically: the explicitly reserved addresses, the
+ * gateways, and the special addresses of each prefix.
+ */
 export function reservedRanges(network: Pool): readonly Range[] {
   const texts = [
     ...network.reserved,
@@ -88,7 +95,7 @@ export function withAddresses(nic: Nic, addresses: readonly string[]): Nic {
   return { ...rest, ip, ...(more_ips.length === 0 ? {} : { more_ips }) };
 }
 
-/** Names of the instances that have an address of the network, by that. */
+/** Maps each address that is in use in the network to the name of the instance that has it. */
 export function addressesInUse(
   instances: Iterable<Pick<Instance, 'name' | 'nics' | 'retired'>>,
   network_uuid: string,
@@ -103,26 +110,31 @@ export function addressesInUse(
   return used;
 }
 
-/** Addresses of one family that may be given, in order. */
+/**
+ * Returns the free addresses as sorted ranges: those of IPv4 if `four` is true, and otherwise those of IPv6.
+ */
 function freeRanges(network: Pool, used: ReadonlyMap<string, unknown>, four: boolean): readonly Range[] {
   const taken = [...used.keys()].flatMap((text) => parseRange(text) ?? []);
   const prefix = prefixesOf(network).filter(({ first }) => isIPv4Value(first) === four);
   return without(prefix, [...reservedRanges(network), ...taken]);
 }
 
-/** The lowest address that is free; null: there is none. */
+/** Returns the lowest free address of the requested family, or null if there is none. */
 export function nextFree(
   network: Pool,
   isUsed: (address: string) => boolean,
-  wish: AddressWish,
+  placeholder: AddressWish,
 ): string | null {
-  const four = wish === 'pool' ? network.network !== null : wish === 'pool4';
+  const four = placeholder === 'pool' ? network.network !== null : placeholder === 'pool4';
   for (const { first, last } of freeRanges(network, new Map(), four))
     for (let at = first; at <= last; at++) if (!isUsed(addressText(at))) return addressText(at);
   return null;
 }
 
-/** Of IPv4; null: the network has none. */
+/**
+ * Counts the network's free IPv4 addresses, and those that are reserved or in use. Returns null if the
+ * network has no IPv4 prefix.
+ */
 export function poolCounts(
   network: Pool,
   used: ReadonlyMap<string, unknown>,
@@ -133,7 +145,10 @@ export function poolCounts(
   return { free: Number(free), reserved: Number(countOf([prefix]) - free) };
 }
 
-/** What is wrong with the network's addresses; null: nothing. */
+/**
+ * Checks the network's prefixes, gateways and reserved addresses. Returns an error message, or null if they
+ * are valid.
+ */
 export function checkNetwork(network: Pool): string | null {
   if (network.network === null && network.network6 === null)
     return 'the network has neither an IPv4 nor an IPv6 prefix: expected at least one of network and network6';
@@ -155,13 +170,19 @@ export function checkNetwork(network: Pool): string | null {
   return checkRanges(network, network.reserved);
 }
 
-/** IPv4 lies within IPv6's numbers: no IPv6 prefix may hold it. */
+/**
+ * Whether a range belongs to the given family. IPv4 addresses are mapped into the IPv6 numbers, so an IPv6
+ * prefix must not overlap them.
+ */
 function isFamily({ first, last }: Range, four: boolean): boolean {
   const ipv4 = prefixRange('0.0.0.0/0')!;
   return four ? isIPv4Value(first) : last < ipv4.first || first > ipv4.last;
 }
 
-/** What is wrong with texts that name addresses of the network; null: nothing. */
+/**
+ * Returns an error message if one of the texts is not an address or a range within the network, and otherwise
+ * null.
+ */
 export function checkRanges(network: Prefixes, texts: readonly string[]): string | null {
   for (const text of texts) {
     const range = parseRange(text);
@@ -175,7 +196,7 @@ export function checkRanges(network: Prefixes, texts: readonly string[]): string
   return null;
 }
 
-/** Reserved addresses after `release` go and `reserve` come, in their one form. */
+/** Returns the reserved ranges in canonical form, after removing `release` and then adding `reserve`. */
 export function changedReserved(
   before: readonly string[],
   reserve: readonly string[],

@@ -1,4 +1,7 @@
-/** The service fields of a network: their stored form, their defaults, and how they must fit together. */
+/**
+ * Normalizes and checks the service fields of a network, such as DHCP, NAT and security groups, and fills in
+ * their defaults.
+ */
 
 import { needSecurityGroups } from '../firewall/check-filters.ts';
 import type { Network, NodeGroup, Params } from '../model.ts';
@@ -31,7 +34,10 @@ const isServiceField = (key: string): boolean => Object.hasOwn(service_fields, k
 /** The service fields that a network, or a change of one, has. */
 export const servicesIn = (network: object): readonly string[] => Object.keys(network).filter(isServiceField);
 
-/** Starts from the uuid, so that two clusters on one LAN are unlikely to use the same identifier. */
+/**
+ * Returns an unused VXLAN identifier. The search starts at a hash of the network's UUID, so that two clusters
+ * on one LAN are unlikely to use the same identifier.
+ */
 export function freeVni(draft: Draft, uuid: string): number {
   const used = new Set([...draft.values('networks')].map(({ vni }) => vni));
   let vni = 1 + [...uuid].reduce((hash, letter) => (hash * 131 + letter.charCodeAt(0)) % max_vni, 0);

@@ -1,4 +1,4 @@
-/** Networks as the state holds them. */
+/** Declares the table of the replicated state that holds networks. */
 
 import type { Stamps } from '../cluster/tables.ts';
 import { table } from '../store/declare-table.ts';
@@ -9,5 +9,8 @@ export const network_tables = {
   networks: table<Network>({ level: 2, order: 12 }),
 };
 
-/** Only the NICs record which addresses are in use, so the size of a network costs nothing. */
+/**
+ * A network. The addresses in use are only recorded in the NICs, so a large network takes no more space than
+ * a small one.
+ */
 export interface Network extends Infer<typeof schemas.newNetwork>, Stamps {}

@@ -1,6 +1,6 @@
 /**
- * Decides which of a guest's networks give it a default route and a name server. DHCP, cloud-init and
- * skein-debian follow it. Pure.
+ * Decides which of a guest's networks give it a default route and a name server. The DHCP server, cloud-init
+ * and the OS definition skein-debian all use this decision. The functions have no side effects.
  */
 import type { StateView } from '../api.ts';
 import type { Network, Nic } from '../model.ts';
@@ -13,7 +13,9 @@ export interface Attachment {
   readonly addresses: readonly string[];
 }
 
-/** What a NIC's network does not give to this guest. */
+/**
+ * Which settings of a NIC's network are not passed on to this guest. True means that the setting is withheld.
+ */
 export type Withheld = Readonly<Record<'gateway' | 'gateway6' | 'name_server', boolean>>;
 
 export function attachmentOf(state: Pick<StateView, 'get'>, nic: Nic): Attachment {
@@ -22,7 +24,10 @@ export function attachmentOf(state: Pick<StateView, 'get'>, nic: Nic): Attachmen
 
 const isIpv6 = (address: string): boolean => address.includes(':');
 
-/** A link that Skein does not manage is taken to have a router. */
+/**
+ * Whether this NIC gives the guest a route to the outside in this IP version. A link that Skein does not
+ * manage is assumed to have a router.
+ */
 function leadsOut({ network, addresses }: Attachment, family: 4 | 6): boolean {
   const has_address = addresses.some((address) => isIpv6(address) === (family === 6));
   if (network?.vni !== undefined)
@@ -31,7 +36,10 @@ function leadsOut({ network, addresses }: Attachment, family: 4 | 6): boolean {
   return has_address && network?.[family === 4 ? 'gateway' : 'gateway6'] !== null;
 }
 
-/** Its answers need the gateway. Any guest may hold a reserved address. */
+/**
+ * Whether a port forward may lead to this guest, which then needs the network's gateway for its replies. A
+ * forward to a reserved address counts too, because any guest may use such an address.
+ */
 function mayBeForwardedTo({ forwards = [], reserved }: Network, addresses: readonly string[]): boolean {
   return forwards.some(
     ({ address }) =>
@@ -41,8 +49,10 @@ function mayBeForwardedTo({ forwards = [], reserved }: Network, addresses: reado
 }
 
 /**
- * A guest without any way out keeps its routes, so that NAT or a forward works at once when it is added.
- * @param all the guest's NICs, which may include `own`
+ * Decides which gateways and name server a private network withholds from a guest, so that the guest uses
+ * another NIC to reach the outside. A guest without any such NIC keeps its routes, so that NAT or a port
+ * forward works as soon as it is added.
+ * @param all All of the guest's NICs. The list may include `own`.
  */
 export function withheldFrom(own: Attachment, all: readonly Attachment[]): Withheld {
   const { network, addresses } = own;
@@ -65,7 +75,10 @@ export function withheldGateways(
   return all.map((own) => gateway_keys.filter((key) => withheldFrom(own, all)[key]));
 }
 
-/** The address that other machines are most likely to reach. Among equals, IPv4 comes first. */
+/**
+ * Returns the guest's address that other machines are most likely to reach, or null if it has none. If two
+ * are equally likely, IPv4 is preferred.
+ */
 export function preferredAddress(all: readonly Attachment[]): string | null {
   function distance({ network }: Attachment, address: string): number {
     if (address.startsWith('169.254.')) return 4;

@@ -20,7 +20,10 @@ export function checkNodeBallooning(ndparams: Params, level: number): void {
 }
 
 export const ballooning_commands = {
-  /** Nobody has modified the node, so its serial number stays. */
+  /**
+   * Records the memory changes that a node has made by ballooning. The node's serial number is not raised,
+   * because its configuration has not changed.
+   */
   'node-ballooned': command({
     level: 3,
     fields: { uuid: is.id, changes: schemas.balloonChanges },

@@ -8,7 +8,10 @@ import { bmcUrl, isSameBmc } from './bmc.ts';
 import * as schemas from './node-schemas.ts';
 
 export const bmc_commands = {
-  /** Two nodes never share a BMC: its "off" for one of them would let the guests of the other run twice. */
+  /**
+   * Two nodes may not share a BMC. Otherwise its report that one node is off could start a failover while the
+   * other node's guests still run, so that they would run twice.
+   */
   'node-bmc': command({
     level: 6,
     fields: { uuid: is.id, bmc: z.nullable(schemas.bmc) },

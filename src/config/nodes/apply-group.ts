@@ -14,7 +14,7 @@ import { checkBalloonLevel } from './apply-ballooning.ts';
 import * as schemas from './node-schemas.ts';
 
 export const group_commands = {
-  /** Refused if the name is in use. */
+  /** Adds a node group. It is refused if the name is in use. */
   'group-add': command({
     level: 1,
     fields: { group: schemas.newGroup, ...is.kept },
@@ -25,7 +25,7 @@ export const group_commands = {
       putGroup(draft, withOverlays(draft, { ...group, ...born(command, group.uuid) }));
     },
   }),
-  /** Replaces the fields named. */
+  /** Replaces the fields of a node group that are listed in `changes`. */
   'group-set': command({
     level: 1,
     fields: {
@@ -53,7 +53,10 @@ export const group_commands = {
   }),
 };
 
-/** A name that is another's uuid would make two groups answer to one word. */
+/**
+ * Validates and stores a node group. Its name must not be the name or the UUID of another group, because a
+ * reference to it would then be ambiguous.
+ */
 function putGroup(draft: Draft, group: NodeGroup): void {
   const cluster = draft.cluster();
   for (const other of draft.values('groups')) {

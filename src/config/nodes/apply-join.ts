@@ -1,19 +1,20 @@
 /**
- * How a host becomes a node: with a token, which is consumed by the same entry; and how a host that is a node
- * already, by its PeerId, is let in anew.
+ * The command with which a host joins the cluster as a node. The same Raft log entry consumes the join token.
+ * The command also handles a host that joins again with the peer ID of an existing node.
  *
- * Whoever asks again has begun nothing yet (its answer was lost, its disk was full), or it lost what it kept,
- * and may have voted. Only the `life` tells: an agent names the same one until it begins as a member. For the
- * same token and life the answer is that of before; everybody else becomes a new node in place of the former
- * one, with another uuid and another member number, so that no vote, lease, boot or step of the former says
- * anything of it. It is what `node-remove` and a join would make, in one entry; the Raft group lets the
- * former number go as that of any node that is gone.
+ * Such a host is in one of two situations. Either it never started as a member (the reply was lost, or its
+ * disk was full), or it has lost its data and may already have voted. Only `life` distinguishes them: an
+ * agent sends the same `life` until it starts as a member. With the same token and `life`, the host gets the
+ * same reply as before. Otherwise it becomes a new node that replaces the old one. It gets a new UUID and
+ * member number, so that no vote, lease, boot or job step of the old node applies to it. This equals
+ * `node-remove` and a join in one entry, and Raft drops the old member number as for any removed node.
  *
- * It must never give a number to a host that may have spoken under it, nor the place of a node that owns an
- * instance, is being worked on, or is not proven lost: a second host with its key may be about, or its host
- * may be in already and this entry be a late one, of an asking that it gave up.
+ * The command must never give a host a member number that the host may already have used. It must not replace
+ * a node that owns an instance, is in use by a job, or is not known to be lost. A second host with the same
+ * key may be running, or the host may have joined already and this entry may be a delayed request that it has
+ * abandoned.
  *
- * Only a token that names a node gives away a place with instances (apply-reinstall.ts).
+ * A node that has instances can only be replaced with a token that names that node (see apply-reinstall.ts).
  */
 
 import * as z from 'zod';
@@ -39,7 +40,7 @@ type NodeJoin = CommandWith<typeof node_join_fields>;
 export interface NodeJoined {
   readonly uuid: string;
   readonly member: number;
-  /** Only if the host has taken a node's place, and with it that node's name. */
+  /** Only set if the host has replaced the node that its token names, and has taken over that node's name. */
   readonly name?: string;
 }
 
@@ -62,25 +63,25 @@ const node_join_fields = {
 
 export const join_commands = {
   /**
-   * Consumes the token if it is unused, has not expired by `time`, and matches `secret_hash`. If the same
-   * peer has used it before, in the same `life`, the result is the same member again. A host whose peer id
-   * already belongs to a node replaces that node. Result: `NodeJoined`.
+   * Adds a host as a node, and consumes the token if it is unused, has not expired by `time`, and matches
+   * `secret_hash`. If the same peer has used the token before, with the same `life`, it gets the same result
+   * again. A host whose peer ID already belongs to a node replaces that node. Returns `NodeJoined`.
    */
   'node-join': command({ level: 1, fields: node_join_fields, apply: applyNodeJoin }),
 };
 
 /**
- * Uses up a join token. The token stays, bound to the peer that used it: this peer may ask again, and no
- * other.
+ * Applies a join. The used token stays in the state and is bound to the peer that used it, so that only this
+ * peer can repeat the request.
  */
-function applyNodeJoin(draft: Draft, asked: NodeJoin): NodeJoined {
+function applyNodeJoin(draft: Draft, request: NodeJoin): NodeJoined {
   const { feature_level } = draft.cluster();
-  if (asked.machine) checkLevel('the machine of a node', feature_level);
-  const token = tokenFor(draft, asked);
-  const present = nodeOf(draft, asked.peer_id);
+  if (request.machine) checkLevel('the machine of a node', feature_level);
+  const token = tokenFor(draft, request);
+  const present = nodeOf(draft, request.peer_id);
   const replaced = replacedNode(draft, token);
   const named = token.replaces === undefined ? null : (replaced ?? present);
-  const command = { ...asked, name: named?.name ?? asked.name };
+  const command = { ...request, name: named?.name ?? request.name };
   const name = named && { name: named.name };
   if (token.used_by !== '') {
     if (present === null)
@@ -88,7 +89,8 @@ function applyNodeJoin(draft: Draft, asked: NodeJoin): NodeJoined {
         'denied',
         `join token ${token.id} was used by a node that has since been removed; create a new one with skein node add`,
       );
-    // Entries of before lives were said are applied as they were then.
+    // Raft log entries of early versions have no `life`. They are treated as repeated requests, as those
+    // versions did.
     if (command.life === undefined || command.life === present.joined_in)
       return { uuid: present.uuid, member: present.member, ...name };
     refuseExpired(draft, token, command);
@@ -106,7 +108,7 @@ function applyNodeJoin(draft: Draft, asked: NodeJoin): NodeJoined {
   if (former !== null) {
     forgetUnseen(draft, former.uuid);
     draft.delete('nodes', former.uuid);
-    // It is the same host, under another uuid.
+    // The host keeps its detached disks, which must now refer to its new UUID.
     for (const disk of draft.find('disks', `detached ${former.uuid}`))
       draft.put('disks', disk.uuid, { ...disk, detached: { ...disk.detached!, node: command.uuid } });
   }
@@ -117,7 +119,7 @@ function applyNodeJoin(draft: Draft, asked: NodeJoin): NodeJoined {
     serial_no: 1,
     ctime: command.time,
     mtime: command.time,
-    // What people said about the host, and no token says.
+    // Keep the settings that administrators made for the old node, because the token does not contain them.
     tags: former?.tags ?? [],
     ndparams: former?.ndparams ?? {},
     name: command.name,
@@ -144,7 +146,10 @@ function applyNodeJoin(draft: Draft, asked: NodeJoin): NodeJoined {
   return { uuid: command.uuid, member: meta.next_member, ...name };
 }
 
-/** The node whose place an unused token gives away; null for any other token. */
+/**
+ * Returns the node that the joining host replaces, if the token is unused and names a node. Returns null for
+ * any other token.
+ */
 function replacedNode(draft: Draft, { id, replaces, used_by }: JoinToken): Node | null {
   if (replaces === undefined || used_by !== '') return null;
   const node =
@@ -161,7 +166,10 @@ function replacedNode(draft: Draft, { id, replaces, used_by }: JoinToken): Node 
   return node;
 }
 
-/** What a reinstalled host keeps besides the tags and parameters. */
+/**
+ * Returns the settings of the replaced node that a reinstalled host keeps, besides its tags and node
+ * parameters.
+ */
 function settingsOf(replaced: Node, { primary_ip }: NodeJoin): Partial<Node> {
   const { group, master_capable, vm_capable, hv_state_static, disk_state_static } = replaced;
   return {
@@ -174,10 +182,13 @@ function settingsOf(replaced: Node, { primary_ip }: NodeJoin): Partial<Node> {
   };
 }
 
-/** One that is unused, or was used by the same peer, and then perhaps long ago. */
+/**
+ * Returns the join token, or refuses. The token must be unused and not expired, or the same peer must have
+ * used it before. In that case it may have expired since.
+ */
 function tokenFor(draft: Draft, command: NodeJoin): JoinToken {
   const token = draft.get('tokens', command.token);
-  // One answer for both, so that nobody learns which ids exist.
+  // An unknown ID and a wrong secret get the same message, so that nobody can find out which IDs exist.
   if (token === undefined || token.secret_hash !== command.secret_hash) {
     return refuse(
       'denied',
@@ -207,7 +218,10 @@ function nodeOf(draft: Draft, peer_id: string): Node | null {
   return null;
 }
 
-/** @param former whose name, PeerId and address the new node may have */
+/**
+ * Refuses the join if another node has the new node's UUID, name, peer ID or address.
+ * @param former The node that is being replaced. The new node may reuse its name, peer ID and address.
+ */
 function refuseTaken(draft: Draft, command: NodeJoin, former: Node | null): void {
   for (const node of draft.values('nodes')) {
     if (node.uuid === command.uuid)
@@ -247,19 +261,21 @@ function refuseIfItHasInstances(draft: Draft, node: Node): void {
 }
 
 /**
- * The host that asks has this node's key. Whether it is this node's host, and alone with that key, is for the
- * log to say.
+ * Refuses to replace a node that is in use by a job or is not known to be down. The joining host may have the
+ * node's key, but that does not prove that no other host still runs with this key. Only the recorded health
+ * of the node is trusted for that.
  */
 function refuseUnlessGone(draft: Draft, node: Node, command: NodeJoin): void {
   const no = (why: string): never => refuse('in-use', `node ${node.name} ${why}`);
-  // A job waits for a node that was not seen since a recovery until it is, or is said to be off.
+  // If the node has not been seen since a cluster recovery, a job waits until it is seen or confirmed to be
+  // off.
   const awaited = unseenNodes(draft.meta().recovery).get(node.uuid) === false;
   const wait = (job: number): string =>
     awaited
       ? `the job waits for that node, which has been unreachable since the cluster was recovered; if nothing runs on it any more: skein cluster recover --off ${node.name}`
       : `try again when the job has ended (skein job watch ${job})`;
   for (const job of draft.find('jobs', 'open')) {
-    // A step that was done may be undone there yet, by a host that knows what it did.
+    // The job may still have to undo a step on this node, which only the host that executed the step can do.
     const works = job.locks.some((lock) => lock.name === `node/${node.uuid}`);
     if (works) no(`is locked by job ${job.id}: ${wait(job.id)}`);
   }
@@ -267,10 +283,10 @@ function refuseUnlessGone(draft: Draft, node: Node, command: NodeJoin): void {
     if (acts === node.uuid) no(`is in use by job ${job}: ${wait(job)}`);
   if (node.health === 'lost' || node.health === 'fenced') return;
   const { ha } = draft.cluster();
-  const silence_s = Math.ceil(horizonMs(ha, ha) / 1000);
+  const timeout_s = Math.ceil(horizonMs(ha, ha) / 1000);
   const sooner =
     command.life === node.joined_in ? 'retry now with the token that it joined with' : removing(node);
   no(
-    `is not known to be down (its health is ${node.health}): it can rejoin after ${silence_s} s without a heartbeat; try again then, or ${sooner}`,
+    `is not known to be down (its health is ${node.health}): it can rejoin after ${timeout_s} s without a heartbeat; try again then, or ${sooner}`,
   );
 }

@@ -1,6 +1,6 @@
 /**
- * Commands on nodes: what they are allowed, how they go (how they come: apply-join.ts). Nothing here judges
- * whether a node is alive; that is decided by the leader and arrives as a command.
+ * The commands that change and remove nodes, and record their health. Joining is in apply-join.ts. Nothing
+ * here decides whether a node is alive: the leader decides that, and sends the result as a command.
  */
 
 import * as z from 'zod';
@@ -29,8 +29,9 @@ const roles = ['offline', 'drained', 'master_candidate'] as const;
 
 export const node_commands = {
   /**
-   * offline, drained and master candidate exclude one another: setting one clears the others. A node that is
-   * brought back becomes a candidate again if the pool is short.
+   * Changes a node's settings. `offline`, `drained` and `master_candidate` are mutually exclusive, so setting
+   * one clears the others. A node that returns to service becomes a master candidate again if the cluster has
+   * too few.
    */
   'node-set': command({
     level: 1,
@@ -50,7 +51,7 @@ export const node_commands = {
         group: z.exactOptional(is.id),
         powered: z.exactOptional(z.boolean()),
         secrets_key: z.exactOptional(is.text),
-        /** null: the host is not shutting down, or is back. */
+        /** Null clears the mark of a planned shutdown, because the host is not shutting down or is back. */
         returns: z.exactOptional(z.nullable(schemas.returns)),
       }),
     },
@@ -81,7 +82,7 @@ export const node_commands = {
         after = { ...after, master_candidate: true };
       }
 
-      // Whoever undrains it has taken it into their own hands.
+      // Undraining a node explicitly overrides its planned shutdown, so the shutdown marks are then dropped.
       if (returns != null && changes.drained !== false)
         after = { ...after, returns, ...(shutdown && { shutdown }) };
       if (awaits_instances && !after.drained) after = { ...after, awaits_instances };
@@ -116,7 +117,9 @@ export const node_commands = {
       draft.put('nodes', uuid, touched({ ...node, name }, time));
     },
   }),
-  /** Refused while the node owns an instance. The member number is not given again. */
+  /**
+   * Removes a node. It is refused while the node owns an instance. The node's member number is never reused.
+   */
   'node-remove': command({
     level: 1,
     fields: { uuid: is.id },
@@ -138,10 +141,10 @@ export const node_commands = {
     },
   }),
   /**
-   * Records a higher boot number, seen in a lease renewal. The node then counts as powered, and a fence
-   * confirmation of the earlier boot ends, as does a planned shutdown. A lower or equal number changes
-   * nothing, except that the machine of the present boot is recorded if it is not known yet. Result: the boot
-   * number in force.
+   * Records a higher boot number that was seen in a lease renewal. The node then counts as powered on, and a
+   * fence confirmation or a planned shutdown from the earlier boot ends. A lower or equal number changes
+   * nothing, except that the machine of the current boot is recorded if it is not known yet. Returns the
+   * recorded boot number.
    */
   'node-boot': command({
     level: 1,
@@ -150,12 +153,13 @@ export const node_commands = {
       const node = draft.node(command.uuid);
       const { machine } = command;
       if (machine) checkLevel('the machine of a node', draft.cluster().feature_level);
-      // Nobody has modified the node, so its serial number stays.
+      // The node's configuration has not changed, so its serial number is not raised.
       if (machine && command.boot === node.boot && !node.machine)
         draft.put('nodes', node.uuid, { ...node, machine });
       if (command.boot <= node.boot) return node.boot;
       const { powered: _, word: __, machine: former, bmc, ...rest } = node;
-      // The BMC of the former machine would report that this node is off while it runs.
+      // If the node has moved to another machine, its BMC is dropped. The old machine's BMC would report the
+      // node as off while it runs.
       const has_moved = Boolean(former?.id && machine?.id && former.id !== machine.id);
       const booted = {
         ...rest,
@@ -174,9 +178,9 @@ export const node_commands = {
     },
   }),
   /**
-   * Gives the node a new member number if its present one is `if_member`, because its replica has lost its
-   * vote and must rejoin. The old number is never reused, so its messages no longer count. Result: the new
-   * number.
+   * Gives the node a new Raft member number if its current one is `if_member`. This is needed when the node
+   * has lost the record of its vote and must rejoin. The old number is never reused, so messages with it are
+   * ignored. Returns the new number.
    */
   'node-renew': command({
     level: 1,
@@ -192,7 +196,10 @@ export const node_commands = {
       return meta.next_member;
     },
   }),
-  /** `health_since` tells when the health changed, not when its reason did. A fenced node has no power. */
+  /**
+   * Records a node's health. `health_since` is only updated if the health changes, not if only the reason
+   * does. A fenced node is also recorded as powered off.
+   */
   'node-health': command({
     level: 1,
     fields: {
@@ -200,7 +207,7 @@ export const node_commands = {
       health: schemas.nodeHealth,
       reason: is.text,
       if_boot: is.count,
-      /** From feature level 3, for the history of failures. */
+      /** The time of the last heartbeat, for the history of failures. It is given from feature level 3 on. */
       last_heartbeat: z.exactOptional(is.time),
     },
     apply(draft, command): void {
@@ -225,8 +232,9 @@ export const node_commands = {
     },
   }),
   /**
-   * `begun`: the leader is about to power off an unreachable node, and `text` says why; refused if that was
-   * already tried in this boot, unless it failed. `done` and `failed` record the outcome of that attempt.
+   * Records an automatic power-off. The state `begun` means that the leader is about to power off an
+   * unreachable node, and `text` says why. It is refused if a power-off has already succeeded in this boot.
+   * The states `done` and `failed` record the outcome of the attempt.
    */
   'node-power-off': command({
     level: 1,
@@ -266,8 +274,8 @@ export const node_commands = {
     },
   }),
   /**
-   * A note that was overtaken, or comes twice, is dropped. Nobody has modified the node: its serial number
-   * stays.
+   * Records the leader's remarks on nodes. A note that is outdated or repeated is ignored. The node's
+   * configuration does not change, so its serial number is not raised.
    */
   'nodes-noted': command({
     level: 2,
@@ -287,9 +295,9 @@ export const node_commands = {
     },
   }),
   /**
-   * An operator confirms that a node is powered off. With `vouch`, the confirmation is for that boot of the
-   * node. Without it, it comes from `cluster recover --off` and is for a node that has not been seen in this
-   * generation. A later confirmation replaces an earlier one.
+   * Records an operator's confirmation that a node is powered off. With `vouch`, the confirmation is valid
+   * for the boot that `vouch` names. Without it, the confirmation comes from `cluster recover --off`, and is
+   * for a node that has not been seen since the recovery. A later confirmation replaces an earlier one.
    */
   'node-word': command({
     level: 1,
@@ -331,7 +339,8 @@ export const node_commands = {
     },
   }),
   /**
-   * Records the CPU models that the node can run. Nobody has modified the node, so its serial number stays.
+   * Records the CPU models that the node can run. The node's configuration does not change, so its serial
+   * number is not raised.
    */
   'node-cpus': command({
     level: 3,
@@ -347,7 +356,7 @@ const isAway = ({ health }: Pick<Node, 'health'>) => health === 'lost' || health
 function lostOnceMore(draft: Draft, node: Node, time: number): Node {
   const { ha } = draft.cluster();
   const after = withLoss(node, ha, time);
-  // The last candidate is drained by nobody.
+  // The last master candidate is never drained.
   if (after === node || !isLostTooOften(after, ha) || !hasOtherCandidate(draft, node)) return after;
   return { ...after, drained: true, master_candidate: false };
 }

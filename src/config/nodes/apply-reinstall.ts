@@ -13,8 +13,8 @@ import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 
 /**
- * No keeper has this boot number. Whatever was owned in it needs a new epoch before it starts, as after a
- * reboot.
+ * No keeper ever has this boot number. An instance that is owned in this boot therefore needs a new epoch
+ * before it starts, as after a reboot.
  */
 const earlier_boot = 0;
 
@@ -31,8 +31,8 @@ export function needConfirmedOff(node: Node): void {
 }
 
 /**
- * The usable nodes that have a replica in sync of a disk that `node` has in sync too. Their replicas are
- * preferred to its own.
+ * Returns the usable nodes that have an in-sync replica of a disk of which `node` also has one. After a
+ * reinstallation of `node`, their replicas are preferred to its own.
  */
 export function replicaPartners(state: Pick<Draft, 'get' | 'find'>, node: Node): readonly Node[] {
   const sets = state.find('disks', `copy ${node.uuid}`).map(({ mirror }) => mirror?.in_sync ?? []);
@@ -41,7 +41,10 @@ export function replicaPartners(state: Pick<Draft, 'get' | 'find'>, node: Node):
   return [...uuids].flatMap((uuid) => state.get('nodes', uuid) ?? []).filter(isUsable);
 }
 
-/** Call it while the former node is still in the state. */
+/**
+ * Transfers the former node's instances, replicas and other references to the new node, whose UUID is `heir`.
+ * Call it while the former node is still in the state.
+ */
 export function inheritPlace(draft: Draft, former: Node, heir: string, time: number): void {
   for (const instance of draft.find('instances', `owner ${former.uuid}`))
     handToSecondary(draft, instance, former, time);
@@ -51,14 +54,16 @@ export function inheritPlace(draft: Draft, former: Node, heir: string, time: num
 }
 
 /**
- * Nobody knows whether the host's disks have survived. A start there would mark the secondary replica out of
- * sync before it finds that out, so a secondary that has everything becomes the primary.
+ * Makes the secondary node the instance's primary if it has all the data. It is unknown whether the
+ * reinstalled host's disks have survived. Starting the guest there would mark the secondary replica out of
+ * sync before the host finds that out.
  */
 function handToSecondary(draft: Draft, instance: Instance, former: Node, time: number): void {
   const in_sync = nodesInSync(instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []));
   const secondary = draft.get('nodes', [...(in_sync ?? [])].find((uuid) => uuid !== former.uuid) ?? '');
   if (secondary === undefined || !isUsable(secondary) || instance.forthcoming) return;
-  // Where a guest runs is for a failover to decide, which checks the node's memory and the repair policy.
+  // An instance that should be running must be moved by a failover, which checks the node's memory and the
+  // repair policy.
   if (instance.admin_state === 'up')
     refuse(
       'in-use',
@@ -70,8 +75,9 @@ function handToSecondary(draft: Draft, instance: Instance, former: Node, time: n
 }
 
 /**
- * A secondary replica on the host is resynced, unless it may be the last good one. Either way the disk gets a
- * new epoch, because the host has forgotten what it promised under the old one.
+ * Marks a secondary replica on the reinstalled host out of sync, unless it may be the last good one. In
+ * either case the disk gets a new epoch, because the host has lost its record of what it agreed to in the old
+ * epoch.
  */
 function distrustReplica(draft: Draft, disk: Disk, former: Node, time: number): void {
   const { even: _unknown, ...known } = disk.mirror!;
@@ -89,7 +95,10 @@ function distrustReplica(draft: Draft, disk: Disk, former: Node, time: number): 
   draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
 }
 
-/** The tables whose objects name nodes by UUID. Jobs and the history of failures keep the former one. */
+/**
+ * The tables whose objects refer to nodes by UUID. Jobs and the history of failures keep the former node's
+ * UUID.
+ */
 const referring_tables = [
   'instances',
   'disks',

@@ -14,7 +14,10 @@ import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { hasOtherCandidate, poolIsShort } from './candidates.ts';
 
-/** What the leader knows of the voters: the UUIDs of those that it reaches, and how many make a majority. */
+/**
+ * The leader's view of the voters: the UUIDs of those that it can reach, and how many are needed for a
+ * majority.
+ */
 const quorum = z.strictObject({ reachable: z.array(is.id), needed: is.ordinal });
 
 function shuttingDown(draft: Draft, uuid: string, boot: number): Node {
@@ -24,8 +27,8 @@ function shuttingDown(draft: Draft, uuid: string, boot: number): Node {
 }
 
 /**
- * Gives the node back the role that it had before its shutdown. Its guests are protected again from this
- * entry on.
+ * Ends a planned shutdown, and restores the role that the node had before it. From now on its guests can fail
+ * over automatically again.
  */
 export function endShutdown(draft: Draft, before: Node, time: number): Node {
   const { returns, shutdown: _over, ...rest } = before;
@@ -42,15 +45,18 @@ export function endShutdown(draft: Draft, before: Node, time: number): Node {
     node = { ...node, drained: false, master_candidate: node.master_candidate || is_promoted };
     if (draft.find('instances', `home ${node.uuid}`).length > 0) node = { ...node, awaits_instances: true };
   }
-  // A planned absence is no reason to doubt the host, and as `returning` it would be no target for a
-  // failover.
+  // After a planned shutdown, the node is healthy at once. It skips the state `returning`, in which it could
+  // not be the target of a failover.
   if (returns === undefined || node.health === 'member') return node;
   const text = 'it is back after a planned shutdown';
   recordHealth(draft, node, { time, kind: 'member', text }, null);
   return { ...node, health: 'member', health_since: time, health_reason: text };
 }
 
-/** It blocks a downgrade, because an older release would not end it. */
+/**
+ * Whether a planned shutdown is in progress. That prevents lowering the feature level, because an older
+ * release would never end it.
+ */
 export function hasShutdownState(draft: Draft): boolean {
   return (
     draft.meta().shutdown_disarm !== undefined || [...draft.values('nodes')].some((node) => node.shutdown)
@@ -59,15 +65,17 @@ export function hasShutdownState(draft: Draft): boolean {
 
 export const shutdown_commands = {
   /**
-   * The host begins to shut down, and takes no more instances. It is drained unless it is the last master
-   * candidate, which only the order of the entries can decide when several hosts shut down together.
+   * Records that the host begins to shut down, and takes no more instances. It is drained unless it is the
+   * last master candidate. That is decided here, because with several simultaneous shutdowns it depends on
+   * the order of the Raft log entries.
    */
   'node-going-down': command({
     level: 5,
     fields: { uuid: is.id, boot: is.count },
     apply(draft, { uuid, boot, time }): void {
       const node = shuttingDown(draft, uuid, boot);
-      // A post-copy migration may be past its point of no return, and a drained node is given no guest.
+      // The target of a migration is not drained. A drained node cannot be given a guest, and a post-copy
+      // migration may be past its point of no return.
       const is_target = [...draft.values('instances')].some(({ migration }) => migration?.node === uuid);
       const may_drain = !node.offline && !is_target && hasOtherCandidate(draft, node);
       const after = may_drain ? { ...node, drained: true, master_candidate: false } : node;
@@ -102,8 +110,8 @@ export const shutdown_commands = {
     },
   }),
   /**
-   * Enough voters are staying, so the hosts may arm again. Does nothing if another voter has left in the
-   * meantime.
+   * Lets the hosts arm HA again, because enough voters for a quorum are staying up. Does nothing if so many
+   * voters have left in the meantime that this is no longer true.
    */
   'shutdown-rearm': command({
     level: 5,

@@ -1,4 +1,4 @@
-/** Questions about the master candidates, for the commands that change a node's role. */
+/** Helpers that count the master candidates, for the commands that change a node's role. */
 
 import type { Node } from '../model.ts';
 import type { Draft } from '../store/draft.ts';

@@ -1,4 +1,7 @@
-/** The commands on nodes and node groups, and the rules for a downgrade. */
+/**
+ * Collects the commands on nodes and node groups. Also defines which of their settings prevent lowering the
+ * feature level, and which data is dropped when the level is lowered.
+ */
 
 import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';

@@ -1,15 +1,19 @@
 /**
- * Tells a reboot of a node's host from a copy of its disks that runs on another machine
- * (docs/internals/fencing.md, "Reboots and copies"). Pure.
+ * Distinguishes a reboot of a node's host from a copy of its disks that runs on another machine
+ * (docs/internals/fencing.md, "Reboots and copies"). The function has no side effects.
  */
 import type { Machine, Node } from './tables.ts';
 
-/** `unproven`: it is another boot, and at least one of the two machines has no identity. */
+/**
+ * The result of comparing two boots. `unproven` means that the boots differ, and that at least one of the two
+ * machines has no usable hardware ID.
+ */
 export type MachineMatch = 'same-boot' | 'same-machine' | 'unproven' | 'other-machine';
 
 /**
- * @param nodes All nodes. An identity that another node has too is a placeholder of the manufacturer, and
- * proves nothing.
+ * Compares the machines on which a node ran in two boots.
+ * @param nodes Returns all nodes. A hardware ID that another node has too is a manufacturer's placeholder,
+ * and proves nothing.
  */
 export function matchMachines(
   nodes: () => Iterable<Pick<Node, 'uuid' | 'machine'>>,

@@ -11,12 +11,16 @@ export const isSameIp = (a: string, b: string): boolean => canonical(a) === cano
 
 const familyOf = (ip: string): string => (ip.includes(':') ? 'IPv6' : 'IPv4');
 const isLoopback = (ip: string): boolean => /^(127\.|::1$)/.test(canonical(ip));
-/** A socket can be bound to these on any host, so asking the host would not reveal the mistake. */
-const isOfNoHost = (ip: string): boolean => /^(0\.|2(2[4-9]|[3-5]\d)\.|::$|ff..:)/.test(canonical(ip));
+/**
+ * Whether this is an unspecified, multicast or broadcast address. A socket can be bound to these on any host,
+ * so a test on the host would not reveal the mistake.
+ */
+const isNonUnicast = (ip: string): boolean => /^(0\.|2(2[4-9]|[3-5]\d)\.|::$|ff..:)/.test(canonical(ip));
 
 /**
- * The node's addresses with a new primary IP. The mesh keeps its ports.
- * @param secondary_ip with null, it follows the primary IP if the two were the same
+ * Returns the node's addresses after its primary IP has changed. The ports of its agent stay the same.
+ * @param secondary_ip The new secondary IP. If it is null, the secondary IP follows the primary IP if the two
+ * were the same, and is otherwise unchanged.
  */
 export function movedTo(node: NodeAddresses, primary_ip: string, secondary_ip: string | null): NodeAddresses {
   const ip = canonical(primary_ip);
@@ -44,7 +48,7 @@ export function whyUnfitAddress(
   const no = (why: string): string => `node ${node.name} cannot have the address ${ip}: ${why}`;
   if (familyOf(ip) !== familyOf(node.primary_ip))
     return no(`expected an ${familyOf(node.primary_ip)} address, like its present one`);
-  if (isOfNoHost(ip) || (isLoopback(ip) && !isLoopback(node.primary_ip)))
+  if (isNonUnicast(ip) || (isLoopback(ip) && !isLoopback(node.primary_ip)))
     return no('other nodes could not reach it there');
   if (isSameIp(ip, cluster.master_ip)) return no('it is the master IP');
   const holder = others.find((other) => isSameIp(ip, other.primary_ip) || isSameIp(ip, other.secondary_ip));
@@ -52,8 +56,8 @@ export function whyUnfitAddress(
 }
 
 /**
- * The multiaddr of the node's agent on the secondary network, with the port of its mesh. Undefined if it has
- * one network.
+ * Returns the multiaddr of the node's agent on the secondary network, with the agent's usual port. Returns
+ * undefined if the node has only one network.
  */
 export function secondaryAddress({ primary_ip, secondary_ip, addresses }: NodeAddresses): string | undefined {
   const port = /^\/ip[46]\/[^/]+\/tcp\/(\d+)$/.exec(addresses[0] ?? '')?.[1];
@@ -74,7 +78,8 @@ export function listensAt(listen: readonly string[], address: string): boolean {
 }
 
 /**
- * The IP addresses that a host must have. Behind NAT, the mesh's address takes the place of the primary IP.
+ * Returns the IP addresses that must be configured on the host. The addresses of the agent are used instead
+ * of the primary IP, because the two differ behind NAT.
  */
 export function neededIps({ primary_ip, secondary_ip, addresses }: NodeAddresses): readonly string[] {
   const secondary = isSameIp(primary_ip, secondary_ip) ? [] : [secondary_ip];

@@ -1,4 +1,4 @@
-/** Nodes and node groups as commands carry them. */
+/** The schemas of nodes and node groups, as they appear in commands. */
 
 import * as z from 'zod';
 import { groupIPolicy } from '../cluster/cluster-schemas.ts';
@@ -15,7 +15,7 @@ export const group_fields = {
   ipolicy: groupIPolicy,
 };
 
-/** A node group as `group-add` carries it. */
+/** A new node group, as it appears in the command `group-add`. */
 export const newGroup = z.strictObject({
   uuid: is.id,
   tags: is.tags,
@@ -36,7 +36,7 @@ export const powerOffState = z.enum(['begun', 'done', 'failed']);
 
 export const hookNames = z.array(is.name).max(limits.hooks);
 
-/** These words become part of QEMU's command line. */
+/** CPU models or flags. Their characters are restricted because they become part of QEMU's command line. */
 const cpuWords = z.array(z.string().regex(/^[\w.-]{1,64}$/)).max(512);
 
 /** The CPUs that a node can give guests under one accelerator (hypervisors/common-cpu.ts). */
@@ -50,7 +50,10 @@ export const cpuSupport = z.strictObject({
   flags: cpuWords,
 });
 
-/** Fence agents read one option from each line, and `fence_ipmilan` splits some of them as a shell does. */
+/**
+ * A restricted text for a BMC setting. Fence agents read one option from each line, and `fence_ipmilan`
+ * splits some of them as a shell does, so arbitrary text could inject options.
+ */
 const plainWord = (pattern: RegExp, expected: string) =>
   z.string().max(255).regex(pattern, `expected ${expected}`);
 
@@ -59,51 +62,56 @@ export const bmc = z.strictObject({
   protocol: z.enum(['ipmi', 'redfish']),
   host: plainWord(/^[0-9a-z:][0-9a-z.:-]*$/, 'a host name or an IP address'),
   /**
-   * What `host` stood for when it was set. A failover must not depend on DNS, or follow it to another
-   * machine.
+   * The address to which `host` resolved when it was set. A failover must not depend on DNS, or follow a
+   * changed DNS record to another machine.
    */
   ip: is.ip,
   port: z.int().min(1).max(65_535),
   user: plainWord(/^[!#-~]([ -~]*[!#-~])?$/, 'printable ASCII characters'),
-  /** It is sealed. */
+  /** The password in encrypted form. */
   password: is.text,
   /** IPMI: the cipher suite. */
   cipher: z.exactOptional(z.int().min(1).max(17)),
   /** Redfish: the path of the computer system. */
   system: z.exactOptional(plainWord(/^\/[\w.~:+%/-]+$/, 'a path such as /redfish/v1/Systems/1')),
-  /** Redfish: the SHA-256 of the only certificate that is trusted. Without it, the host's authorities are. */
+  /**
+   * For Redfish, the SHA-256 of the only certificate that is trusted. Without it, the host's CAs are trusted.
+   */
   fingerprint: z.exactOptional(plainWord(/^[0-9a-f]{64}$/, 'a SHA-256 fingerprint')),
 });
 
 /** The machine that a host runs on, and the boot of its kernel. */
 export const machine = z.strictObject({
-  /** From its firmware; '' if it has no identity. */
+  /** The hardware ID from the machine's firmware, or '' if it has none. */
   id: z.string().max(64),
   boot_id: z.string().min(1).max(128),
 });
 
 /**
- * A successful test: the watchdog was no longer fed, and the host ran for `lived_ms` and came back in a later
- * boot.
+ * A successful watchdog test. After the keeper stopped feeding the watchdog, the host ran for another
+ * `lived_ms`, was reset, and came back in a later boot.
  */
 export const watchdogTest = z.strictObject({
   identity: is.text,
   timeout_ms: is.count,
-  /** The boot that the reset ended. */
+  /** The number of the boot in which the watchdog reset the host. */
   boot: is.count,
   lived_ms: is.count,
 });
 
 /** The device that resets a host whose keeper hangs. */
 export const watchdog = z.strictObject({
-  /** The driver's name for it; '' if it is no longer in use. */
+  /** The name that the watchdog's driver reports, or '' if the watchdog is no longer in use. */
   identity: is.text,
-  /** Within one boot it only rises, because a keeper with the longer timeout may still be running. */
+  /**
+   * The watchdog's timeout. Within one boot it can only increase, because a keeper with the longer timeout
+   * may still be running.
+   */
   timeout_ms: is.count,
   boot: is.count,
-  /** Why it cannot be relied on when the whole host hangs; '' if it can. */
+  /** The reason why the watchdog may not reset a host that hangs completely, or '' if it is reliable. */
   time_only: is.text,
-  /** Absent until it has been seen to reset the host. */
+  /** The last successful test. Undefined until the watchdog has been seen to reset the host. */
   test: z.exactOptional(watchdogTest),
 });
 
@@ -118,15 +126,15 @@ export const word = z.strictObject({
   /** Who confirmed it. */
   by: is.name,
   time: is.time,
-  /** How they know; may be ''. */
+  /** The operator's explanation of how they know that the host is off. It may be ''. */
   text: is.text,
 });
 
 export const nodeCondition = z.enum(['suspect', 'repaired', 'heard']);
 
 /**
- * A leader's remark on a node, besides its health; `heard` ends the other two conditions. No decision depends
- * on it.
+ * A leader's remark on a node, in addition to its health. The condition `heard` (reachable again) ends the
+ * other two. Notes are only informational, and no decision depends on them.
  */
 export const nodeNote = z.strictObject({ uuid: is.id, condition: nodeCondition, reason: is.text });
 
@@ -142,9 +150,12 @@ export const node = z.strictObject({
   /** Its member number in the Raft group, which is never reused. */
   member: is.ordinal,
   peer_id: is.id,
-  /** The run of its agent that asked to join, which may ask again. Absent for the cluster's first node. */
+  /**
+   * The ID (`life`) of the agent run that requested the join. That run may repeat the request. The cluster's
+   * first node does not have this.
+   */
   joined_in: z.exactOptional(is.id),
-  /** The multiaddrs at which the mesh reaches it. */
+  /** The multiaddrs at which the other agents connect to the node. */
   addresses,
   primary_ip: is.ip,
   secondary_ip: is.ip,
@@ -158,8 +169,8 @@ export const node = z.strictObject({
   ndparams: is.params,
   ...is.static_state,
   /**
-   * The power state after the last out-of-band command, as Ganeti records it; it proves nothing. Absent means
-   * true.
+   * The power state after the last out-of-band command, as Ganeti records it. It does not count as proof for
+   * fencing. Undefined means that the node is on.
    */
   powered: z.exactOptional(z.boolean()),
   /** The last time that a leader powered it off automatically. */
@@ -167,7 +178,7 @@ export const node = z.strictObject({
     z.strictObject({
       boot: is.count,
       time: is.time,
-      /** Attempts in this boot. */
+      /** The number of power-off attempts in this boot. */
       tries: is.ordinal,
       /**
        * `begun`: no outcome has been recorded. `done`: the script succeeded; only the power status proves
@@ -175,7 +186,7 @@ export const node = z.strictObject({
        */
       state: powerOffState,
       reason: is.text,
-      /** '' while the state is `begun`. */
+      /** The outcome of the attempt as text, or '' while the state is `begun`. */
       result: is.text,
     }),
   ),
@@ -187,15 +198,18 @@ export const node = z.strictObject({
    */
   returns: z.exactOptional(returns),
   /**
-   * Only together with `returns`. `stopping`: it shuts down its guests. `leaving`: it may be switched off
-   * now.
+   * The phase of a planned shutdown, which is only set together with `returns`. `stopping` means that the
+   * host is shutting down its guests, and `leaving` that it may be switched off now.
    */
   shutdown: z.exactOptional(z.enum(['stopping', 'leaving'])),
-  /** It is back after a planned shutdown, and its instances are to be moved back once it has been stable. */
+  /**
+   * Set if the node is back after a planned shutdown, and its instances should be moved back to it once it
+   * has been stable.
+   */
   awaits_instances: z.exactOptional(z.literal(true)),
   /**
-   * Its last return from a planned shutdown. The next start of each of these instances is no cause for an
-   * alert.
+   * The node's last return from a planned shutdown. The next start of each listed instance is expected, and
+   * raises no alert.
    */
   planned_restart: z.exactOptional(
     z.strictObject({ time: is.time, first_job: is.count, instances: z.array(is.id) }),
@@ -212,7 +226,9 @@ export const node = z.strictObject({
       clock_off: z.exactOptional(z.number()),
     }),
   ),
-  /** The last {@link nodeNote}, and how many there have been. */
+  /**
+   * The last {@link nodeNote} about the node, and how often it has been noted as `suspect` and as `repaired`.
+   */
   noted: z.exactOptional(
     z.strictObject({
       condition: nodeCondition,
@@ -222,16 +238,19 @@ export const node = z.strictObject({
       repaired_count: is.count,
     }),
   ),
-  /** The last changes that automatic ballooning made here. Every replica turns them into events. */
+  /** The last changes that automatic ballooning made on this node. Every node turns them into events. */
   ballooned: z.exactOptional(z.strictObject({ serial: is.count, time: is.time, changes: balloonChanges })),
   /** The operations for which it has hook scripts, such as `instance-add-pre`. */
   hooks: z.exactOptional(hookNames),
-  /** As the node last reported it, the accelerator of new guests first. */
+  /**
+   * The CPUs that the node last reported, with one entry for each accelerator. The accelerator that new
+   * guests use comes first.
+   */
   cpu_support: z.exactOptional(z.array(cpuSupport).max(2)),
   watchdog: z.exactOptional(watchdog),
   /**
-   * The disarming after which its keeper has not yet reported to be armed again. Until it does, missing
-   * heartbeats prove nothing.
+   * The ID of the last period of disarmed HA, until the node's keeper reports that it is armed again. While
+   * this is set, missing heartbeats do not prove that its guests have stopped.
    */
   disarmed: z.exactOptional(is.id),
   /**
@@ -241,9 +260,12 @@ export const node = z.strictObject({
   secrets_key: z.exactOptional(is.text),
   /** The highest boot number that it was seen with. Ownership of an instance is valid for one boot. */
   boot: is.count,
-  /** Where that boot runs. It is recorded from feature level 6. */
+  /** The machine on which that boot runs. It is recorded from feature level 6 on. */
   machine: z.exactOptional(machine),
-  /** It takes the place of the node parameter `oob_program` (feature level 6). */
+  /**
+   * The node's management controller (feature level 6). If it is set, it is used instead of the node
+   * parameter `oob_program`.
+   */
   bmc: z.exactOptional(bmc),
   health: nodeHealth,
   health_since: is.time,

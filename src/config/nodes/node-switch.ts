@@ -33,8 +33,8 @@ export function switchParamsProblem({ ovs_name = 'default', ovs_link = '' }: Par
 }
 
 /**
- * null if the node is to have none. Release 0.1.0 stored names without a check, and invalid ones count as
- * none.
+ * Returns the Open vSwitch bridge that the node should have, or null for none. Invalid names also yield null,
+ * because release 0.1.0 stored names without checking them.
  */
 export function switchOf(
   cluster: Pick<Cluster, 'ndparams' | 'feature_level'>,
@@ -47,7 +47,7 @@ export function switchOf(
   return { name: String(filled.ovs_name), links: linksIn(filled.ovs_link) };
 }
 
-/** {@link switchOf} a node in the current state. */
+/** Calls {@link switchOf} for the node with this UUID in the current state. */
 export function switchOfNode(state: Pick<TableReader, 'get'>, uuid: string): NodeSwitch | null {
   const cluster = state.get('cluster', cluster_key);
   const node = state.get('nodes', uuid);

@@ -1,6 +1,9 @@
 /** The versions of Skein that nodes run, and which of them keep the cluster from a higher feature level. */
 
-/** All releases whose agents do not report a version have this one. */
+/**
+ * The version that is assumed for an agent that reports none. Only releases with this version do not report
+ * it.
+ */
 export const unreported_version = '0.1.0';
 
 export interface NodeVersion {

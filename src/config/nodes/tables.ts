@@ -1,4 +1,4 @@
-/** Nodes and node groups as the state holds them. */
+/** Declares the tables of the replicated state that hold nodes and node groups. */
 
 import { table } from '../store/declare-table.ts';
 import type { Infer } from '../table-schema.ts';
@@ -12,7 +12,10 @@ export const node_tables = {
 export interface NodeGroup extends Infer<typeof schemas.nodeGroup> {}
 
 export interface Node extends Infer<typeof schemas.node> {
-  /** The times at which it was lost, within an hour of the last loss and since it was last undrained. */
+  /**
+   * The times at which the node was recently lost. Only losses within an hour of the last one are kept, and
+   * undraining the node clears them.
+   */
   readonly losses?: readonly number[];
 }
 export type NodeHealth = Node['health'];

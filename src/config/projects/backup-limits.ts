@@ -1,11 +1,14 @@
 /** The limits within which a project schedules and prunes its backups. Pure. */
 
 export const default_backup_limits = {
-  /** How many schedules it may have. */
+  /** How many backup schedules the project may have. */
   schedules: 4,
   /** How often one schedule may run in a day. */
   runs_per_day: 24,
-  /** Its schedules and its pruning never delete this many of an instance's newest backups in a target. */
+  /**
+   * The project's schedules and its pruning always keep at least this many of an instance's newest backups in
+   * a target.
+   */
   min_keep: 1,
   /** The largest sum of one schedule's retention counts. */
   max_keep: 100,

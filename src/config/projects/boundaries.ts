@@ -1,6 +1,7 @@
 /**
- * Keeps projects apart, whoever makes a change. Only what a change introduces is judged, so an instance that
- * has something which its project may no longer use can still be modified, failed over and removed.
+ * Checks after every command that projects stay isolated from each other, regardless of who made the change.
+ * Only what the change introduces is checked. An instance that already has something that its project may no
+ * longer use can thus still be modified, failed over and removed.
  */
 
 import { because } from '../../errors/error-info.ts';
@@ -26,13 +27,17 @@ export function checkBoundaries(change: Transition): void {
     if (is !== undefined) checkInstance(after, was?.project === is.project ? was : undefined, is);
   for (const [was, is] of changed(change, 'security_groups'))
     if (is !== undefined) checkNewPeers(after, was, is);
-  // Whoever manages a network's security group controls the traffic of every guest in that network.
+  // A network may only have shared security groups. Otherwise the project that owns the group would control
+  // the traffic of every guest in that network.
   for (const [, network] of changed(change, 'networks'))
     for (const name of network?.firewall ?? [])
       needUsable('security group', after.get('security_groups', name), undefined);
 }
 
-/** @param was undefined if the instance is new in its project */
+/**
+ * Checks that a changed instance only uses what its project may use.
+ * @param was The instance before the change, or undefined if it is new in its project.
+ */
 function checkInstance(draft: Draft, was: Instance | undefined, instance: Instance): void {
   const project = draft.get('projects', instance.project ?? '');
   if (was === undefined) {
@@ -73,7 +78,10 @@ function checkNic(draft: Draft, project: Project, subject: string, was: Nic | un
     );
 }
 
-/** The NIC has the setting itself, so that a change of its network's default cannot take the check away. */
+/**
+ * Turns on the source check in the NIC's own parameters, unless the NIC already sets it. A change of the
+ * network's default then cannot remove the check.
+ */
 export function withSourceCheck<T extends Pick<Nic, 'nicparams'>>(nic: T): T {
   return { ...nic, nicparams: { source_check: true, ...nic.nicparams } };
 }

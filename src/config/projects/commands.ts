@@ -37,7 +37,10 @@ export const commands = {
       put(draft, { ...project, ...born({ time }, project.uuid) });
     },
   }),
-  /** Replaces the fields named. A limit may be set below the usage. */
+  /**
+   * Replaces the fields of a project that are listed in `changes`. A quota may be set below the current
+   * usage.
+   */
   'project-set': command({
     level: 4,
     fields: {
@@ -91,8 +94,8 @@ export const commands = {
   'running-size-release': running_size_release,
   'instance-project': instance_project,
   /**
-   * Reserves what `commands` will need of a quota, until the op commits them or ends. It is refused if they
-   * would be.
+   * Reserves the quota that `commands` will need, until the opcode commits them or ends. It is refused if
+   * those commands would be refused.
    */
   'quota-hold': command({
     level: 4,

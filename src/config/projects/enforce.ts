@@ -7,8 +7,8 @@ import { checkQuotas } from './quota.ts';
 import { dropRemovedReferences } from './references.ts';
 
 /**
- * It restores what a lost cluster had, or records disks that are converted, repaired or measured, which
- * storage may have rounded up.
+ * Whether a command is exempt from quotas. Exempt commands restore an instance of a lost cluster, or record
+ * disks that were converted, repaired or measured, whose size the storage may have rounded up.
  */
 function isExempt(command: Command): boolean {
   if (command.type === 'batch' || command.type === 'step-end') return command.commands.some(isExempt);
@@ -16,7 +16,10 @@ function isExempt(command: Command): boolean {
   return command.type === 'instance-disks' || (command.type === 'disk-grow' && command.measured === true);
 }
 
-/** @throws Refused */
+/**
+ * Checks the isolation and the quotas of projects after a command.
+ * @throws Refused if the command breaks a rule
+ */
 export function enforceProjects(change: Transition, command: Command): void {
   const has_projects = change.after.count('projects') > 0;
   if (has_projects) dropRemovedReferences(change, command.time);
@@ -27,8 +30,8 @@ export function enforceProjects(change: Transition, command: Command): void {
 }
 
 /**
- * Steps of different jobs may share a batch. Each is judged alone, so that none gets another's hold or
- * exemption.
+ * Whether the parts of a batch must be checked separately. Steps of different jobs may share a batch, and
+ * none may use another's reserved quota or exemption.
  */
 export function hasSeparateParts(command: Command): boolean {
   return (

@@ -1,6 +1,7 @@
 /**
- * A rule with `group:NAME` trusts everyone who can join that group. A shared security group is therefore
- * either open to the instances of projects or named in rules, but never both.
+ * Keeps projects from gaining trust through shared security groups. A rule with `group:NAME` trusts everyone
+ * who can join that group. A shared security group is therefore either open to the instances of projects or
+ * named in rules, but never both.
  */
 
 import { because } from '../../errors/error-info.ts';
@@ -59,7 +60,10 @@ function refuseProjectMembers(draft: Draft, name: string): void {
     );
 }
 
-/** Otherwise one project's rule would close a shared group to all other projects. */
+/**
+ * Refuses a project's rule that names a shared group, unless a rule of a shared group already names it.
+ * Otherwise one project could, by naming the group, prevent all other projects from joining it.
+ */
 function needClosed(draft: Draft, name: string): void {
   const shared = [...draft.values('security_groups')].filter(({ project }) => project === undefined);
   if (groupsNaming(shared, name).length === 0)

@@ -1,5 +1,6 @@
 /**
- * Moves an instance between projects. Its disks and snapshots follow it, and enforce.ts checks that it fits.
+ * The command that moves an instance between projects. Its disks and snapshots move with it. enforce.ts then
+ * checks the quota and the other rules of the new project.
  */
 
 import * as z from 'zod';
@@ -14,7 +15,7 @@ import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { withSourceCheck } from './boundaries.ts';
 
-/** Null takes the instance out of its project. Its NICs then keep their source checks. */
+/** If `project` is null, the instance leaves its project. Its NICs then keep their source checks. */
 export const instance_project = command({
   level: 4,
   fields: { uuid: is.id, project: z.nullable(is.name) },

@@ -6,7 +6,7 @@ import { refuse, shown } from '../store/refused.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import type { Project } from './tables.ts';
 
-/** @throws Refused */
+/** Returns the project with this name. @throws Refused if it does not exist */
 export function needProject(state: Pick<TableReader, 'get'>, name: string): Project {
   return (
     state.get('projects', name) ??
@@ -36,7 +36,7 @@ export function allowsNode(
   return state.get('projects', project ?? '')?.groups?.includes(node.group) ?? true;
 }
 
-/** @throws Refused */
+/** @throws Refused if the node is outside the node groups that the project may use */
 export function needAllowedNode(
   state: Pick<TableReader, 'get'>,
   project: string | undefined,

@@ -1,4 +1,4 @@
-/** Projects as commands carry them (docs/guide/projects.md). */
+/** The schemas of projects, as they appear in commands (docs/guide/projects.md). */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -40,8 +40,8 @@ export const grant = z.strictObject({
 
 export const project = z.strictObject({
   /**
-   * Jobs, backups and audit records outlive a project. They use this, so a later project of that name cannot
-   * read them.
+   * Jobs, backups and audit records outlive a project. They refer to it by this UUID, so that a later project
+   * with the same name cannot read them.
    */
   uuid: is.id,
   name: projectName,
@@ -53,7 +53,7 @@ export const project = z.strictObject({
   groups: z.nullable(z.array(is.id).max(256)),
   /** The names of the backup targets that its members may use. */
   backup_targets: z.array(is.name).max(64),
-  /** Absent while it has the defaults (backup-limits.ts). */
+  /** Undefined while the project has the default limits (see backup-limits.ts). */
   backup_limits: z.exactOptional(backupLimits),
   grants: z.array(grant).max(max_grants),
 });

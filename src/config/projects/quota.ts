@@ -39,8 +39,8 @@ function touchedInstances(change: Transition): ReadonlySet<string> {
 }
 
 /**
- * A standby follows its original, which the quota of the other site limits. It still counts against other
- * changes.
+ * Whether the instance is a standby, whose changes are exempt from the quota. A standby copies its original,
+ * which the other site's quota limits. Its usage still counts when other changes are checked.
  */
 function followsOriginal({ after }: Transition, uuid: string): boolean {
   return (
@@ -48,7 +48,7 @@ function followsOriginal({ after }: Transition, uuid: string): boolean {
   );
 }
 
-/** By how much the usage of each project has risen. What has fallen is negative. */
+/** Returns the change in usage of each project, by project name. A decrease is negative. */
 function usageChanges(change: Transition): ReadonlyMap<string, Usage> {
   const totals = new Map<string, Usage>();
   const instances = [...touchedInstances(change)].filter((uuid) => !followsOriginal(change, uuid));
@@ -77,7 +77,10 @@ function usageChanges(change: Transition): ReadonlyMap<string, Usage> {
   return totals;
 }
 
-/** A hold ends with its op, however that ends, so none can be left behind. */
+/**
+ * Returns the project's quota reservations whose opcodes are still running. A reservation thus ends with its
+ * opcode, whatever the outcome, and cannot leak.
+ */
 function activeHolds(draft: Draft, { holds = [] }: Project): readonly QuotaHold[] {
   return holds.filter(({ job, op }) => {
     const status = draft.get('jobs', jobKey(job))?.ops[op]?.status;
@@ -129,7 +132,11 @@ function* rises(change: Transition): Iterable<readonly [Project, Usage]> {
   }
 }
 
-/** @param by the op that makes the change. It may use what it holds, even if the limit was lowered since. */
+/**
+ * Refuses the change if it raises a project's usage above its quota.
+ * @param by The opcode that makes the change. It may use the quota that it has reserved, even if the limit
+ * was lowered since.
+ */
 export function checkQuotas(change: Transition, by: OpAt | null): void {
   for (const [project, rise] of rises(change)) {
     const holds = activeHolds(change.before, project);
@@ -141,8 +148,8 @@ export function checkQuotas(change: Transition, by: OpAt | null): void {
 }
 
 /**
- * Reserves in `draft` what a change will need, or refuses. `trial` is a copy of the draft that has the
- * change.
+ * Reserves in `draft` the quota that a change will need, or refuses. `trial` is a copy of the draft to which
+ * the change has been applied.
  */
 export function holdQuota(draft: Draft, trial: Draft, by: OpAt): void {
   for (const [project, amount] of rises({ before: draft, after: trial })) {

@@ -1,6 +1,6 @@
 /**
- * Takes removed networks, node groups and backup targets out of projects, so that no later one of that name
- * is allowed.
+ * Removes deleted networks, node groups and backup targets from the lists of what projects may use, so that a
+ * later object with the same name is not allowed by accident.
  */
 
 import { touched } from '../store/draft.ts';
@@ -15,7 +15,8 @@ export function dropRemovedReferences(change: Transition, time: number): void {
     for (const project of [...after.values('projects')]) {
       const left = project[table]?.filter((key) => after.get(table, key) !== undefined);
       if (left?.length === project[table]?.length) continue;
-      // To users, an empty list means that every node group is allowed.
+      // The last node group cannot be removed from the list, because to users an empty list means that every
+      // node group is allowed.
       if (table === 'groups' && left?.length === 0)
         refuse(
           'in-use',

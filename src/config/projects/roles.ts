@@ -1,4 +1,4 @@
-/** What the roles in a project allow. Pure. */
+/** Compares the roles that members have in projects. Each role includes the lower ones. */
 
 import type { Role } from './project-schemas.ts';
 

@@ -1,6 +1,6 @@
 /**
- * A running guest may keep its vCPUs and memory when they are lowered, so they count toward its quota until
- * it stops.
+ * Tracks the size of an instance that counts toward its project's quota. A running guest may keep its vCPUs
+ * and memory when they are lowered in the configuration, so the old size counts until the guest stops.
  */
 
 import * as is from '../field-schemas.ts';
@@ -20,7 +20,7 @@ export function withRunningSize(cluster: Cluster, before: Instance, after: Insta
   return has.vcpus < had.vcpus || has.maxmem < had.maxmem ? { ...after, running_size: had } : after;
 }
 
-/** The instance's guest has stopped. */
+/** Records that the instance's guest has stopped, so that its old size no longer counts toward the quota. */
 export const running_size_release = command({
   level: 4,
   fields: { uuid: is.id },

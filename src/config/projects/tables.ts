@@ -1,4 +1,4 @@
-/** Projects as the state holds them. */
+/** Declares the table of the replicated state that holds projects. */
 
 import type { Stamps } from '../cluster/tables.ts';
 import { table } from '../store/declare-table.ts';
@@ -11,7 +11,7 @@ export const project_tables = {
 };
 
 export interface Project extends Infer<typeof schemas.project>, Stamps {
-  /** Only the holds of ops that are still running count. */
+  /** The quota reservations of opcodes. Only those of opcodes that are still running count. */
   readonly holds?: readonly QuotaHold[];
 }
 

@@ -1,4 +1,7 @@
-/** What a project owns and uses. Usage is computed from the state and never stored, so it cannot drift. */
+/**
+ * Computes how much of each quota resource a project uses. Usage is derived from the state and never stored,
+ * so it cannot drift.
+ */
 
 import { cluster_key } from '../keys.ts';
 import type { Cluster, Disk, Image, Instance, Snapshot } from '../model.ts';

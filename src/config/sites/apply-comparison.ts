@@ -1,4 +1,7 @@
-/** Records the comparison of a standby's disks, and forgets it when it no longer holds. */
+/**
+ * The commands that record the comparison of a standby's disks with the checksums of their recovery point.
+ * This file also discards the results when they no longer apply.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -23,7 +26,10 @@ function update(draft: Draft, uuid: string, changes: Partial<Comparison>): void 
   if (isComparable(draft, uuid)) put(draft, draft.get('site_replicas', uuid)!, changes);
 }
 
-/** A handover takes no lock, so the role can change while the disks are being read. */
+/**
+ * Returns the standby's record, or refuses if its disks no longer contain the recovery point `id`. A handover
+ * takes no lock, so the role can change while the disks are being read.
+ */
 function needApplied(draft: Draft, uuid: string, id: string): SiteReplica {
   const replica = draft.get('site_replicas', uuid);
   if (replica?.applied === id && isComparable(draft, uuid)) return replica;
@@ -34,7 +40,7 @@ function needApplied(draft: Draft, uuid: string, id: string): SiteReplica {
 }
 
 export const comparison_commands = {
-  /** Another part of the disks is equal to the point `id`. */
+  /** Records that a further part of the disks matches the recovery point `id`. */
   'replica-compared': command({
     level: 5,
     fields: {
@@ -56,8 +62,8 @@ export const comparison_commands = {
     },
   }),
   /**
-   * The disks then have no point, so neither a promotion nor a handover uses them before all of them are
-   * written again.
+   * Records that the disks differ from the recovery point `id`. This clears `applied`, so neither a promotion
+   * nor a handover uses the disks until all of them have been rewritten.
    */
   'replica-damaged': command({
     level: 5,
@@ -105,7 +111,7 @@ function follow(draft: Draft, was: SiteReplica, is: SiteReplica): void {
   }
 }
 
-/** Runs after every command. Of all that is known, a promoted instance keeps only `compared`. */
+/** Updates the comparison results after every command. A promoted instance keeps only the flag `compared`. */
 export function followComparisons(change: Transition): void {
   const { after } = change;
   for (const [was, is] of changed(change, 'site_replicas'))
@@ -113,7 +119,7 @@ export function followComparisons(change: Transition): void {
   for (const [was, is] of changed(change, 'instances')) if (was && !is) forget(after, was.uuid);
 }
 
-/** For a feature level that does not have them. */
+/** Removes all comparison results, for a downgrade to a feature level that does not support them. */
 export function forgetComparisons(draft: Draft): void {
   for (const replica of [...draft.values('site_replicas')]) {
     if (replica.peer?.compared) {

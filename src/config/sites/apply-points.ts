@@ -1,4 +1,7 @@
-/** The recovery points of a standby instance, and which of them its disks have. */
+/**
+ * The commands that record the recovery points of a standby instance, and which point has been written to its
+ * disks.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -18,8 +21,8 @@ function needStandby(draft: Draft, uuid: string): SiteReplica {
 }
 
 /**
- * The terms are fixed now, so that the other site cannot push a point out with a new schedule or with many
- * new points.
+ * Returns the retention settings of a new recovery point. They are fixed now, so that the other site cannot
+ * make the point expire early by changing the schedule or by sending many new points.
  */
 function retention(
   draft: Draft,
@@ -32,7 +35,9 @@ function retention(
 }
 
 export const point_commands = {
-  /** The incoming point has been checked, and is a backup in the site's target. */
+  /**
+   * Adds the incoming recovery point, after it has been checked and stored as a backup in the site's target.
+   */
   'replica-point-add': command({
     level: 4,
     fields: { instance: is.id, id: pointId, size_bytes: is.count },
@@ -45,7 +50,10 @@ export const point_commands = {
       draft.put('site_replicas', instance, { ...replica, points: [...points, point] });
     },
   }),
-  /** A former primary has saved its own disks as a point, or (null) could not. */
+  /**
+   * Records that a former primary has saved its own disks as a recovery point. `saved` is null if that has
+   * failed.
+   */
   'replica-seeded': command({
     level: 4,
     fields: { instance: is.id, saved: z.nullable(z.strictObject({ id: pointId, size_bytes: is.count })) },
@@ -62,7 +70,10 @@ export const point_commands = {
       );
     },
   }),
-  /** The disks are about to be written. With `created`, the instance is new. */
+  /**
+   * Records that the recovery point `id` is about to be written to the standby's disks. `created` means that
+   * the instance was newly created for it.
+   */
   'replica-load-begin': command({
     level: 4,
     fields: { instance: is.id, id: pointId, from: z.nullable(pointId), created: z.boolean() },
@@ -78,7 +89,10 @@ export const point_commands = {
       });
     },
   }),
-  /** Refused if the disks may have lost data since the load began. */
+  /**
+   * Records that the standby's disks now contain the recovery point `id`. It is refused if the disks may have
+   * lost data since the writing began.
+   */
   'replica-load-end': command({
     level: 4,
     fields: { instance: is.id, id: pointId, warnings: z.array(is.text).max(32) },
@@ -92,7 +106,7 @@ export const point_commands = {
       draft.put('site_replicas', instance, { ...replica, applied: id, warnings });
     },
   }),
-  /** The files of these points have been deleted. */
+  /** Forgets these recovery points, after their files have been deleted. */
   'replica-points-remove': command({
     level: 4,
     fields: { instance: is.id, ids: z.array(pointId).max(2_000) },
@@ -103,18 +117,25 @@ export const point_commands = {
       draft.put('site_replicas', instance, { ...replica, points });
     },
   }),
-  /** The job that took the point `id` has ended, so the next transfer may begin. */
+  /**
+   * Records that the job that processed the incoming recovery point `id` has ended, so that the next transfer
+   * may begin.
+   */
   'replica-received': command({
     level: 4,
     fields: { instance: is.id, id: z.nullable(pointId), error },
     apply(draft, { instance, id, error }): void {
       const replica = draft.get('site_replicas', instance);
-      // The sender would take the error for that of a transfer that has begun since.
+      // Ignore the result if another transfer has begun since, because the sender would attribute the error
+      // to that transfer.
       if (replica?.role !== 'standby' || (replica.incoming?.id ?? null) !== id) return;
       draft.put('site_replicas', instance, { ...replica, incoming: null, error });
     },
   }),
-  /** Adds a private network, unless the job of another copy has done so. */
+  /**
+   * Adds a private network for a rehearsal, unless the job for another instance of the rehearsal has already
+   * added it.
+   */
   'rehearsal-network': command({
     level: 4,
     fields: { network: newNetwork },

@@ -1,4 +1,7 @@
-/** Which instances are replicated, and which site is their primary. */
+/**
+ * The commands that decide which instances are replicated to another site, and which site is the primary of
+ * each instance.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -23,7 +26,8 @@ function put(draft: Draft, replica: SiteReplica): void {
 }
 
 /**
- * The instance is written even if it is down already, because that makes its node look for a guest to end.
+ * Marks the instance as stopped. Its record is written even if it is already down, because the change makes
+ * its node check for a running guest and stop it.
  */
 function markStopped(draft: Draft, instance_uuid: string, time: number): void {
   const instance = draft.get('instances', instance_uuid);
@@ -63,7 +67,10 @@ export const role_commands = {
       draft.delete('replication_rules', name);
     },
   }),
-  /** Makes the records of these instances follow the rules. */
+  /**
+   * Creates, updates or deletes the replication records of these instances, so that they match the
+   * replication rules.
+   */
   'replicas-enroll': command({
     level: 4,
     fields: { instances },
@@ -79,7 +86,7 @@ export const role_commands = {
       }
     },
   }),
-  /** Applies what another site has reported. It has no record of the instances in `missing`. */
+  /** Applies the reports of another site. `missing` lists the instances of which that site has no record. */
   'site-observe': command({
     level: 4,
     fields: { site: is.name, reports: z.array(replicaReport.strict()).max(2_000), missing: instances },
@@ -103,8 +110,8 @@ export const role_commands = {
     },
   }),
   /**
-   * Demotes a primary whose guest was proven stopped in the owner's epoch `if_epoch`, before `point` was
-   * captured.
+   * Turns a primary into a standby, to hand the instance over to the other site. The guest must have been
+   * confirmed as stopped in the owner epoch `if_epoch`, before the recovery point `point` was captured.
    */
   'replica-hand-over': command({
     level: 4,
@@ -121,7 +128,7 @@ export const role_commands = {
       markStopped(draft, uuid, time);
     },
   }),
-  /** Lets the other site see all handovers of a switch. */
+  /** Makes all handovers of a switch visible to the other site at once. */
   'replicas-announce': command({
     level: 4,
     fields: { switch_job: is.jobId },
@@ -130,7 +137,10 @@ export const role_commands = {
         if (replica.switch_job === switch_job) put(draft, { ...replica, switch_job: null });
     },
   }),
-  /** A forced promotion. With a `point` of null, a former primary continues with its own disks. */
+  /**
+   * Makes this site the instance's primary without the cooperation of the other site. If `point` is null, a
+   * former primary continues with its own disks.
+   */
   'replica-promote': command({
     level: 4,
     fields: { instance: is.id, point: z.nullable(pointId), start: z.boolean() },
@@ -143,7 +153,7 @@ export const role_commands = {
       put(draft, promoted(replica, start));
     },
   }),
-  /** The attempt to start a promoted instance is over. */
+  /** Records that the attempt to start a promoted instance has ended, with its error if it failed. */
   'replica-started': command({
     level: 4,
     fields: { instance: is.id, error: replicaReport.shape.error },
@@ -152,7 +162,7 @@ export const role_commands = {
       if (replica?.starting) put(draft, { ...replica, starting: false, error });
     },
   }),
-  /** Allows the other site's data to replace diverged disks. */
+  /** Turns diverged instances into standbys, which allows the other site's data to overwrite their disks. */
   'replicas-release': command({
     level: 4,
     fields: { instances },

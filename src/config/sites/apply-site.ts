@@ -1,4 +1,7 @@
-/** Adding, pairing, changing and removing sites. */
+/**
+ * The commands that add, pair, change and remove sites, which are other clusters that this one replicates
+ * with.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -39,7 +42,10 @@ function checkExpiry(draft: Draft, { keep_removed_s }: Pick<Site, 'keep_removed_
     checkLevel('an expiry for the points of removed instances', draft.cluster().feature_level);
 }
 
-/** The points stay in the old target, where they are ordinary backups. */
+/**
+ * Forgets a site's recovery points when the site gets another backup target. Their files stay in the old
+ * target as ordinary backups.
+ */
 function leaveTarget(draft: Draft, site: string): void {
   for (const replica of replicasOf(draft, site)) {
     if (replica.incoming?.complete)
@@ -53,14 +59,17 @@ function leaveTarget(draft: Draft, site: string): void {
         'in-use',
         `the disks of standby instance ${replica.folder} are incomplete without the present target; wait for its job, or remove the instance`,
       );
-    // The standby's disks still have this point, so it can be promoted until the next one arrives.
+    // Keep the applied point. The standby's disks still contain it, so the standby can be promoted before the
+    // next point arrives.
     const points = replica.points.filter(({ id }) => id === replica.applied);
     draft.put('site_replicas', replica.instance, { ...replica, points, incoming: null });
   }
 }
 
 export const site_commands = {
-  /** It replaces a site that has not been paired, which revokes that site's token. */
+  /**
+   * Adds a site. If an unpaired site of that name exists, it is replaced, which revokes its pairing token.
+   */
   'site-add': command({
     level: 4,
     fields: { name: siteName, key: sealedKey, settings: siteSettings, token_expires: z.nullable(is.time) },
@@ -74,7 +83,10 @@ export const site_commands = {
       draft.put('sites', name, { ...settings, ...token, name, key, cluster_uuid: null, ctime: time });
     },
   }),
-  /** Revokes the key of a paired site. Its replicas stay, and only the same cluster can use the token. */
+  /**
+   * Replaces the key of a paired site with that of a new pairing token. The replicated instances stay, and
+   * only the same cluster can use the token.
+   */
   'site-reset-key': command({
     level: 4,
     fields: { name: is.name, key: sealedKey, token_expires: is.time },
@@ -82,7 +94,10 @@ export const site_commands = {
       draft.put('sites', name, { ...needSite(draft, name), key, token_expires });
     },
   }),
-  /** Replaces the token's key. The addresses count only if the administrator has given none. */
+  /**
+   * Completes the pairing, and replaces the token's key with the permanent one. The given addresses are only
+   * used if the administrator has configured none.
+   */
   'site-pair': command({
     level: 4,
     fields: {
@@ -127,8 +142,9 @@ export const site_commands = {
     },
   }),
   /**
-   * Records where the site's nodes are now. The site's addresses follow only if some of them came from its
-   * last report, so a list that the administrator has given instead, for NAT or a tunnel, stays.
+   * Records the addresses that the other site reports for its nodes. The configured addresses are only
+   * updated if some of them came from that site's previous report. A list that the administrator has set
+   * instead, for NAT or a tunnel, is therefore kept.
    */
   'site-announce': command({
     level: 5,
@@ -149,7 +165,10 @@ export const site_commands = {
       });
     },
   }),
-  /** Its rules go with it. Its target stays, with the recovery points as ordinary backups. */
+  /**
+   * Removes a site and its replication rules. Its backup target stays, and the recovery points in it become
+   * ordinary backups.
+   */
   'site-remove': command({
     level: 4,
     fields: { name: is.name },

@@ -1,4 +1,4 @@
-/** The beginning and the end of a transfer between sites. */
+/** The commands that record the start and the end of the transfer of a recovery point between two sites. */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -13,17 +13,23 @@ import { pointId, recoveryPoint, replicaReport, type SiteReplica } from './repli
 import { confirmDelivery } from './roles.ts';
 import { replicationSchedule, siteName } from './site.ts';
 
-/** The other site can add points, so they are limited. */
+/**
+ * The limit on the recovery points of one instance. It is needed because the other site decides how many it
+ * sends.
+ */
 const max_points = 1_000;
 
-/** Only a site at feature level 5 sends and records them. */
+/** The fields that only sites at feature level 5 or higher send and record. */
 export const identity_fields = { life: replicaReport.shape.life, identity: z.exactOptional(is.id) };
 
 const sender_fields = { site: siteName, instance: is.id, epoch: replicaReport.shape.epoch, id: pointId };
 
 type Sender = Pick<SiteReplica, 'site' | 'instance' | 'epoch'>;
 
-/** Why that site may not send points of the instance. The text is shown there. */
+/**
+ * Returns why the sending site may not send recovery points of the instance, or null if it may. The text is
+ * shown at the sending site, so "it" refers to this site.
+ */
 export function whyNotReceiving(replica: SiteReplica | undefined, { site, epoch }: Sender): string | null {
   if (replica?.site !== site) return 'it has no standby of this instance';
   if (replica.role === 'primary') return 'it is the primary of this instance';
@@ -39,14 +45,20 @@ function needReceiving(replica: SiteReplica | undefined, sender: Sender): SiteRe
   return why === null ? replica! : refuse('stale', why);
 }
 
-/** The role may have changed during the transfer, whose outcome then means nothing. */
+/**
+ * Changes the record only if this site is still the primary. If the role has changed during the transfer, its
+ * result is irrelevant.
+ */
 function updatePrimary(draft: Draft, instance: string, change: (replica: SiteReplica) => SiteReplica): void {
   const replica = draft.get('site_replicas', instance);
   if (replica?.role === 'primary') draft.put('site_replicas', instance, change(replica));
 }
 
 export const transfer_commands = {
-  /** It replaces a transfer that is not complete. */
+  /**
+   * Records that the other site begins to send a recovery point. This replaces an earlier transfer that is
+   * not complete.
+   */
   'replica-begin': command({
     level: 4,
     fields: { ...sender_fields, ...identity_fields, name: is.instanceName },
@@ -69,7 +81,10 @@ export const transfer_commands = {
       });
     },
   }),
-  /** Submits the job that applies the point. A repetition changes nothing. */
+  /**
+   * Records that all files of the incoming recovery point have arrived, and submits the job that applies it.
+   * Repeating the command changes nothing.
+   */
   'replica-complete': command({
     level: 4,
     fields: { ...sender_fields, schedule: replicationSchedule, running: z.boolean(), request_id: is.id },
@@ -103,7 +118,7 @@ export const transfer_commands = {
     level: 4,
     fields: { instance: is.id, point: recoveryPoint.pick({ id: true, time: true, size_bytes: true }) },
     apply: (draft, { instance, point }): void =>
-      // The other site's report may have come first.
+      // The other site's report that it has applied the point may have arrived before this command.
       updatePrimary(draft, instance, (replica) =>
         confirmDelivery({ ...replica, delivered: point, error: null }, replica.peer?.applied ?? null),
       ),

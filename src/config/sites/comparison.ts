@@ -1,5 +1,6 @@
 /**
- * What is known from comparing a standby's disks with the stored checksums (docs/internals/sites.md). Pure.
+ * Reads the results of comparing a standby's disks with the stored checksums of their recovery point
+ * (docs/internals/sites.md). The functions have no side effects.
  */
 
 import { cluster_key } from '../keys.ts';
@@ -20,7 +21,8 @@ export const mayCompare = (state: Reader): boolean =>
   levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the comparison of standbys');
 
 /**
- * The disks of a former primary are the only copy of their data until they are saved, so they are left alone.
+ * Whether the instance is a standby whose disks can be compared with a recovery point. The disks of a former
+ * primary are excluded until they are saved as a point, because they are the only copy of their data.
  */
 export function isComparable(state: Reader, uuid: string): boolean {
   const replica = state.get('site_replicas', uuid);
@@ -28,7 +30,10 @@ export function isComparable(state: Reader, uuid: string): boolean {
   return replica.points.length > 0 && state.get('instances', uuid) !== undefined;
 }
 
-/** Whether it still needs a pass that begins with the job `since` or a later one. */
+/**
+ * Whether the standby is damaged, or has no complete comparison that was started by the job `since` or a
+ * later one.
+ */
 export function lacksComparison(state: Reader, uuid: string, since: number): boolean {
   const replica = state.get('site_replicas', uuid);
   return (
@@ -37,8 +42,8 @@ export function lacksComparison(state: Reader, uuid: string, since: number): boo
 }
 
 /**
- * Whether a release would let data that nobody has checked replace the original. Earlier releases report
- * nothing.
+ * Whether the instance has diverged, and the other site promoted its copy without comparing it. Releasing the
+ * instance would then let unchecked data overwrite the original. Older releases never report a comparison.
  */
 export const isPromotedUncompared = ({ role, peer }: SiteReplica): boolean =>
   role === 'diverged' && peer?.compared !== true;

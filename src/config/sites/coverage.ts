@@ -12,9 +12,9 @@ export function ruleCovers({ tags }: ReplicationRule, instance: Instance): boole
 }
 
 /**
- * The record that an instance should have; it is the same object if nothing changes. An instance is
- * replicated to one site. If several rules cover it, it gets the shortest interval and the largest number of
- * points.
+ * Returns the replication record that an instance should have under these rules, or the same object if
+ * nothing changes. An instance is replicated to only one site. If several rules cover it, it gets the
+ * shortest interval and the largest number of recovery points.
  */
 export function enrolled(
   rules: readonly ReplicationRule[],

@@ -1,6 +1,6 @@
 /**
- * The rules for standby and diverged instances that hold whatever the command. They are checked after it was
- * applied to its draft.
+ * Enforces the rules for standby and diverged instances, such as that they must not run. The rules hold for
+ * every command, and are checked after the command has been applied to its draft.
  */
 
 import type { Instance } from '../model.ts';
@@ -32,7 +32,7 @@ function refuseRunning(draft: Draft, uuid: string): void {
   if (reason !== null) refuse('denied', reason);
 }
 
-/** @throws Refused */
+/** Applies these rules to the changes of one command. @throws Refused if the command breaks a rule */
 export function enforceSites(change: Transition): void {
   const { before, after } = change;
   enforceRehearsals(change);
@@ -52,7 +52,8 @@ export function enforceSites(change: Transition): void {
     if (is !== undefined) refuseRunning(after, is.uuid);
     if (was !== undefined && mayHaveLostData(before, was, is)) forgetApplied(after, was.uuid);
   }
-  // A recovered cluster may have lost the entries of later writes to the disks.
+  // A cluster recovery may have lost the Raft log entries about later writes to the standbys' disks, so their
+  // contents are unknown.
   for (const [was, is] of changed(change, 'cluster'))
     if (was?.generation !== is?.generation)
       for (const { instance } of [...after.values('site_replicas')]) forgetApplied(after, instance);

@@ -1,6 +1,6 @@
 /**
- * The record of an instance that another site sends for the first time. The texts of the refusals are shown
- * there.
+ * Creates the replication record for an instance that another site sends for the first time. The refusal
+ * messages are shown at the sending site, so "it" in them refers to this site.
  */
 
 import { identityOf } from '../backups/backup-owner.ts';
@@ -10,7 +10,10 @@ import { isRemoved, withNextLife } from './life.ts';
 import { remembersRemovals } from './removals.ts';
 import { newReplica, type SiteReplica } from './replica.ts';
 
-/** The other site can add records, so they are limited. */
+/**
+ * The limit on the instances of one site whose first transfer is not complete. It is needed because the other
+ * site can add records at will.
+ */
 const max_first_transfers = 200;
 
 interface Arrival extends Pick<SiteReplica, 'site' | 'instance' | 'epoch' | 'identity'> {
@@ -18,8 +21,8 @@ interface Arrival extends Pick<SiteReplica, 'site' | 'instance' | 'epoch' | 'ide
 }
 
 /**
- * Below feature level 5, a restore gives an instance a new UUID, and leaves the standby of the old one
- * behind.
+ * Marks an older standby of the same guest as removed. Below feature level 5, a restore gives an instance a
+ * new UUID, which leaves the standby with the old UUID behind.
  */
 function retireFormer(draft: Draft, { site, instance, identity = instance, name }: Arrival): void {
   for (const other of [...draft.values('instances')]) {

@@ -1,6 +1,7 @@
 /**
- * What a recovery point needs beyond a backup: the settings that its instance only inherits from its own
- * cluster. Pure.
+ * Collects the settings that a recovery point needs in addition to a normal backup. These are the settings
+ * that the instance inherits from its own cluster, which the other site would otherwise not know. The
+ * functions have no side effects.
  */
 
 import * as z from 'zod';
@@ -15,9 +16,9 @@ import type { Immutable } from '../table-schema.ts';
 
 const guestNic = z.object({
   slot: nic.shape.slot,
-  /** For a NIC that is in no network. */
+  /** The effective link, which is used if the NIC is in no network. */
   link: is.text,
-  /** These two include what it gets from its network. */
+  /** `groups` and `source_check` include what the NIC inherits from its network. */
   groups: z.array(is.name).max(32),
   source_check: z.boolean(),
 });
@@ -25,7 +26,7 @@ const guestNic = z.object({
 export const guest_settings = z.object({
   hvparams: is.params,
   beparams: is.params,
-  /** Its name. */
+  /** The name of the instance's project, or null. */
   project: z.nullable(is.name),
   nics: z.array(guestNic).max(64),
 });

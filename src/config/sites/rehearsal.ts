@@ -1,6 +1,6 @@
 /**
- * The copies and the networks of a rehearsal. A copy has its original's MAC addresses, so it must never leave
- * those networks.
+ * Enforces the isolation of rehearsals, which boot test copies of standby instances. A copy has its
+ * original's MAC addresses, so its NICs must stay in the rehearsal's private networks.
  */
 
 import type { Instance, Network } from '../model.ts';
@@ -11,7 +11,10 @@ import { refuse } from '../store/refused.ts';
 
 export const rehearsalTag = (site: string): string => `skein:rehearsal:${site}`;
 
-/** @param site by default any */
+/**
+ * Whether the network belongs to a rehearsal.
+ * @param site If given, only the rehearsals of this site count.
+ */
 export function isRehearsalNetwork({ vni, tags }: Network, site?: string): boolean {
   return (
     vni !== undefined &&
@@ -34,7 +37,10 @@ function checkCopy(draft: Draft, { name, nics, rehearsal }: Instance): void {
     );
 }
 
-/** @throws Refused */
+/**
+ * Checks the changes of one command.
+ * @throws Refused if a copy would leave the rehearsal's networks, or if its site would be removed
+ */
 export function enforceRehearsals(change: Transition): void {
   const { after } = change;
   for (const [was, is] of changed(change, 'instances'))

@@ -1,5 +1,6 @@
 /**
- * The record of a replicated instance outlives the instance, so that a restore continues in the same role.
+ * Handles the removal and the restore of replicated instances. The replication record outlives its instance,
+ * so that a restored instance continues in the same role.
  */
 
 import * as z from 'zod';
@@ -19,8 +20,8 @@ import { inRole } from './roles.ts';
 type Reader = Pick<TableReader, 'get'>;
 
 /**
- * This many records stay after both sites have removed their instances, since either site may still restore
- * them.
+ * The number of records that are kept after both sites have removed their instances, because either site may
+ * still restore them.
  */
 const max_settled = 200;
 
@@ -28,13 +29,16 @@ export const remembersRemovals = (state: Reader): boolean =>
   levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the removal of a replicated instance');
 
 /**
- * A guest of the removed instance may still run on a lost node, so an instance with its UUID repeats none of
- * its epochs.
+ * Returns the first owner epoch for a new instance. If a removed instance had the same UUID, its epochs are
+ * not reused, because its guest may still run on a lost node.
  */
 export const firstEpoch = (state: Reader, uuid: string): number =>
   (state.get('site_replicas', uuid)?.absent?.last_epoch ?? 0) + 1;
 
-/** The record that a re-created instance of this identity continues. */
+/**
+ * Returns the replication record of a removed instance with this identity, which the instance takes over when
+ * it is re-created.
+ */
 export function recordToContinue(state: TableReader, identity: string): SiteReplica | undefined {
   if (!remembersRemovals(state)) return undefined;
   const found = state
@@ -73,7 +77,10 @@ function withoutInstance(replica: SiteReplica, was: Instance): SiteReplica {
     : withNextLife(inRole(noted, 'primary', replica.epoch), true);
 }
 
-/** Call it for every instance that a command has added or removed. */
+/**
+ * Updates the replication record of an instance that was added or removed. Call it for every such instance
+ * after each command.
+ */
 export function followInstance(draft: Draft, was: Instance | undefined, is: Instance | undefined): void {
   const replica = draft.get('site_replicas', (was ?? is)!.uuid);
   if (replica === undefined || !remembersRemovals(draft)) return;
@@ -89,8 +96,8 @@ export function followInstance(draft: Draft, was: Instance | undefined, is: Inst
 
 export const removal_commands = {
   /**
-   * A backup is about to be written to the instance. Unless this site is its primary, it may not run before a
-   * promotion.
+   * Records that a backup is about to be restored into the instance. If this site is not its primary, it
+   * becomes diverged, and may not run until it is promoted.
    */
   'replica-restore': command({
     level: 5,
@@ -104,8 +111,8 @@ export const removal_commands = {
     },
   }),
   /**
-   * The settings of a standby have changed without a new point. With `yielded`, it has given up its name or
-   * addresses.
+   * Records that the settings of a standby have changed without a new recovery point. `yielded` means that it
+   * has given up its name or addresses to another instance.
    */
   'replica-adjusted': command({
     level: 5,
@@ -113,13 +120,15 @@ export const removal_commands = {
     apply(draft, { instance, warnings, yielded }): void {
       const replica = draft.get('site_replicas', instance);
       if (replica?.role !== 'standby') refuse('stale', `instance ${instance} is no longer a standby`);
-      // Even an original must then take its name and NICs from later points.
+      // `created` makes the standby take its name and NICs from later recovery points, even if it is the
+      // original instance.
       draft.put('site_replicas', instance, { ...replica, warnings, ...(yielded && { created: true }) });
     },
   }),
   /**
-   * A site below feature level 5 reports no removals, but has dropped this record and given its MAC address
-   * to another instance.
+   * Marks a standby as removed at its primary site. A site below feature level 5 does not report removals.
+   * The removal is inferred because that site has dropped the record and given the MAC address to another
+   * instance.
    */
   'replica-superseded': command({
     level: 5,
@@ -130,7 +139,10 @@ export const removal_commands = {
         draft.put('site_replicas', instance, withNextLife(replica, true));
     },
   }),
-  /** The leader has counted this time on its own clock, so a wrong date makes no point expire. */
+  /**
+   * Adds `seconds` to the time since these instances were removed. The leader measures that time on its own
+   * clock, so a wrong date cannot make a recovery point expire.
+   */
   'replicas-age': command({
     level: 5,
     fields: { instances: is.id.array().max(2_000), seconds: is.count },

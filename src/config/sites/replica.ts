@@ -1,4 +1,7 @@
-/** What one site knows about an instance that exists at two sites (docs/internals/sites.md). Pure. */
+/**
+ * The record that a site keeps for each instance that is replicated between two sites, and the reports that
+ * the sites exchange about it (docs/internals/sites.md).
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -13,24 +16,27 @@ export const recoveryPoint = z.strictObject({
   /** When its transfer began, by this site's clock. */
   time: is.time,
   /**
-   * It is deleted only when it has lived from `time` to this time, and `keep` newer points exist. Neither
-   * value ever changes.
+   * The point is only deleted when its age has reached `keep_until - time`, and `keep` newer points exist.
+   * Neither value ever changes.
    */
   keep_until: is.time,
   keep: is.ordinal,
   size_bytes: is.count,
-  /** It was saved from this site's own disks, when the instance became a standby. */
+  /** Set if the point was saved from this site's own disks, when the instance became a standby. */
   local: z.exactOptional(z.literal(true)),
 });
 
 export type RecoveryPoint = Readonly<z.infer<typeof recoveryPoint>>;
 
-/** The former primary's guest has stopped for good, and this point has its last write. */
+/**
+ * A planned change of the primary site. The former primary's guest has stopped permanently, and `point`
+ * contains its last write. `start` says whether the new primary should start the guest.
+ */
 export const handover = z.strictObject({ point: pointId, start: z.boolean() });
 
 /**
- * The primary counts the removals and restores of its epoch. The other site repeats the last one that it
- * knows of.
+ * The last removal or restore of an instance. The primary site numbers these events within its epoch in
+ * `serial`. The other site acknowledges an event by reporting the last one that it knows of.
  */
 export const life = z.object({ serial: is.ordinal, removed: z.boolean() });
 
@@ -40,67 +46,73 @@ export type Life = Readonly<z.infer<typeof life>>;
 export const replicaReport = z.object({
   instance: is.id,
   /**
-   * Only a primary may run. A diverged one was a primary, and its disks may have writes that the other site
-   * lacks.
+   * Only a `primary` instance may run. A `diverged` instance was once primary, and its disks may have writes
+   * that the other site lacks.
    */
   role: z.enum(['primary', 'standby', 'diverged']),
   /**
-   * It counts the changes of the primary site, so one site is primary in the odd epochs and the other in the
-   * even ones.
+   * A counter that increases whenever the other site becomes primary. One site is therefore primary in the
+   * odd epochs, and the other in the even ones.
    */
   epoch: is.ordinal.max(1e9),
   life: z.exactOptional(life),
   handover: z.nullable(handover),
-  /** The point that its disks had when it last became primary. */
+  /** The recovery point that the instance's disks contained when it last became primary. */
   promoted_from: z.nullable(pointId),
   /**
-   * A standby's disks were compared since they were last written. On a primary, that was so when it was
-   * promoted.
+   * Set if a standby's disks were compared with their recovery point since they were last written. On a
+   * primary, it means that this was the case at its promotion.
    */
   compared: z.exactOptional(z.literal(true)),
-  /** The point that a standby's disks are equal to. It is null while they are being written. */
+  /** The recovery point that a standby's disks contain. It is null while they are being written. */
   applied: z.nullable(pointId),
-  /** It has become primary, and its guest has yet to be started. */
+  /** True if the instance has become primary here, and its guest still has to be started. */
   starting: z.boolean(),
-  /** Why the last transfer has failed. */
+  /** The error of the last transfer, or null if it did not fail. */
   error: z.nullable(z.string().max(1_000)),
 });
 
 export type ReplicaReport = Immutable<z.infer<typeof replicaReport>>;
 
 /**
- * What comparing the disks of a standby has shown. Events are ordered by the IDs of their jobs, which no
- * clock can disturb.
+ * The progress and the results of comparing a standby's disks with their recovery point. Events are ordered
+ * by their job IDs, so that a wrong clock cannot affect the order.
  */
 export interface Comparison {
   /**
-   * The pass that is under way, with the job and the point at its beginning. It counts through all disks in
-   * their order.
+   * The comparison that is in progress, with the job and the recovery point with which it began. `done_mib`
+   * is the position, counted across all disks in their order.
    */
   readonly pass: { readonly job: number; readonly point: string; readonly done_mib: number } | null;
   /** The last complete pass, with the job that began it and the time of its end. */
   readonly finished: { readonly job: number; readonly time: number } | null;
   /** Why the last attempt has failed. */
   readonly failure: { readonly time: number; readonly text: string } | null;
-  /** It stays until a later pass has found nothing. */
+  /** The damage that was found. It stays recorded until a later comparison finds no difference. */
   readonly damage: { readonly job: number; readonly text: string; readonly repaired: boolean } | null;
-  /** The other site is preparing a switch, and will not ask for a comparison. */
+  /**
+   * True if the other site is preparing a switch, but is too old to request a comparison. This site then
+   * compares the disks without being asked.
+   */
   readonly before_switch: boolean;
 }
 
 /**
- * Its key is the instance's UUID, which is the same at both sites. A standby's instance is created from its
- * first point.
+ * This site's record of a replicated instance. Its key is the instance's UUID, which is the same at both
+ * sites. At the standby site, the instance itself is only created from the first recovery point.
  */
 export interface SiteReplica extends ReplicaReport {
   readonly site: string;
-  /** The instance's name when the record was created. Its points are filed under it. */
+  /**
+   * The instance's name when this record was created. Its recovery points are stored in a folder of that
+   * name.
+   */
   readonly folder: string;
-  /** The identity that its backups have. By default it is the UUID. */
+  /** The identity under which the instance's backups are recorded. The default is its UUID. */
   readonly identity?: string;
   /**
-   * This site's instance was removed in that epoch of its owner. `unknown_there`: the other site has since
-   * answered without a record.
+   * Set if the instance was removed at this site. `last_epoch` is the highest owner epoch that it had used.
+   * `unknown_there` means that the other site has since answered that it has no record of the instance.
    */
   readonly absent?: {
     readonly name: string;
@@ -108,35 +120,59 @@ export interface SiteReplica extends ReplicaReport {
     readonly last_epoch: number;
     readonly unknown_there?: true;
   };
-  /** The last points from before the primary's restores. They do not expire. */
+  /**
+   * The IDs of the last recovery points from before each restore at the primary site. These points do not
+   * expire.
+   */
   readonly before_restores?: readonly string[];
-  /** The time that counts toward the site's `keep_removed_s`. */
+  /**
+   * The seconds that have been counted since the instance was removed at its primary site. They are compared
+   * with the site's `keep_removed_s`.
+   */
   readonly removed_s?: number;
-  /** The rule that covers it. Without one, a promoted instance keeps the schedule that it arrived with. */
+  /**
+   * The name of the replication rule that covers the instance. Without a rule, a promoted instance keeps the
+   * schedule that it arrived with.
+   */
   readonly rule: string | null;
-  /** Null if it is no longer replicated. */
+  /** The replication schedule, or null if the instance is no longer replicated. */
   readonly schedule: ReplicationSchedule | null;
   /** The points in this site's target, oldest first. */
   readonly points: readonly RecoveryPoint[];
-  /** The only point whose files the other site may write, until it is `complete`. */
+  /**
+   * The recovery point that is being received. The other site may only write the files of this point, and
+   * only until it is `complete`.
+   */
   readonly incoming: { readonly id: string; readonly time: number; readonly complete: boolean } | null;
-  /** The disks of this former primary are newer than its points, so only a new point may overwrite them. */
+  /**
+   * Set if the disks of this former primary are newer than its recovery points, so that only a new point may
+   * overwrite them. `wanted` means that the disks still have to be saved as a point, and `failed` that saving
+   * them has failed.
+   */
   readonly seed?: 'wanted' | 'failed';
-  /** The disks had the point `from` when the writing of `to` began. */
+  /**
+   * Set while the recovery point `to` is being written to the disks, which contained the point `from` before.
+   */
   readonly loading?: { readonly from: string | null; readonly to: string };
   /** The instance here was created from a recovery point, so it is not the original. */
   readonly created?: true;
-  /** The settings of the applied point that the standby does not have. */
+  /** Warnings about the settings of the applied recovery point that the standby could not take over. */
   readonly warnings?: readonly string[];
   /** Whether the original was meant to be running at the newest point. */
   readonly was_running: boolean;
   /** On a primary: the newest point that the other site has confirmed, and when it was captured. */
   readonly sent: { readonly id: string; readonly time: number; readonly size_bytes: number } | null;
-  /** On a primary: a later point whose files the other site has, but which it has not confirmed. */
+  /**
+   * On a primary: a newer recovery point whose files have reached the other site, but which that site has not
+   * confirmed yet.
+   */
   readonly delivered: SiteReplica['sent'];
   readonly rehearsal: { readonly time: number; readonly point: string; readonly error: string | null } | null;
   readonly comparison?: Comparison;
-  /** The job of a switch that has not announced this handover yet. */
+  /**
+   * The ID of the job that runs the switch, while that job has not announced this handover to the other site.
+   * Otherwise null.
+   */
   readonly switch_job: number | null;
   /** The other site's last report. */
   readonly peer: ReplicaReport | null;

@@ -1,16 +1,22 @@
-/** How the role of a replicated instance changes (docs/internals/sites.md). Pure. */
+/**
+ * The state machine for the role (primary, standby or diverged) of a replicated instance
+ * (docs/internals/sites.md). The functions have no side effects.
+ */
 
 import { isRemoved, lifeAfter } from './life.ts';
 import type { ReplicaReport, SiteReplica } from './replica.ts';
 
 const withoutOwnLife = ({ life: _life, removed_s: _counted, ...rest }: SiteReplica): SiteReplica => rest;
 
-/** A removal counts only in its own epoch, so a promotion overrules it. */
+/**
+ * Moves the record to another epoch and drops its `life`. A removal only applies to the epoch in which it
+ * happened, so a promotion overrides it.
+ */
 function inEpoch(replica: SiteReplica, epoch: number): SiteReplica {
   return epoch === replica.epoch ? replica : { ...withoutOwnLife(replica), epoch };
 }
 
-/** Nothing that was under way in the former role continues. */
+/** Returns the record in a new role and epoch. Everything that was in progress in the old role is cleared. */
 export function inRole(replica: SiteReplica, role: SiteReplica['role'], epoch: number): SiteReplica {
   return {
     ...inEpoch(replica, epoch),
@@ -41,7 +47,8 @@ export const hasOwnDisks = ({ role, seed }: SiteReplica): boolean =>
   role === 'diverged' || seed !== undefined;
 
 /**
- * The latest epoch in which the reporting site is known to have been primary; 0 if the report does not tell.
+ * Returns the latest epoch in which the reporting site is known to have been primary, or 0 if the report does
+ * not show that.
  */
 function primaryEpoch({ role, epoch, handover }: ReplicaReport): number {
   if (role === 'primary') return epoch;
@@ -56,10 +63,12 @@ function adopting(replica: SiteReplica, epoch: number): SiteReplica {
 function primaryAfter(replica: SiteReplica, report: ReplicaReport): SiteReplica {
   const theirs = primaryEpoch(report);
   if (theirs > replica.epoch) return inRole(replica, 'diverged', theirs);
-  // A person resolves a conflict by removing one of the two instances.
+  // Both sites are primary in the same epoch. An administrator resolves that conflict by removing one of the
+  // two instances, and its site then becomes the standby.
   if (theirs === replica.epoch && replica.absent && !isRemoved(report))
     return inRole(withoutOwnLife(replica), 'standby', theirs);
-  // Only a site that has lost its record, or the end of its log, is behind its own standby.
+  // A primary can only have a lower epoch than its own standby if it has lost its record or the end of its
+  // Raft log. It then adopts the standby's epoch.
   return theirs === 0 ? adopting(replica, report.epoch) : replica;
 }
 
@@ -76,7 +85,10 @@ function standbyAfter(replica: SiteReplica, report: ReplicaReport): SiteReplica 
   return adopting(replica, primaryEpoch(report));
 }
 
-/** @param applied the point that the other site's standby has */
+/**
+ * Marks the delivered recovery point as confirmed if the other site has applied it.
+ * @param applied The recovery point that the disks of the other site's standby contain.
+ */
 export function confirmDelivery(replica: SiteReplica, applied: string | null): SiteReplica {
   const { delivered } = replica;
   return delivered?.id === applied ? { ...replica, sent: delivered, delivered: null } : replica;
@@ -90,8 +102,8 @@ function roleAfter(replica: SiteReplica, report: ReplicaReport): SiteReplica {
 }
 
 /**
- * The record after a report of the other site. A report that is repeated, or that arrives late, changes no
- * role.
+ * Returns the record after applying a report of the other site. A report that is repeated or arrives late
+ * does not change the role.
  */
 export function observed(before: SiteReplica, report: ReplicaReport): SiteReplica {
   if (report.epoch < (before.peer?.epoch ?? 0)) return before;

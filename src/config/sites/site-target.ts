@@ -1,4 +1,4 @@
-/** A site's backup target holds its recovery points and nothing else. Pure. */
+/** Ensures that a site's backup target holds only that site's recovery points. */
 
 import { usesEncoding } from '../backups/backups.ts';
 import { runOfName } from '../burnin/names.ts';
@@ -11,7 +11,7 @@ interface Lists {
   list<T extends TableName>(table: T): readonly Tables[T][];
 }
 
-/** Null unless the target belongs to a site or to a burn-in. */
+/** Returns an error message if the backup target is reserved for a site or a burn-in, and otherwise null. */
 export function whyReserved(sites: Iterable<Site>, target: string): string | null {
   if (runOfName(target) !== null) return `backup target ${target} is reserved for a burn-in`;
   const site = [...sites].find((each) => each.target === target);
@@ -23,7 +23,7 @@ export function refuseReserved(draft: Draft, target: string): void {
   if (why !== null) refuse('in-use', why);
 }
 
-/** Why the site cannot have this target. Null if it can. */
+/** Returns the reason why the site cannot use this backup target, or null if it can. */
 export function whyUnfitTarget(state: Lists, site: string, name: string): string | null {
   const target = state.list('backup_targets').find((each) => each.name === name);
   if (target === undefined) return `there is no backup target ${shown(name)}`;

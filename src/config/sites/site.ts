@@ -1,4 +1,7 @@
-/** Another cluster that this one is paired with, and the rules that choose what is replicated to it. */
+/**
+ * The schemas of a site, which is another cluster that this one is paired with, and of the rules that choose
+ * which instances are replicated to it.
+ */
 
 import * as z from 'zod';
 import { checkTargetName } from '../backups/backups.ts';
@@ -10,7 +13,8 @@ export const siteName = z.string().refine((name) => checkTargetName(name) === nu
 export const max_addresses = 16;
 
 /**
- * What this cluster's administrator decides. The other site can change only the addresses of its own nodes.
+ * The settings of a site, which this cluster's administrator controls. The other site can change only the
+ * addresses of its own nodes.
  */
 export const siteSettings = z.strictObject({
   /** `HOST:PORT` of some of the other site's nodes. */
@@ -18,20 +22,21 @@ export const siteSettings = z.strictObject({
   /** The backup target that stores the recovery points from that site, and nothing else. */
   target: is.name,
   /**
-   * Of standby instances. With null, they get the original's if it is enabled here, and otherwise the
-   * default.
+   * The disk template for standby instances. If it is null, a standby gets the original's template if that is
+   * enabled here, and otherwise the default template.
    */
   disk_template: z.nullable(is.name),
-  /** From the other site's network or link to the one here. */
+  /** Maps the name of a network or link at the other site to the one that is used here. */
   networks: z.record(is.name, is.name),
-  /** For all transfers to that site together; 0 means unlimited. */
+  /** The bandwidth limit for all transfers to that site together. 0 means unlimited. */
   bandwidth_mbit: is.count,
   /** How long a cold start waits for that site's answer before it starts replicated guests. */
   start_wait_s: is.count,
   /** Every recovery point is kept at least this long, whatever the other site asks for. */
   min_keep_s: is.count,
   /**
-   * The points of a removed instance, except the newest, expire after this time. With null, they never do.
+   * The seconds after which the recovery points of a removed instance expire, except for the newest. If this
+   * is null, they never expire.
    */
   keep_removed_s: z.exactOptional(z.nullable(is.count)),
   /** Nothing is sent to that site, and nothing is accepted from it. */
@@ -42,22 +47,28 @@ export interface Site extends Immutable<z.infer<typeof siteSettings>> {
   readonly name: string;
   /** Null until the other cluster has joined. */
   readonly cluster_uuid: string | null;
-  /** The sealed key of the link. */
+  /** The encrypted pre-shared key of the connection to that site. */
   readonly key: string;
-  /** Present while `key` is that of the token, which allows only pairing. */
+  /**
+   * When the pairing token expires. It is only set while `key` is the token's key, which allows nothing but
+   * pairing.
+   */
   readonly token_expires?: number;
   /** The addresses of its nodes, as that site last reported them. */
   readonly announced?: readonly string[];
   readonly ctime: number;
 }
 
-/** False while it waits for the other cluster to use a token. */
+/**
+ * Whether the site is paired. That is not the case while it waits for the other cluster to use a pairing
+ * token.
+ */
 export const isPaired = (site: Site): boolean =>
   site.cluster_uuid !== null && site.token_expires === undefined;
 
 export const replicationSchedule = z.strictObject({
   every_s: z.int().min(10).max(604_800),
-  /** The number of recovery points. */
+  /** The number of recovery points to keep. */
   keep: z.int().min(1).max(100),
 });
 
@@ -66,7 +77,7 @@ export type ReplicationSchedule = Readonly<z.infer<typeof replicationSchedule>>;
 export const replicationRule = replicationSchedule.extend({
   name: siteName,
   site: siteName,
-  /** It covers the instances that have one of the tags, or all if the list is empty. */
+  /** The rule covers the instances that have one of these tags, or all instances if the list is empty. */
   tags: z.array(is.tag).max(64),
   paused: z.boolean(),
 });

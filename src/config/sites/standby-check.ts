@@ -1,4 +1,7 @@
-/** The question whether a standby would work, and its answer. Both also pass between the sites. */
+/**
+ * The schemas of the request to check whether a standby could be started, and of the result. Both are also
+ * sent between the sites.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -11,25 +14,31 @@ const finding = z.string().max(max_finding_chars);
 export const switchQuestion = z.object({
   instance: is.id,
   start: z.boolean(),
-  /** The original's present parameters, which the newest point may lack. */
+  /**
+   * The current parameters of the original instance, which may be newer than those in the newest recovery
+   * point.
+   */
   guest: guest_settings.pick({ hvparams: true, beparams: true }).optional(),
 });
 
 export type SwitchQuestion = z.infer<typeof switchQuestion>;
 
 export interface StandbyQuestion extends SwitchQuestion {
-  /** The point whose settings it will have. Null if it keeps its own. */
+  /** The recovery point whose settings the standby would get, or null if it keeps its own. */
   readonly point: string | null;
-  /** A transfer comes first, and sets the standby up again. */
+  /**
+   * Set if the check is for a planned switch, which first transfers a new recovery point and reconfigures the
+   * standby.
+   */
   readonly is_switch?: boolean;
 }
 
 export const standbyCheck = z.object({
-  /** Why it would not start. */
+  /** The reason why the standby would not start, or null if none was found. */
   obstacle: z.nullable(finding),
-  /** How it would differ from the original. The harmless ones come last. */
+  /** The ways in which the standby would differ from the original. The harmless ones come last. */
   warnings: z.array(finding).max(max_findings),
-  /** Its node has not finished all checks, so asking again may find more. */
+  /** True if the standby's node has not finished all checks, so that a repeated request may find more. */
   is_pending: z.boolean(),
 });
 

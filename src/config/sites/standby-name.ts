@@ -1,4 +1,7 @@
-/** The name of a standby whose own name another instance has. Pure. */
+/**
+ * Chooses the name of a standby instance, which needs a different name if another instance already has the
+ * original's name.
+ */
 
 import type { StateView } from '../api.ts';
 import type { SiteReplica } from './replica.ts';
@@ -6,7 +9,7 @@ import type { SiteReplica } from './replica.ts';
 const isFree = (state: StateView, name: string): boolean =>
   state.find('instances', `name ${name}`).length === 0;
 
-/** Such as `web-1f0c2a9e.example.org`. */
+/** Returns an unused name that is derived from the name and the UUID, such as `web-1f0c2a9e.example.org`. */
 export function spareName(state: StateView, name: string, uuid: string): string {
   const [host = '', ...domain] = name.split('.');
   const stem = `${host.slice(0, 48)}-${uuid.replace(/[^\da-z]/g, '').slice(0, 8)}`;
@@ -16,10 +19,15 @@ export function spareName(state: StateView, name: string, uuid: string): string 
   }
 }
 
-/** The name that it had when its instance was removed, or with which it arrived. */
+/**
+ * Returns the name that the instance had when it was removed here, or otherwise the name with which it was
+ * first replicated.
+ */
 export const lastName = ({ absent, folder }: SiteReplica): string => absent?.name ?? folder;
 
-/** The name of its instance, or the one under which it would be created. */
+/**
+ * Returns the name of the record's instance, or the name that the instance would get if it were created now.
+ */
 export function replicaName(state: StateView, replica: SiteReplica): string {
   const name = lastName(replica);
   return (

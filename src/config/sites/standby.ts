@@ -1,4 +1,7 @@
-/** What the state says about standby instances and the copies of a rehearsal. Pure. */
+/**
+ * Answers questions about standby instances: whether they have work pending, whether they may run, and which
+ * of their recovery points have expired. The functions have no side effects.
+ */
 
 import type { Instance } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
@@ -13,7 +16,8 @@ export function needsReceive(state: Reader, replica: SiteReplica): boolean {
   if (replica.incoming?.complete || replica.seed === 'wanted') return true;
   if (secondsToExpiry(state, replica) === 0) return true;
   const newest = replica.points.at(-1);
-  // A standby that the administrator has removed comes back only with a new point, or to complete a switch.
+  // If the administrator has removed the standby, it is only re-created for a new recovery point or to
+  // complete a switch.
   const is_wanted =
     state.get('instances', replica.instance) !== undefined ||
     (replica.absent !== undefined && Boolean(replica.peer?.handover));
@@ -38,20 +42,23 @@ export function inactiveReason(
 export const isStandby = (state: Reader, uuid: string): boolean =>
   state.get('site_replicas', uuid)?.role === 'standby';
 
-/** Between two points, a longer pause may be a jump of the clock. */
-const longest_pause_s = 2 * 86_400;
+/**
+ * A longer gap than this between two recovery points is treated as a jump of the clock, unless the schedule
+ * explains it.
+ */
+const max_gap_s = 2 * 86_400;
 
 /**
- * The age of each point in seconds, as the sum of the pauses since then. A jump of the clock in either
- * direction counts as one interval of the schedule, so it neither makes points expire early nor keeps them
- * until a date in the future.
+ * Returns the age of each recovery point in seconds, as the sum of the gaps between the points since then. A
+ * jump of the clock in either direction counts as one interval of the schedule. It therefore neither makes
+ * points expire early nor keeps them until a date in the future.
  */
 export function pointAges({ points, schedule }: SiteReplica, now_s: number): readonly number[] {
   const every_s = schedule?.every_s ?? 0;
   const ages: number[] = [];
   let [age_s, later_s] = [0, now_s];
   for (const { time } of points.toReversed()) {
-    const is_jump = Math.abs(later_s - time) > Math.max(longest_pause_s, 2 * every_s);
+    const is_jump = Math.abs(later_s - time) > Math.max(max_gap_s, 2 * every_s);
     const usual_s = ages.length === 0 ? 0 : every_s;
     age_s += is_jump ? usual_s : later_s - time;
     later_s = time;
@@ -76,7 +83,10 @@ export function olderPoints({ points, applied, loading }: SiteReplica): readonly
   return points.slice(0, -1).filter(({ id }) => ![applied, loading?.from, loading?.to].includes(id));
 }
 
-/** Until the older points of a removed instance expire. Null if none of them will. */
+/**
+ * Returns the seconds until the older recovery points of a removed instance expire, or null if none of them
+ * will.
+ */
 export function secondsToExpiry(state: Reader, replica: SiteReplica): number | null {
   if (replica.role !== 'standby' || !isRemoved(replica) || olderPoints(replica).length === 0) return null;
   const { keep_removed_s = null, min_keep_s = 0 } = state.get('sites', replica.site) ?? {};

@@ -1,4 +1,7 @@
-/** Paired sites and replicated instances as the state holds them. */
+/**
+ * Declares the tables of the replicated state that hold paired sites, replication rules and replicated
+ * instances.
+ */
 
 import { table } from '../store/declare-table.ts';
 import type { SiteReplica } from './replica.ts';

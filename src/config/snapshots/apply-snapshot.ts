@@ -1,6 +1,7 @@
 /**
- * Commands on snapshots. A node is entered in `copies` before it writes a volume, and stays there until it
- * has deleted its volumes. So no crash leaves a volume that the state does not know.
+ * The commands on instance snapshots. A node is added to a snapshot's `copies` before it writes a volume, and
+ * stays there until it has deleted its volumes. Thus a crash cannot leave behind a volume that the state does
+ * not know of.
  */
 
 import * as z from 'zod';
@@ -32,7 +33,7 @@ function store(draft: Draft, snapshot: Snapshot): void {
 }
 
 export const snapshot_commands = {
-  /** Enters a snapshot that the instance's primary node is about to take. */
+  /** Records a snapshot that the instance's primary node is about to take. */
   'snapshot-add': command({
     level: 3,
     fields: { snapshot: newSnapshot, if_epoch: is.ordinal },
@@ -74,8 +75,8 @@ export const snapshot_commands = {
     },
   }),
   /**
-   * Sets the status of a node's copy. With null, the node reports that it has deleted a stale one. A stale
-   * copy can only disappear, because its node may be deleting it.
+   * Sets the status of a node's copy of a snapshot. With null, the node reports that it has deleted a stale
+   * copy. A stale copy cannot get another status, because its node may already be deleting it.
    */
   'snapshot-copy': command({
     level: 3,
@@ -101,13 +102,16 @@ export const snapshot_commands = {
       store(draft, { ...found, copies: { ...others, [draft.node(node).uuid]: status } });
     },
   }),
-  /** Marks all copies as stale. The snapshot is forgotten with the last one. */
+  /**
+   * Marks all copies of the snapshot as stale, so that their nodes delete them. The snapshot's record is
+   * deleted with the last copy.
+   */
   'snapshot-remove': command({ level: 3, fields: { uuid: is.id }, apply: applySnapshotRemove }),
 };
 
 /**
- * It does nothing if the snapshot is gone. A complete snapshot on shared storage is deleted by the instance's
- * primary node.
+ * Starts the removal of a snapshot, or does nothing if it no longer exists. A complete snapshot on shared
+ * storage is deleted by the instance's primary node.
  */
 function applySnapshotRemove(draft: Draft, { uuid }: Pick<Snapshot, 'uuid'>): void {
   const snapshot = draft.get('snapshots', uuid);
@@ -124,8 +128,8 @@ export function removeSnapshotsOf(draft: Draft, instance: Instance): void {
 }
 
 /**
- * See {@link snapshotsForbid}. A standby must follow its primary, so it may lose disks, and keeps their
- * snapshots.
+ * Refuses a change that would separate disks from their snapshots (see {@link snapshotsForbid}). A standby is
+ * exempt: it must follow its primary, so it may lose disks, and keeps their snapshots.
  */
 export function refuseWithSnapshots(
   draft: Draft,
@@ -154,8 +158,8 @@ export function needSnapshotsOn(draft: Draft, instance: Instance, node: Node): v
 }
 
 /**
- * Disks that were lost have been re-created. A copy of a snapshot on a surviving node can be rolled back into
- * the new ones.
+ * Points the instance's snapshots at the disks that were re-created in place of its lost ones. A copy of a
+ * snapshot on a surviving node can then be rolled back into the new disks.
  */
 export function followNewDisks(draft: Draft, instance: Instance, disks: readonly Pick<Disk, 'uuid'>[]): void {
   for (const snapshot of snapshotsOf(draft, instance.uuid)) {
@@ -167,7 +171,10 @@ export function followNewDisks(draft: Draft, instance: Instance, disks: readonly
   }
 }
 
-/** For a node that leaves the cluster. @throws a refusal if a snapshot would be lost with it */
+/**
+ * Forgets the snapshot copies of a node that is being removed from the cluster.
+ * @throws a refusal if the node has the only complete copy of a snapshot
+ */
 export function forgetSnapshotCopies(draft: Draft, node: Node): void {
   for (const snapshot of draft.find('snapshots', `copy ${node.uuid}`)) {
     const { [node.uuid]: status, ...others } = snapshot.copies;

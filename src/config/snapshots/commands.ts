@@ -1,4 +1,7 @@
-/** The commands on snapshots, and the rules for a downgrade. */
+/**
+ * Exports the commands on snapshots. Also defines which snapshots prevent lowering the feature level, and
+ * which data is dropped when the level is lowered.
+ */
 
 import { levelHas } from '../levels.ts';
 import type { Obstacle } from '../store/declare-command.ts';

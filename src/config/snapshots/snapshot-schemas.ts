@@ -1,4 +1,4 @@
-/** The parts of a snapshot that commands carry. */
+/** The schemas of instance snapshots, as they appear in commands. */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -13,28 +13,33 @@ const snapshotVolume = z.strictObject({
   origin: is.logicalId,
   /** The template whose driver manages the volume. */
   dev_type: is.name,
-  /** MiB. The disk may have grown since. */
+  /** The size in MiB when the snapshot was taken. The disk may have grown since. */
   size: is.ordinal,
   logical_id: is.logicalId,
   params: z.exactOptional(is.params),
 });
 export type SnapshotVolume = Infer<typeof snapshotVolume>;
 
-/** `stale`: the node deletes its volumes by itself, and then reports that. */
+/**
+ * The status of one node's copy of a snapshot. A node deletes the volumes of a `stale` copy by itself, and
+ * then reports that.
+ */
 export const copyStatus = z.enum(['partial', 'complete', 'stale']);
 export type CopyStatus = Infer<typeof copyStatus>;
 export const consistency = z.enum(['stopped', 'frozen', 'crash']);
 
-/** A snapshot as `snapshot-add` carries it. */
+/** A new snapshot, as it appears in the command `snapshot-add`. */
 export const newSnapshot = z.strictObject({
   uuid: is.id,
   name: is.name,
   description: is.text,
   /** The uuid of its instance, which may be gone while the snapshot is being removed. */
   instance: is.id,
-  /** The job that takes it also removes it, so it does not count toward a quota. */
+  /**
+   * Set if the job that takes the snapshot also removes it. Such a snapshot does not count toward a quota.
+   */
   temporary: z.exactOptional(z.literal(true)),
-  /** `native`: the storage's own snapshots. */
+  /** `native` uses the storage's own snapshot feature, and `copy` copies the data to a new volume. */
   method: z.enum(['native', 'copy']),
   volumes: z.array(snapshotVolume).min(1).max(limits.disks_per_instance),
 });

@@ -1,4 +1,7 @@
-/** Snapshots in the replicated state: where their volumes are, and which nodes have them. Pure. */
+/**
+ * Helpers for instance snapshots: how their volumes are named, which nodes have them, and which changes they
+ * prevent. The functions have no side effects.
+ */
 
 import {
   detachedTemplate,
@@ -37,16 +40,23 @@ export function planSnapshotVolume(disk: Disk, index: number, uuid: string): Sna
     : templateOf(volumeTemplate(dev_type, disk.logical_id))
         .logicalId(named)
         .map((part, at) => (at === 1 ? `${part}.snap` : part));
-  // A DRBD id contains the shared secret, and its driver takes no snapshots.
+  // A DRBD disk's `logical_id` is not stored, because it contains the shared secret and the DRBD driver takes
+  // no native snapshots.
   const origin = is_drbd ? [] : disk.logical_id;
   return { uuid, disk: disk.uuid, origin, dev_type, size: disk.size, logical_id, ...(params && { params }) };
 }
 
-/** Every node reaches its volumes. Its one entry in `copies` names the node that would delete them. */
+/**
+ * Whether every node can access the snapshot's volumes. Its single entry in `copies` then names the node that
+ * would delete them.
+ */
 export const isOnSharedStorage = ({ volumes }: Pick<Snapshot, 'volumes'>): boolean =>
   isShared(volumes[0]!.dev_type);
 
-/** Whether local disks of this template take their snapshots to another node. Logical volumes do not. */
+/**
+ * Whether the snapshots of local disks with this template move along when the instance moves to another node.
+ * Those of logical volumes do not.
+ */
 export const movesSnapshots = (template: string): boolean => templateOf(template).pool === 'file-dir';
 
 export function nodesWith({ copies }: Pick<Snapshot, 'copies'>, status: CopyStatus): readonly string[] {
@@ -55,7 +65,10 @@ export function nodesWith({ copies }: Pick<Snapshot, 'copies'>, status: CopyStat
     .sort();
 }
 
-/** Oldest first. Those without an index were taken before the upgrade to feature level 5. */
+/**
+ * Sorts snapshots from oldest to newest. Those without `log_index` were taken before the upgrade to feature
+ * level 5, so they come first.
+ */
 export const bySnapshotOrder = (a: Snapshot, b: Snapshot): number =>
   (a.log_index ?? 0) - (b.log_index ?? 0) || a.ctime - b.ctime;
 
@@ -108,6 +121,6 @@ export function mayBeDamaged({ method, consistency, one_instant }: Snapshot): bo
   return method === 'copy' && consistency !== undefined && consistency !== 'stopped' && !one_instant;
 }
 
-/** For whoever is about to use a snapshot that {@link mayBeDamaged}. */
+/** The warning for a user who is about to use a snapshot for which {@link mayBeDamaged} is true. */
 export const damageWarning = (name: string): string =>
   `snapshot ${name} may be damaged: it was copied from a running guest before feature level 4, and may hold later writes without earlier ones; check the guest's file systems and databases`;

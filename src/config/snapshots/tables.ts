@@ -1,4 +1,4 @@
-/** Snapshots as the state holds them. */
+/** Declares the table of the replicated state that holds instance snapshots. */
 
 import { table } from '../store/declare-table.ts';
 import type { Infer } from '../table-schema.ts';
@@ -11,18 +11,19 @@ export const snapshot_tables = {
 export interface Snapshot extends Infer<typeof newSnapshot> {
   readonly ctime: number;
   /**
-   * The index of the log entry that added it, from feature level 5 on. Unlike `ctime`, it always gives the
-   * order.
+   * The index of the Raft log entry that added the snapshot, from feature level 5 on. Unlike `ctime`, it
+   * gives the right order even if a clock was wrong.
    */
   readonly log_index?: number;
   readonly status: 'creating' | 'ready' | 'removing';
-  /** By the uuid of each node that may have its volumes. */
+  /** The status of the copy on each node that may have the snapshot's volumes, by node UUID. */
   readonly copies: Readonly<Record<string, CopyStatus>>;
-  /** These two are known when it is ready. */
+  /** `consistency` and `paused_ms` are set when the snapshot becomes ready. */
   readonly consistency?: Infer<typeof consistency>;
   readonly paused_ms?: number;
   /**
-   * It was begun at feature level 4 or above, where every node copies a running guest's disks at one instant.
+   * Set if the snapshot was started at feature level 4 or higher, where every node copies a running guest's
+   * disks as they were at one instant.
    */
   readonly one_instant?: true;
 }

@@ -1,12 +1,13 @@
 /**
- * Applying a command to a draft.
+ * Applies a command to a draft of the replicated state.
  *
- * Pure: the outcome depends on the draft and the command alone. Throws `Refused`; the caller drops the draft
- * then, so a command never takes effect in part, however deeply batches are nested.
+ * The outcome depends only on the draft and the command. A command that is refused throws `Refused`, and the
+ * caller then discards the draft. Thus a command never takes effect partially, however deeply batches are
+ * nested.
  *
- * Replicas of different versions must compute the same state from the same entry. A text that is written into
- * the state must therefore stay the same, byte for byte. The message of a refusal is only returned to the
- * proposer, and may be reworded.
+ * Nodes with different releases must compute the same state from the same Raft log entry. A text that is
+ * written into the state must therefore stay the same, byte for byte. The message of a refusal is only
+ * returned to the proposer, and may be reworded.
  */
 
 import { type Command, checkCommand, declarations } from '../commands.ts';
@@ -20,8 +21,8 @@ import type { Draft } from './draft.ts';
 import { refuse } from './refused.ts';
 
 /**
- * Applies a command that is plain data and was checked ({@link checkCommand}); those inside it are checked
- * here, each when its turn comes. Returns the command's value.
+ * Applies a command, and returns its result. The command must be plain data and must have passed
+ * {@link checkCommand}. Nested commands are checked here, each just before it is applied.
  */
 export function applyCommand(draft: Draft, command: Command, depth = 0): unknown {
   checkCommandLevel(draft, command);
@@ -35,7 +36,10 @@ export function applyCommand(draft: Draft, command: Command, depth = 0): unknown
   return value;
 }
 
-/** A part of a larger change, which is judged as a whole. */
+/**
+ * Applies a nested command. The rules of projects and sites are not checked here, but once for the whole
+ * outer command.
+ */
 function applyPart(draft: Draft, command: Command, depth: number): unknown {
   checkCommandLevel(draft, command);
   return applyWith(applyPart, draft, command, depth);

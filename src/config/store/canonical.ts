@@ -1,7 +1,7 @@
 /**
- * One text per value: keys sorted, no spaces, so that equal data hashes equally wherever and however it was
- * built. Guarantees: different plain data never has the same text. Throws on what is not plain data (an
- * invariant by then).
+ * Serializes a value as canonical JSON, with sorted keys and no spaces. Equal data therefore has the same
+ * hash, wherever and however it was built, and different plain data never has the same text. Throws if the
+ * value is not plain data, which earlier checks should have ruled out.
  */
 
 export function canonical(value: unknown): string {

@@ -1,6 +1,6 @@
 /**
- * Commands as bytes, for the log: msgpack of [version, command]. Bytes that this code cannot read give a
- * refusal that every replica of the same version gives alike.
+ * Encodes commands for the Raft log, as the msgpack of [version, command], and decodes them. Bytes that
+ * cannot be decoded yield a refusal, which is the same on every node with the same release.
  */
 import { Packr } from 'msgpackr';
 import { type Command, checkCommand, command_version, type Refusal } from '../commands.ts';
@@ -9,10 +9,13 @@ import { deepFreeze, plainData } from './plain-data.ts';
 import { Refused, refuse, shown } from './refused.ts';
 
 const packr = new Packr({ useRecords: false });
-/** Frozen: nothing can have changed them since they were checked. */
+/**
+ * The commands that this file has decoded and checked. They are frozen, so they cannot have changed since and
+ * need no second check.
+ */
 const decoded_commands = new WeakSet<Command>();
 
-/** Why bytes are no command. */
+/** Thrown if bytes cannot be decoded as a valid command. */
 export class CommandDecodeError extends Error {
   readonly refusal: Refusal;
   constructor(refusal: Refusal) {
@@ -26,7 +29,7 @@ export type Decoded =
   | { readonly ok: true; readonly command: Command }
   | { readonly ok: false; readonly error: Refusal };
 
-/** Throws a RangeError when the command is larger than the log takes. */
+/** Encodes a command. Throws a RangeError if it is too large for the Raft log. */
 export function encodeCommand(command: Command): Uint8Array {
   const bytes = packr.pack([command_version, command]);
   if (bytes.length > limits.command_bytes) {
@@ -37,7 +40,7 @@ export function encodeCommand(command: Command): Uint8Array {
   return bytes;
 }
 
-/** Never throws. */
+/** Decodes and checks a command. Returns the error instead of throwing it. */
 export function tryDecodeCommand(bytes: Uint8Array): Decoded {
   try {
     return { ok: true, command: decoded(bytes) };
@@ -48,12 +51,15 @@ export function tryDecodeCommand(bytes: Uint8Array): Decoded {
   }
 }
 
-/** Whether this very object came out of decoding: then it is plain data, was checked, and is frozen. */
+/**
+ * Whether this exact object was returned by decoding. If so, it is plain data, has been checked, and is
+ * frozen.
+ */
 export function isDecoded(command: Command): boolean {
   return decoded_commands.has(command);
 }
 
-/** Throws {@link CommandDecodeError}. */
+/** Decodes and checks a command. Throws {@link CommandDecodeError} if that fails. */
 export function decodeCommand(bytes: Uint8Array): Command {
   const outcome = tryDecodeCommand(bytes);
   if (!outcome.ok) throw new CommandDecodeError(outcome.error);

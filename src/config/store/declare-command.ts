@@ -1,17 +1,24 @@
-/** How a subject declares its commands, and what a downgrade means for its objects. */
+/**
+ * The types with which each subject of the replicated state (disks, nodes, jobs and so on) declares its
+ * commands, and what lowering the feature level means for its objects.
+ */
 
 import type * as z from 'zod';
 import type { Immutable } from '../table-schema.ts';
 import type { Draft } from './draft.ts';
 
 /**
- * A command with these fields. zod's type for an object without fields would allow no other fields either.
+ * The type of a command with these fields. Empty `Fields` are a special case, because zod's type for an empty
+ * object would also forbid `type` and `time`.
  */
 export type CommandWith<Fields extends z.ZodRawShape, Type = string> = Immutable<
   { type: Type; time: number } & (keyof Fields extends never ? unknown : z.output<z.ZodObject<Fields>>)
 >;
 
-/** Functions that depend on all subjects, so that no subject can import them. */
+/**
+ * Functions that are passed to every command. They depend on all subjects, so importing them from a subject
+ * would create a cycle.
+ */
 export interface ApplyContext {
   /**
    * Checks and applies nested commands, and returns their results. By default it applies them to the
@@ -24,7 +31,7 @@ export interface ApplyContext {
 export interface CommandDeclaration<Fields extends z.ZodRawShape> {
   /** The feature level that introduced it. */
   readonly level: number;
-  /** It is accepted before there is a cluster, so its level is not checked. */
+  /** Set if the command is accepted before a cluster exists. Its feature level is then not checked. */
   readonly without_cluster?: true;
   /** Its fields besides `type` and `time`. */
   readonly fields: Fields;
@@ -38,16 +45,23 @@ export function command<Fields extends z.ZodRawShape>(
   return declaration;
 }
 
-/** `text` follows "feature level N does not support". The obstacle with the lowest `order` is reported. */
+/**
+ * Something that prevents lowering the feature level. `text` completes the message "feature level N does not
+ * support". Only the obstacle with the lowest `order` is reported.
+ */
 export type Obstacle = readonly [order: number, text: string];
 
 /**
- * The exports of a subject's commands.ts. For a whole table, its declaration decides what a downgrade does.
+ * The exports of a subject's commands.ts. The downgrade functions only cover fields; for a whole table, the
+ * table's declaration decides what a downgrade does.
  */
 export interface Subject {
   readonly commands: object;
-  /** What must be changed or removed before the cluster can go down to this level. */
+  /** Lists what must be changed or removed before the cluster can be lowered to this feature level. */
   readonly blocksDowngrade?: (draft: Draft, level: number) => Iterable<Obstacle>;
-  /** Drops the fields that this level does not know, and that nobody could be asked to remove. */
+  /**
+   * Drops the fields that this feature level does not have, and that an administrator cannot be asked to
+   * remove.
+   */
   readonly forgetAbove?: (draft: Draft, level: number) => void;
 }

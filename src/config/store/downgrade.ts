@@ -7,7 +7,8 @@ import type { Draft } from './draft.ts';
 import { refuse } from './refused.ts';
 
 /**
- * Refuses while the state has something that the level does not support, and drops what needs no decision.
+ * Refuses if the state contains something that the lower level does not support. Otherwise drops the data
+ * that can be removed without an administrator's decision.
  */
 export function downgrade(draft: Draft, level: number): void {
   const all: readonly Subject[] = subjects;

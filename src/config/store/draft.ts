@@ -1,7 +1,7 @@
 /**
- * A command's view of the state while it is applied: reads see what the command has written so far, and
- * nothing reaches the state before the whole command is accepted. A refused command's draft is dropped: that
- * is all there is to undoing it.
+ * A command's view of the state while the command is applied. Reads see what the command has written so far,
+ * but nothing reaches the state until the whole command is accepted. A refused command is undone simply by
+ * discarding its draft.
  */
 
 import { cluster_key, jobKey, meta_key } from '../keys.ts';
@@ -49,13 +49,16 @@ export class Draft {
     return (written as Tables[T] | undefined) ?? this.#tables[table].get(key);
   }
 
-  /** In key order for what was there before the command, then what it added. */
+  /**
+   * Returns the table's objects: first those that existed before the command, in key order, and then those
+   * that the command has added.
+   */
   values<T extends TableName>(table: T): Iterable<Tables[T]> {
     const writes = this.#writes.get(table);
     return writes === undefined ? this.#tables[table].list() : this.#withWrites(table, writes);
   }
 
-  /** Those of {@link Draft.values} that have a term, in that order. */
+  /** Returns the objects that have this index term, in the same order as {@link Draft.values}. */
   find<T extends Indexed>(table: T, term: Term): readonly Tables[T][] {
     const before = this.#tables[table];
     const writes = this.#writes.get(table);
@@ -70,7 +73,8 @@ export class Draft {
   }
 
   /**
-   * Keys of so many requests by the index of their entry, or of ended jobs by their end; of equals, by key.
+   * Returns the keys of the `count` oldest objects. Requests are ordered by their Raft log index, and
+   * finished jobs by their end time. Ties are ordered by key.
    */
   oldest<T extends 'jobs' | 'requests'>(table: T, count: number): readonly string[] {
     const before = this.#tables[table];
@@ -87,16 +91,23 @@ export class Draft {
       .map(([, key]) => key);
   }
 
-  /** Who has what only one object may have: a name, a MAC address, a place on a disk. */
+  /**
+   * Returns the object that has a unique index term, such as a name, a MAC address or the location of a
+   * shared disk.
+   */
   holder<T extends 'instances' | 'disks'>(table: T, term: Term): Tables[T] | undefined {
     const writes = this.#writes.get(table) as ReadonlyMap<string, Tables[T] | null> | undefined;
     for (const object of writes?.values() ?? [])
       if (object !== null && this.#termsOf(table, object).includes(term)) return object;
-    // Written anew or deleted by this command, it has the term no more.
+    // Skip the objects that this command has rewritten or deleted. The loop above has shown that they no
+    // longer have the term.
     return this.#tables[table].find(term).find(({ uuid }) => !writes?.has(uuid));
   }
 
-  /** A command that adds many objects asks for the terms of each again and again. */
+  /**
+   * Returns an object's index terms, and caches them because a command that adds many objects needs them
+   * repeatedly.
+   */
   #termsOf<T extends Indexed>(table: T, object: Tables[T]): readonly Term[] {
     this.#terms ??= new Map();
     const terms = this.#terms.get(object) ?? terms_of[table](object);
@@ -152,7 +163,7 @@ export class Draft {
     this.#write(table, key, null);
   }
 
-  /** A draft with the same content. Later writes to one do not show in the other. */
+  /** Returns a draft with the same content. Later writes to either draft do not affect the other. */
   copy(): Draft {
     const copy = new Draft(this.index, this.#tables);
     for (const [table, writes] of this.#writes) copy.#writes.set(table, new Map(writes));
@@ -170,7 +181,7 @@ export class Draft {
     }
   }
 
-  // ---- objects that a command cannot do without
+  // ---- Lookups of required objects. Except for `meta`, they refuse the command if the object is missing.
 
   cluster(): Cluster {
     return (
@@ -217,7 +228,10 @@ export class Draft {
   }
 }
 
-/** What an object that is entered has of its past: what the command says that it keeps, or a beginning. */
+/**
+ * Returns the serial number and timestamps for a new object. An imported object keeps those that the command
+ * lists in `kept`, and any other starts at serial number 1.
+ */
 export function born(
   { kept, time }: { readonly kept?: Readonly<Record<string, Stamps>>; readonly time: number },
   uuid: string,
@@ -226,7 +240,10 @@ export function born(
   return { serial_no: 1, ctime: time, mtime: time };
 }
 
-/** The next version of an object: its serial number one higher, its mtime the command's. */
+/**
+ * Returns the next version of an object, with its serial number raised by one and `mtime` set to the
+ * command's time.
+ */
 export function touched<T extends { readonly serial_no: number; readonly mtime: number }>(
   object: T,
   time: number,

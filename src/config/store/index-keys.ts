@@ -1,6 +1,6 @@
 /**
- * What objects of the large tables are looked up by, beside their keys: nobody has to go through thousands
- * for one.
+ * Defines the secondary indexes of the large tables. Each object has a list of terms, such as `name web1`, by
+ * which it can be found without scanning thousands of objects.
  */
 
 import { isShared, usesDrbd } from '../disk-templates.ts';
@@ -10,20 +10,30 @@ import { isFinal } from '../jobs/job-status.ts';
 import type { Disk, Instance, Tables } from '../model.ts';
 import { addressesOf, heldNics } from '../networks/pool.ts';
 
-/** The tables that have terms. */
+/** The tables that have secondary indexes. */
 export type Indexed = 'instances' | 'disks' | 'jobs' | 'snapshots';
 
 /**
- * `short`: the first parts of a name. `address`: a network's uuid and an address in it. `place`: a shared
- * disk's `logical_id`, as JSON. `owner`: the uuid of the node that owns an instance. `stale`: that of one
- * with a copy of a disk that it is to remove. `network`: the uuid of one that an instance has a NIC in.
- * `path`: the second part of any disk's `logical_id`. `copy`: the uuid of a node that has a copy of a
- * mirrored disk. `detached`: that of one that has a detached disk. `home`: that of the one an instance is to
- * return to. `unmanaged`: an instance with an address on a NIC that is in no network. `firewall`: a security
- * group that one of an instance's NICs names. `incoming`: the uuid of its migration's target node. `project`:
- * the name of the one that owns an instance or a detached disk. `claim`: a port or minor number that a DRBD
- * disk uses. `instance`: the uuid of a snapshot's instance. Snapshots also have `copy` and `stale`. `behind`:
- * a mirrored disk with a copy that is not in sync. `open`: a job that has not ended.
+ * An index term, which is a keyword that is usually followed by a space and a value.
+ * - `name`, `mac`: the name of an instance or a disk, and a MAC address of an instance.
+ * - `short`: the leading labels of an instance's name.
+ * - `address`: a network's UUID and an address that an instance has in it.
+ * - `network`: the UUID of a network in which an instance has a NIC.
+ * - `unmanaged`: an instance with an address on a NIC that is in no network.
+ * - `firewall`: a security group that one of an instance's NICs names.
+ * - `owner`: the UUID of the node that owns an instance.
+ * - `home`: the UUID of the node to which an instance should return.
+ * - `incoming`: the UUID of the target node of an instance's migration.
+ * - `project`: the name of the project that owns an instance or a detached disk.
+ * - `place`: a shared disk's `logical_id`, as JSON.
+ * - `path`: the second part of the `logical_id` of a disk that does not use DRBD.
+ * - `claim`: a port or minor number that a DRBD disk uses.
+ * - `copy`: the UUID of a node that has a replica of a mirrored disk, or a copy of a snapshot.
+ * - `stale`: the UUID of a node that should remove such a replica or copy.
+ * - `detached`: the UUID of the node that has a detached disk.
+ * - `behind`: a mirrored disk with a replica that is out of sync.
+ * - `instance`: the UUID of a snapshot's instance.
+ * - `open`: a job that has not ended.
  */
 export type Term =
   | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim' | 'instance' | 'firewall' | 'incoming' | 'project'} ${string}`
@@ -63,7 +73,7 @@ function diskTerms({ name, dev_type, logical_id, mirror, detached }: Disk): read
   return terms;
 }
 
-/** By table: all that an object is found by. */
+/** For each indexed table, the function that returns all index terms of an object. */
 export const terms_of: { readonly [T in Indexed]: (object: Tables[T]) => readonly Term[] } = {
   instances: instanceTerms,
   disks: diskTerms,
@@ -78,7 +88,10 @@ export const terms_of: { readonly [T in Indexed]: (object: Tables[T]) => readonl
 
 export type ByTable<Result> = { readonly [T in keyof Tables]?: (object: Tables[T]) => Result };
 
-/** The order of `Draft.oldest`, which leaves out objects whose rank is null. */
+/**
+ * For each table, the number by which `Draft.oldest` sorts an object. Objects whose rank is null are left
+ * out.
+ */
 export const rank_of: ByTable<number | null> = {
   jobs: (job) => (isFinal(job.status) ? (job.end_timestamp ?? 0) : null),
   requests: ({ index }) => index,

@@ -1,6 +1,7 @@
 /**
- * The state as it was at one index, for a reader that pauses while entries are applied. It copies nothing at
- * first: the state hands it each object before that object is first replaced.
+ * A view of the state at one Raft log index, for a reader that runs while later entries are applied. It is
+ * copy-on-write: nothing is copied at first, and the state passes each object to the view just before that
+ * object first changes.
  */
 
 import type { PinnedState } from '../api.ts';
@@ -12,7 +13,10 @@ export class Pin implements PinnedState {
   readonly index: number;
   readonly release: () => void;
   readonly #tables: TableSet;
-  /** By table and key: the objects that have changed since, and undefined for those that are new. */
+  /**
+   * The old versions of the objects that have changed since the view was created, by table and key. The value
+   * is undefined for an object that did not exist then.
+   */
   readonly #former = new Map<TableName, Map<string, unknown>>();
   readonly #lists = new Map<string, readonly unknown[]>();
 
@@ -22,7 +26,7 @@ export class Pin implements PinnedState {
     this.release = release;
   }
 
-  /** Call it before the object at `key` changes. */
+  /** Saves the current version of the object at `key`. Call it before that object changes. */
   keep(table: TableName, key: string): void {
     const former = this.#former.get(table) ?? new Map<string, unknown>();
     this.#former.set(table, former);
@@ -41,7 +45,8 @@ export class Pin implements PinnedState {
 
   find<T extends Indexed>(table: T, term: Term): readonly Tables[T][] {
     const now = this.#tables[table];
-    // Caches take the state's own array of instances as proof that they see its present disks too.
+    // Do not return the state's own array if any disk has changed. Caches treat that array as proof that the
+    // instances' disks are the current ones too.
     if (!this.#former.has(table) && !this.#former.has('disks')) return now.find(term);
     const termsOf = terms_of[table] as (object: Tables[T]) => readonly Term[];
     return this.#restored(table, term, now.keysOf(term), (object) => termsOf(object).includes(term));

@@ -7,15 +7,18 @@
 import { limits } from '../limits.ts';
 import { refuse, shown } from './refused.ts';
 
-/** A copy under way: what it may still take in, and where it is; the path becomes text only for an error. */
+/**
+ * The state of a running copy: how many more values it may copy, and the path to the current value. The path
+ * is only formatted for an error message.
+ */
 interface Walk {
   values_left: number;
   readonly path: (string | number)[];
 }
 
 /**
- * A copy that is plain data; properties that are `undefined` are left out. Bounded in depth and size.
- * Throws `Refused` ('invalid') with the path of what is not plain.
+ * Returns a copy of the value that is plain data, without the properties that are `undefined`. Its depth and
+ * size are limited. Throws `Refused` ('invalid') with the path of the first value that is not plain data.
  */
 export function plainData(value: unknown, path = 'command'): unknown {
   return copied(value, { values_left: limits.command_values, path: [path] });
@@ -24,7 +27,7 @@ export function plainData(value: unknown, path = 'command'): unknown {
 function copied(value: unknown, walk: Walk): unknown {
   walk.values_left -= 1;
   if (walk.values_left < 0) refuse('invalid', `the command holds more than ${limits.command_values} values`);
-  // The first part of the path names the whole.
+  // The first element of the path is the name of the root value, so it does not count as a level.
   if (walk.path.length - 1 > limits.data_depth)
     refuse('invalid', `${pathText(walk)} is nested deeper than ${limits.data_depth} levels`);
   if (value === null || typeof value === 'boolean') return value;
@@ -68,14 +71,15 @@ function isPlainObject(value: object): boolean {
   return prototype === Object.prototype || prototype === null;
 }
 
-/** Longer texts are rarely equal. */
+/** Longer strings are rarely repeated, so interning them would save little. */
 const max_interned_length = 200;
 const empty_array = Object.freeze([]);
 const empty_object = Object.freeze({});
 
 /**
- * The same text, in the one copy that V8 keeps of each property name. The state repeats many texts, and a
- * decoded string may be a slice that keeps a whole message in memory.
+ * Returns an equal string that is interned, by using the single copy that V8 keeps of each property name.
+ * This saves memory: the state repeats many strings, and a decoded string may be a slice that keeps a whole
+ * message alive.
  */
 export function interned(text: string): string {
   if (text.length > max_interned_length) return text;
@@ -85,9 +89,9 @@ export function interned(text: string): string {
 }
 
 /**
- * Freezes deeply. What is frozen already is taken to be frozen below too, so a small change in a large object
- * is cheap. To save memory, the texts and the empty objects inside it are replaced by equal ones that are
- * shared.
+ * Freezes a value recursively. An object that is already frozen is assumed to be frozen throughout, so a
+ * small change in a large object is cheap. To save memory, strings and empty objects inside the value are
+ * replaced with shared equal ones.
  */
 export function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;

@@ -1,17 +1,20 @@
 /**
- * Keys in the order of a number that their objects have. It depends on what is there alone, not on how it
- * came there.
+ * Keeps the keys of a table sorted by a number (the rank) of their objects. The order depends only on the
+ * current contents, not on the order in which they were added.
  */
 
-/** A key with its number. */
+/** A key together with its rank. */
 export type Ranked = readonly [rank: number, key: string];
 
-/** By number, then by key. */
+/** Compares by rank, and then by key. */
 export function byRank([a, a_key]: Ranked, [b, b_key]: Ranked): number {
   return a - b || (a_key < b_key ? -1 : a_key > b_key ? 1 : 0);
 }
 
-/** Kept in order at each change, so that nobody sorts thousands for the first. */
+/**
+ * A list of keys that is kept sorted at every change, so that finding the first ones does not require sorting
+ * thousands.
+ */
 export class Ranking {
   readonly #sorted: Ranked[] = [];
 
@@ -19,7 +22,10 @@ export class Ranking {
     return this.#sorted.slice(0, count);
   }
 
-  /** null: it had no rank, or has none from now on. */
+  /**
+   * Changes the rank of a key. `from` is null if the key had no rank before, and `to` is null if it has none
+   * from now on.
+   */
   move(key: string, from: number | null, to: number | null): void {
     if (from !== null) this.#sorted.splice(this.#position([from, key]), 1);
     if (to !== null) this.#sorted.splice(this.#position([to, key]), 0, [to, key]);

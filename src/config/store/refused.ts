@@ -1,6 +1,6 @@
 /**
- * How the apply functions say no. Thrown inside `config/` only; `State.apply` turns it into a result, so that
- * it never reaches a caller.
+ * The error with which the functions that apply commands refuse a command. It is only thrown inside
+ * `config/`. `State.apply` turns it into a result, so it never reaches a caller.
  */
 import { type ErrorInfo, infoOf, withInfo } from '../../errors/error-info.ts';
 
@@ -37,7 +37,7 @@ export function refuse(code: Refusal['code'], message: string, info?: ErrorInfo)
   throw new Refused({ code, message, ...info });
 }
 
-/** A value for an error message: short, on one line. */
+/** Formats a value for an error message, on one line and with at most 80 characters. */
 export function shown(value: unknown): string {
   if (value === undefined) return 'nothing';
   const text = typeof value === 'string' ? JSON.stringify(value) : (JSON.stringify(value) ?? String(value));

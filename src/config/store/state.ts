@@ -1,9 +1,9 @@
 /**
- * The replicated state: all tables, the index that they stand for, and their hash.
+ * The replicated state: all tables, the Raft log index up to which they are current, and their hash.
  *
- * Guarantees: the same commands at the same indices give the same state and hash on every replica; a refused
- * command changes nothing; `apply` never throws for a bad command. It does throw when its caller breaks the
- * order of indices.
+ * The same commands at the same indexes produce the same state and hash on every node. A refused command
+ * changes nothing. `apply` never throws because of a bad command, but it does throw if its caller passes an
+ * index that is not higher than the last one.
  */
 
 import { hash } from 'node:crypto';
@@ -34,17 +34,20 @@ function createTable<T extends TableName>(name: T): Table<Tables[T]> {
 const createTables = (): TableSet =>
   Object.fromEntries(table_names.map((name) => [name, createTable(name)])) as TableSet;
 
-/** A table that early versions lack is left out while it is empty, so that their states keep their hashes. */
+/**
+ * Whether a table is part of the state hash even if it is empty. Tables that early versions lack are not, so
+ * that the states of those versions keep their hashes.
+ */
 const isAlwaysHashed = (name: TableName): boolean => tables[name].level === 1 && !tables[name].added_later;
 
 /**
- * Applies to the draft alone. An error that is no refusal is a mistake of ours, and the same on every
- * replica: it is answered like a refusal, because an entry that ended every agent that reads it would end the
- * cluster.
+ * Applies a command to the draft only. An error other than a refusal is a bug, and occurs on every node
+ * alike. It is reported like a refusal, because an entry that crashed every agent that reads it would bring
+ * down the cluster.
  */
 function outcomeOf(draft: Draft, command: Command): ApplyResult {
   try {
-    // What was decoded was checked then, and has been frozen since.
+    // A decoded command was checked during decoding, and has been frozen since.
     const checked = isDecoded(command) ? command : checkCommand(plainData(command));
     return { ok: true, value: applyCommand(draft, checked) };
   } catch (error) {
@@ -58,7 +61,10 @@ class ClusterState implements State {
   #tables = createTables();
   /** Keyed by table and key; a key that changes again moves to the end. */
   #changes = new Map<string, Change>();
-  /** {@link ClusterState.hash} as of the last change; null: not asked since. */
+  /**
+   * The cached result of {@link ClusterState.hash}, or null if it has not been computed since the last
+   * change.
+   */
   #hash: string | null = null;
 
   readonly #pins = new Set<Pin>();
@@ -140,7 +146,10 @@ class ClusterState implements State {
     return found;
   }
 
-  /** What differs from before is reported by `takeChanges`, as if it had been applied. */
+  /**
+   * Replaces the whole state. `takeChanges` then reports every difference from the old state, as if commands
+   * had caused it.
+   */
   load(index: number, entries: Iterable<Change>): void {
     const before = this.#tables;
     const after = createTables();
@@ -157,7 +166,7 @@ class ClusterState implements State {
       }
     }
     this.#tables = after;
-    // They go on reading the former tables, which no longer change.
+    // Pinned views keep reading the old tables, which no longer change, so they need no further updates.
     this.#pins.clear();
     this.#hash = null;
     this.#index = index;
@@ -178,7 +187,7 @@ class ClusterState implements State {
       if (before === undefined) return;
       target.delete(key);
     } else {
-      // Written back as it was: no change, and nobody need hear of it.
+      // An object that is written back unchanged is not reported as a change.
       if (sameData(before, value)) return;
       target.put(key, value);
     }

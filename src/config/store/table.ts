@@ -1,10 +1,11 @@
 /**
- * One table of the state: objects by key, in key order, with a hash that costs only what has changed since it
- * was last asked for. Objects are frozen when they are put, so that what is hashed later is what was put.
+ * One table of the replicated state. It holds objects in key order, and maintains an incremental hash whose
+ * cost depends only on the changes since it was last computed. Objects are frozen when they are stored, so
+ * they cannot change before they are hashed.
  *
- * The hash is the sum, modulo 2^256, of the SHA-256 of each object with its table and key: it does not depend
- * on the order of changes, and a change costs only the objects it touches (Bellare and Micciancio, "A New
- * Paradigm for Collision-Free Hashing: Incrementality at Reduced Cost", 1997, section 4: AdHASH).
+ * The hash is the sum, modulo 2^256, of the SHA-256 of each object with its table and key. It does not depend
+ * on the order of changes, and a change only requires hashing the changed objects (Bellare and Micciancio, "A
+ * New Paradigm for Collision-Free Hashing: Incrementality at Reduced Cost", 1997, section 4: AdHASH).
  */
 
 import { hash } from 'node:crypto';
@@ -14,16 +15,22 @@ import { type Ranked, Ranking } from './ranking.ts';
 
 const modulus = 1n << 256n;
 const digest_hex_digits = 64;
-/** In `prepareHash`, an object counts once more for each piece of this size. */
+/** In the budget of `prepareHash`, a large object counts as one more object for each this many characters. */
 const chars_per_object = 4096;
 const none: readonly never[] = Object.freeze([]);
 
-/** Most terms have one key, and an array for it would take more memory than the term. */
+/**
+ * The keys of the objects that have an index term. Most terms have only one key, which is stored without an
+ * array to save memory.
+ */
 type Keys = string | string[];
 
 const listOf = (keys: Keys = []): string[] => (typeof keys === 'string' ? [keys] : keys);
 
-/** The summand of one object. Lengths are written first, so that no two (table, key, value) share a text. */
+/**
+ * Returns one object's contribution to the table's hash. The lengths of the table name and the key are hashed
+ * too, so that different inputs never yield the same text.
+ */
 export function objectDigest(table: string, key: string, value: unknown): bigint {
   return summandOf(table, key, value).digest;
 }
@@ -40,8 +47,8 @@ function summandOf(table: string, key: string, value: unknown): Summand {
 }
 
 /**
- * Of objects that were hashed before: they are frozen, so a hash is theirs for good, whichever table of
- * whichever state they are put in.
+ * A cache of the digests of objects that were hashed before. The objects are frozen, so a digest stays valid
+ * for the same table name and key, even in another state.
  */
 const remembered = new WeakMap<
   object,
@@ -60,27 +67,31 @@ function rememberedSummand(table: string, key: string, value: unknown): Summand 
 export class Table<T> {
   readonly #name: string;
   readonly #objects = new Map<string, T>();
-  /** The summands in {@link Table.#sum}. */
+  /** The digest of each object that is included in {@link Table.#sum}, by key. */
   readonly #digests = new Map<string, bigint>();
-  /** Put or deleted, and not in the sum yet. */
+  /** The keys that were written or deleted, and whose change is not in the sum yet. */
   readonly #unsummed = new Set<string>();
-  /** Always sorted by UTF-16 code unit. */
+  /** All keys, always sorted by UTF-16 code unit. */
   readonly #keys: string[] = [];
-  /** The object of each key, in the same place. */
+  /** The objects, in the same order as their keys. */
   readonly #in_order: T[] = [];
-  /** {@link Table.#in_order} as it was given out; null: not asked for since it changed. */
+  /**
+   * The frozen copy of {@link Table.#in_order} that `list` returns, or null if it has not been built since
+   * the last change.
+   */
   #values: readonly T[] | null = null;
   #sum = 0n;
-  /** {@link Table.#sum} as text; null: not asked since it changed. */
+  /** {@link Table.#sum} in hex, or null if it has not been formatted since the last change. */
   #hash: string | null = null;
   readonly #termsOf: (object: T) => readonly string[];
   /**
-   * The keys of each term, sorted: an answer must not depend on the order in which a replica got its objects.
+   * The keys of the objects that have each index term. They are sorted, because a result must not depend on
+   * the order in which a node received its objects.
    */
   readonly #by_term = new Map<string, Keys>();
-  /** What {@link Table.find} gave out, of terms whose objects have not changed since. */
+  /** The cached results of {@link Table.find}, for the terms whose objects have not changed since. */
   readonly #found = new Map<string, readonly T[]>();
-  /** null: it has no place among {@link Table.oldest}. */
+  /** Returns an object's sort value for {@link Table.oldest}, or null if the object is not listed there. */
   readonly rankOf: (object: T) => number | null;
   readonly #ranking = new Ranking();
 
@@ -102,7 +113,7 @@ export class Table<T> {
     return this.#objects.get(key);
   }
 
-  /** @throws TypeError when the object is no plain data */
+  /** Returns the digest of the object with this key. @throws TypeError if the object is not plain data */
   digest(key: string): bigint | undefined {
     this.#sumUp(key);
     return this.#digests.get(key);
@@ -126,7 +137,10 @@ export class Table<T> {
     return this.#values;
   }
 
-  /** Those that have a term, in key order. The array is shared until one of them changes, comes or goes. */
+  /**
+   * Returns the objects that have this index term, in key order. The same array is returned until one of
+   * these objects is changed, added or removed.
+   */
   find(term: string): readonly T[] {
     const keys = this.#by_term.get(term);
     if (keys === undefined) return none;
@@ -135,7 +149,10 @@ export class Table<T> {
     return found;
   }
 
-  /** Something that belongs to the object has changed: it is found in new arrays, as if it had itself. */
+  /**
+   * Invalidates the cached `find` results that contain this object, as if it had changed. It is called when
+   * something that belongs to the object has changed, such as a disk of an instance.
+   */
   touch(key: string): void {
     const object = this.#objects.get(key);
     if (object !== undefined) for (const term of this.#termsOf(object)) this.#found.delete(term);
@@ -145,7 +162,7 @@ export class Table<T> {
     return listOf(this.#by_term.get(term));
   }
 
-  /** So many of the lowest ranks, in order. */
+  /** Returns the `count` keys with the lowest ranks, in ascending order. */
   oldest(count: number): readonly Ranked[] {
     return this.#ranking.first(count);
   }
@@ -177,26 +194,29 @@ export class Table<T> {
   }
 
   /**
-   * Takes at most this many changed objects into the hash, and returns their number. Large ones count as
-   * several.
+   * Adds changed objects to the hash, up to the given number, and returns how many it has processed. A large
+   * object counts as several.
    */
-  prepareHash(most: number): number {
+  prepareHash(max_objects: number): number {
     let count = 0;
     for (const key of this.#unsummed) {
-      if (count >= most) break;
+      if (count >= max_objects) break;
       count += 1 + Math.floor(this.#sumUp(key) / chars_per_object);
     }
-    return Math.min(count, most);
+    return Math.min(count, max_objects);
   }
 
-  /** @throws TypeError when an object is no plain data */
+  /** Returns the table's hash in hex. @throws TypeError if an object is not plain data */
   hash(): string {
     for (const key of this.#unsummed) this.#sumUp(key);
     this.#hash ??= this.#sum.toString(16).padStart(digest_hex_digits, '0');
     return this.#hash;
   }
 
-  /** Before the object at `key` changes: it is found by `terms` and `rank` from now on. */
+  /**
+   * Updates the indexes so that the object at `key` is found by `terms` and `rank`. Call it before the object
+   * itself is replaced.
+   */
   #index(key: string, terms: readonly string[], rank: number | null): void {
     const before = this.#objects.get(key);
     this.#ranking.move(key, before === undefined ? null : this.rankOf(before), rank);
@@ -206,7 +226,7 @@ export class Table<T> {
       if (had.includes(term) && terms.includes(term)) continue;
       const keys = listOf(this.#by_term.get(term));
       const at = position(keys, key);
-      // An object may have a term twice.
+      // An object may have the same term twice, so remove the key before inserting it.
       if (keys[at] === key) keys.splice(at, 1);
       if (terms.includes(term)) keys.splice(at, 0, key);
       if (keys.length === 0) this.#by_term.delete(term);
@@ -215,8 +235,8 @@ export class Table<T> {
   }
 
   /**
-   * Takes the object at `key`, or its absence, into the sum. Returns the number of characters that it has
-   * hashed.
+   * Updates the sum for the object at `key`, which may have been written or deleted. Returns the number of
+   * characters that were hashed.
    */
   #sumUp(key: string): number {
     if (!this.#unsummed.has(key)) return 0;
@@ -234,10 +254,10 @@ export class Table<T> {
   }
 }
 
-/** Where `key` is, or belongs. */
+/** Returns the index of `key` in the sorted list, or the index at which it would be inserted. */
 function position(keys: readonly string[], key: string): number {
   const last = keys.at(-1);
-  // New objects mostly sort last (jobs, steps).
+  // A fast path, because new objects such as jobs and steps usually sort last.
   if (last === undefined || last < key) return keys.length;
   let low = 0;
   let high = keys.length;

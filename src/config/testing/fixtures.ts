@@ -1,6 +1,4 @@
-/**
- * A small cluster for tests, and the commands that make it.
- */
+/** A small cluster for tests, and the commands that create it. */
 import assert from 'node:assert/strict';
 import type { State } from '../api.ts';
 import type { ApplyResult, Command } from '../commands.ts';
@@ -187,7 +185,7 @@ export const running: readonly Command[] = [
   { type: 'op-start', time: now + 4, job: 1, op: 0, version: 1 },
 ];
 
-/** node1 to node3. */
+/** The commands that create a cluster with the nodes node1, node2 and node3. */
 export const three_nodes: readonly Command[] = [
   init,
   tokenAdd('t2'),
@@ -196,12 +194,12 @@ export const three_nodes: readonly Command[] = [
   nodeJoin(3, 't3'),
 ];
 
-/** Applies at the next index. */
+/** Applies a command at the next Raft log index. */
 export function apply(state: State, command: Command): ApplyResult {
   return state.apply(state.index + 1, command);
 }
 
-/** Applies and answers the value; fails the test when the command is refused. */
+/** Applies a command and returns its result. Fails the test if the command is refused. */
 export function accept(state: State, command: Command): unknown {
   const result = apply(state, command);
   assert.ok(result.ok, result.ok ? '' : `${command.type}: ${result.error.code}: ${result.error.message}`);
@@ -214,7 +212,9 @@ export function stateWith(...commands: readonly Command[]): State {
   return state;
 }
 
-/** Expects a refusal with that code and a message that matches; and that nothing at all has changed. */
+/**
+ * Asserts that the command is refused with this code and a matching message, and that the state is unchanged.
+ */
 export function refuses(state: State, command: Command, code: string, message: RegExp): void {
   state.takeChanges();
   const before = {

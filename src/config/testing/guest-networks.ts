@@ -26,7 +26,7 @@ export function groupAdd(name: string, allow: readonly string[] = [], drop: read
   };
 }
 
-/** Its uuid is its name. */
+/** Returns the command that adds a network whose UUID is the same as its name. */
 export function networkAdd(name: string, fields: NetworkFields = {}): Of<'network-add'> {
   const unset = { gateway: null, network6: null, gateway6: null, mac_prefix: null, reserved: [], tags: [] };
   return {
