@@ -1,4 +1,7 @@
-/** What of a Ganeti cluster's own settings is to be set here: only what differs. */
+/**
+ * Works out which settings of a Ganeti cluster an import must set in this cluster. Only the values that
+ * differ are set.
+ */
 
 import { cluster_parameter_list, clusterParameter } from '../config/cluster/cluster-parameters.ts';
 import { ganetiCollectors } from '../config/cluster/data-collectors.ts';
@@ -44,7 +47,10 @@ function collectorChanges(
   return differing(Object.fromEntries(given), ours);
 }
 
-/** Hypervisors and disk templates that its instances need and that are not enabled yet. */
+/**
+ * Returns the changes that enable the hypervisors and disk templates that Ganeti's instances need and that
+ * are not enabled yet.
+ */
 export function enabledToo(
   { instances, disks }: GanetiDocument,
   present: Cluster,
@@ -69,7 +75,10 @@ export function enabledToo(
   };
 }
 
-/** Parameters of OP_CLUSTER_SET_PARAMS; none: all of it is so already. */
+/**
+ * Returns the parameters for OP_CLUSTER_SET_PARAMS. The result is empty if this cluster already has all of
+ * Ganeti's settings.
+ */
 export function clusterParameters(
   { cluster }: GanetiDocument,
   present: Cluster,
@@ -136,7 +145,10 @@ export function clusterParameters(
   return sets;
 }
 
-/** What the opcode makes of its parameters, as far as what comes after depends on it. */
+/**
+ * Returns the changes that OP_CLUSTER_SET_PARAMS makes to the cluster when it runs with `parameters`. It
+ * covers only the settings on which later steps of the import depend.
+ */
 export function settled(
   { beparams, ipolicy }: Cluster,
   parameters: ReturnType<typeof clusterParameters>,
@@ -163,7 +175,8 @@ function takeIPolicy(
   in_place: boolean,
 ): Partial<IPolicy> {
   const { 'disk-templates': allowed, ...rest } = ipolicy as { readonly 'disk-templates'?: unknown };
-  // One that allows whatever is enabled goes on doing so.
+  // If Ganeti's policy allows every enabled disk template, its list is not imported, so that the policy still
+  // allows whatever is enabled.
   const allows_all = Array.isArray(allowed) && enabled_disk_templates.every((each) => allowed.includes(each));
   const taken = policyParts(allows_all ? rest : ipolicy, present, about, notes, in_place);
   const filled = fillIPolicy(present, null);
@@ -180,7 +193,10 @@ function takeIPolicy(
   return {};
 }
 
-/** A policy with what its disk templates become here, as far as those are enabled. */
+/**
+ * Translates the disk templates in one of Ganeti's instance policies to Skein's, and keeps only those that
+ * are enabled.
+ */
 export function policyParts(
   given: object,
   present: Cluster,
@@ -190,7 +206,8 @@ export function policyParts(
 ): GroupIPolicy {
   const { 'disk-templates': theirs, ...rest } = given as { readonly 'disk-templates'?: unknown };
   if (!Array.isArray(theirs)) return rest;
-  // Disks of DRBD come as files, and are mirrored afterwards.
+  // Unless the import is in place, DRBD disks are imported as files and mirrored afterwards, so they need
+  // both templates.
   const meant = theirs.flatMap((each) =>
     typeof each === 'string'
       ? [templateAfter(each, in_place), usesDrbd(each) && !in_place && template_after_drbd]

@@ -1,7 +1,7 @@
 /**
- * Where the data of Ganeti's disks is, and where Skein will look for it. Every disk becomes an image file
- * under a name of its own: an administrator brings the data there, since nothing may touch a disk before its
- * guest has ended.
+ * Maps the disks of a Ganeti instance to image files in Skein: where their data is now, and where Skein will
+ * look for it. Every disk gets a new path. An administrator transfers the data there, because nothing may
+ * touch a disk before its guest has stopped.
  */
 
 import { hasDisks, isShared, template_without_disks, usesDrbd } from '../config/disk-templates.ts';
@@ -9,13 +9,16 @@ import { hypervisorTraits } from '../config/hypervisors/index.ts';
 import type { Cluster, Disk } from '../config/model.ts';
 import type { GanetiDisk, GanetiDocument, GanetiInstance } from './document.ts';
 
-/** `move`: a raw image gets another name. `copy`: a block device is read. */
+/**
+ * The transfer of one disk's data. `move` renames a raw image file. `copy` reads a block device into a new
+ * file.
+ */
 export interface Bringing {
   readonly how: 'move' | 'copy';
   readonly from: string;
   readonly to: string;
   readonly size_mib: number;
-  /** Every node must see the disk afterwards. */
+  /** Set if the destination is on shared storage, which every node must be able to access. */
   readonly shared?: true;
 }
 
@@ -23,13 +26,13 @@ export interface TakenDisks {
   readonly disk_template: string;
   readonly disks: readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[];
   readonly bring: readonly Bringing[];
-  /** There were two copies of it, and its hypervisor can use the template `mirror`. */
+  /** Whether the instance used DRBD in Ganeti, and its hypervisor supports the template `mirror`. */
   readonly was_mirrored: boolean;
 }
 
 /**
- * LVM's own extents, in MiB. A volume has whole ones: what it has more than was asked for is the guest's,
- * too.
+ * LVM's default extent size in MiB. LVM rounds a volume up to whole extents. The guest can use the extra
+ * space, so it is copied too.
  */
 export const default_extent_mib = 4;
 
@@ -41,16 +44,22 @@ const templates: { readonly [theirs: string]: 'file' | 'sharedfile' } = {
   blockdev: 'file',
 };
 
-/** What the copy of a DRBD disk is converted to after the import. */
+/** The disk template to which the copy of a DRBD disk is converted after the import. */
 export const template_after_drbd = 'mirror';
 
-/** Ganeti's disk template here; null: there is no such storage. */
+/**
+ * Returns the Skein disk template to which one of Ganeti's is imported, or null if the import does not
+ * support it.
+ */
 export function templateHere(theirs: string): string | null {
   if (!hasDisks(theirs)) return theirs;
   return Object.hasOwn(templates, theirs) ? templates[theirs]! : null;
 }
 
-/** The path of a disk's data on its primary node, while nobody uses it; null: not known. */
+/**
+ * Returns the path of a disk's data on its primary node while the disk is inactive, or null if the path is
+ * unknown.
+ */
 function sourceOf({
   dev_type,
   logical_id,
@@ -61,7 +70,7 @@ function sourceOf({
     case 'plain':
       return typeof first === 'string' && typeof second === 'string' ? `/dev/${first}/${second}` : null;
     case 'drbd': {
-      // Its metadata is on a volume of its own: this one has the disk's bytes, and nothing else.
+      // DRBD's metadata is on a separate volume, so the first child holds exactly the disk's data.
       const data = children[0];
       return data?.dev_type === 'plain'
         ? sourceOf({ dev_type: 'plain', logical_id: data.logical_id, children: [] })
@@ -77,7 +86,7 @@ function canMirror({ hypervisor }: GanetiInstance): boolean {
   return !hypervisorTraits(hypervisor)?.deviceProblem?.({}, devices);
 }
 
-/** @returns why not, in words */
+/** Returns the instance's disks as Skein records them, or a message that says why they cannot be imported. */
 export function takeDisks(
   document: GanetiDocument,
   instance: GanetiInstance,

@@ -1,14 +1,13 @@
 /**
- * Ganeti's configuration document (`config.data`), as far as it is understood here: versions 2.16 to 3.1.
- * Read strictly where something is taken from it, and not at all where not, so that a field of another
- * release is no error. Whatever is wrong is told with its path in the document, its value and what was
- * expected.
+ * Parses and validates Ganeti's configuration file (`config.data`), versions 2.16 to 3.1. The fields that the
+ * import uses are checked strictly. Other fields are ignored, so that a field from another release causes no
+ * error. Each error gives the path in the document, the value found and what was expected.
  */
 import * as z from 'zod';
 import { max_interval_us } from '../config/cluster/data-collectors.ts';
 import { parseJson } from '../text/decode.ts';
 
-/** What is wrong with a document. `problems` is never empty; the message has the first of them. */
+/** The document is invalid. `problems` is never empty, and the message contains the first problem. */
 export class DocumentError extends Error {
   readonly problems: readonly string[];
   constructor(problems: readonly string[]) {
@@ -19,15 +18,18 @@ export class DocumentError extends Error {
   }
 }
 
-/** More are not told: a file that is something else altogether has thousands. */
-const most_problems = 20;
+/**
+ * The maximum number of problems to report. A file that is not a Ganeti configuration at all can have
+ * thousands.
+ */
+const max_problems = 20;
 
 const scalar = z.union([z.string(), z.number(), z.boolean(), z.null()], {
   error: 'expected text, a number, true or false',
 });
 const params = z.record(z.string(), scalar);
 const optional = <T extends z.ZodType>(schema: T) => z.nullish(schema);
-/** What Ganeti leaves out, or has as null, where it is empty. */
+/** Ganeti omits an empty list or dictionary, or writes it as null. `list` and `record` read both as empty. */
 const list = <T extends z.ZodType>(of: T) =>
   z.nullish(z.array(of)).transform((given): readonly z.infer<T>[] => given ?? []);
 const record = <T extends z.ZodType>(of: T) =>
@@ -152,7 +154,10 @@ const cluster = z.looseObject({
   blacklisted_os: list(z.string()),
 });
 
-/** What predicates, action and reasons may be is for the state to say. */
+/**
+ * The predicates, the action and the reason trail are validated later, when the filter is added to the
+ * cluster state.
+ */
 const filter = z.looseObject({
   watermark: z.int(),
   priority: z.int(),
@@ -168,7 +173,7 @@ const version = z.int().refine((given) => Object.hasOwn(versions, given), {
     .join(', ')}; upgrade older versions with Ganeti's cfgupgrade`,
 });
 
-/** By UUID, each under its own. */
+/** A table of objects by UUID. Each key must equal the `uuid` of its object. */
 function table<T extends z.ZodType<{ readonly uuid: string }>>(of: T) {
   return z.record(z.string(), of).check(({ value, issues }) => {
     for (const [key, { uuid }] of Object.entries(value)) {
@@ -243,7 +248,7 @@ export function releaseOf({ version: number }: Pick<GanetiDocument, 'version'>):
   return versions[number as keyof typeof versions];
 }
 
-/** @throws DocumentError, and nothing else, whatever the text is */
+/** @throws DocumentError if the text is not a valid document. No input causes any other error. */
 export function parseDocument(text: string): GanetiDocument {
   let value: unknown;
   try {
@@ -256,7 +261,7 @@ export function parseDocument(text: string): GanetiDocument {
   const parsed = document.safeParse(value);
   if (parsed.success) return parsed.data;
   throw new DocumentError(
-    parsed.error.issues.slice(0, most_problems).map(({ path, message }) => {
+    parsed.error.issues.slice(0, max_problems).map(({ path, message }) => {
       const expected = message
         .replace(/^Invalid input: /, '')
         .replace(/, received .*$/, '')
@@ -282,7 +287,10 @@ function pathText(path: readonly PropertyKey[]): string {
     .join('');
 }
 
-/** What is deep is not shown: it may be deeper than any stack. */
+/**
+ * Describes a value for an error message. The contents of lists and objects are left out, because deep
+ * nesting could overflow the stack.
+ */
 function valueText(value: unknown): string {
   if (value === undefined) return 'is missing';
   if (Array.isArray(value)) return `is a list of ${value.length}`;

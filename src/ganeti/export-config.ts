@@ -1,5 +1,6 @@
 /**
- * Reads and writes `config.ini`, the description of an instance in one of Ganeti's export directories. Pure.
+ * Reads and writes `config.ini`, the description of an instance in one of Ganeti's export directories. This
+ * module does no I/O.
  */
 
 import { hypervisorTraits } from '../config/hypervisors/index.ts';
@@ -20,7 +21,7 @@ export interface ExportNic {
 }
 
 export interface ExportDisk {
-  /** The name of a file in the same directory. */
+  /** The name of the file with the disk's data, in the same directory as `config.ini`. */
   readonly dump: string;
   readonly size_mib: number;
   readonly name: string | null;
@@ -28,18 +29,21 @@ export interface ExportDisk {
 
 export interface ExportConfig {
   readonly name: string;
-  /** Seconds since 1970. */
+  /** The time of the export, in seconds since 1970. */
   readonly time: number;
   /** The uuid of the node that had the instance. */
   readonly source: string | null;
   readonly os: string | null;
   readonly disk_template: string | null;
   readonly hypervisor: string | null;
-  /** Values that were read are text. */
+  /** In parameters that were read from a file, all values are strings. */
   readonly hvparams: Params;
   readonly beparams: Params;
   readonly osparams: Params;
-  /** Their values are neither read nor written, because they would be in clear text. */
+  /**
+   * The names of the private OS parameters. Their values are neither read nor written, because they would be
+   * in clear text.
+   */
   readonly private_names: readonly string[];
   readonly tags: readonly string[];
   readonly nics: readonly ExportNic[];
@@ -50,14 +54,20 @@ export interface ExportConfig {
 
 const nic_fields = ['mac', 'ip', 'network', 'name', 'mode', 'link', 'vlan'] as const;
 const backend_fields = ['memory', 'maxmem', 'minmem', 'vcpus'];
-/** Ganeti would refuse these parameters in `[hypervisor]`, and ignores other sections. */
+/**
+ * The section for hypervisor parameters that Ganeti would refuse in `[hypervisor]`. Ganeti ignores sections
+ * that it does not know.
+ */
 const own_section = 'skein_hypervisor';
 const filter_section = 'skein_filters';
-/** Ganeti has these only for the whole cluster. */
+/** Ganeti accepts these hypervisor parameters only for the whole cluster, not for an instance. */
 const cluster_wide = ['migration_bandwidth', 'migration_mode', 'migration_port', 'xen_cmd'];
 const empty: IniSection = new Map();
 
-/** Null for the words by which Ganeti leaves a setting open. */
+/**
+ * Returns the text, or null if it is missing or is one of Ganeti's values for an unset setting (`none`,
+ * `auto` or empty).
+ */
 export function setting(text: string | null | undefined): string | null {
   return text === undefined || text === null || /^(none|auto|)$/i.test(text) ? null : text;
 }
@@ -67,8 +77,8 @@ export function nicOf(field: (name: keyof ExportNic) => string | null | undefine
 }
 
 /**
- * Ganeti copies the disks of an instance without an OS as they are, and ovfconverter names its raw images
- * `.raw`.
+ * Returns whether a dump was written by the export script of an OS definition. Two kinds of dump are raw
+ * images instead: those of an instance without an OS, and those of ovfconverter, whose names end in `.raw`.
  */
 export function isScriptDump(os: string | null, { dump }: Pick<ExportDisk, 'dump'>): boolean {
   return os !== null && !dump.endsWith('.raw');
@@ -80,7 +90,10 @@ function whole(section: IniSection, key: string): number {
   throw new ConfigError(`${key} is ${JSON.stringify(text)}: expected a whole number`);
 }
 
-/** The keys `PREFIX0_…`, `PREFIX1_…` and so on. A gap, or a count that does not fit, would lose a device. */
+/**
+ * Returns the indexes in the keys `PREFIX0_…`, `PREFIX1_…` and so on. A gap or a wrong `PREFIX_count` is an
+ * error, because a device would be lost.
+ */
 function indexesOf(instance: IniSection, prefix: string): readonly number[] {
   const pattern = new RegExp(`^${prefix}(\\d+)_`);
   const found = new Set([...instance.keys()].flatMap((key) => pattern.exec(key)?.[1] ?? []));
@@ -128,7 +141,7 @@ export function readExportConfig(text: string): ExportConfig {
     ),
     osparams: paramsOf(section('os')),
     private_names: [...section('os_private').keys()],
-    // Ganeti's ovfconverter separates them by commas.
+    // Tags are separated by spaces, but Ganeti's ovfconverter uses commas.
     tags: instance.get('tags')?.match(/[^\s,]+/g) ?? [],
     nics: indexesOf(instance, 'nic').map((at) => nicOf((field) => instance.get(`nic${at}_${field}`))),
     ...(ini.has(filter_section) && { filtered: true }),
@@ -145,7 +158,7 @@ export function pythonText(value: Params[string] | undefined): string {
 const texts = (params: Params): Readonly<Record<string, string>> =>
   Object.fromEntries(Object.entries(params).map(([key, value]) => [key, pythonText(value)]));
 
-/** The hypervisor parameters that Ganeti takes for an instance, and the others. */
+/** Splits the hypervisor parameters into those that Ganeti accepts for an instance and the rest. */
 export function splitHvParams({ hypervisor, hvparams }: ExportConfig): readonly [Params, Params] {
   const traits = hypervisorTraits(hypervisor ?? '');
   const known = traits?.toGaneti?.(hvparams) ?? hvparams;

@@ -1,6 +1,7 @@
 /**
- * This cluster as a document of Ganeti's (`config.data`): the objects that both know. What Ganeti does not is
- * left out or put the nearest way, and said.
+ * Exports this cluster's configuration in the format of Ganeti's `config.data`. Anything that Ganeti does not
+ * support is left out or mapped to its nearest equivalent, and reported in a note. In the names in this file,
+ * "there" means "in Ganeti".
  */
 
 import { ganetiParameters } from '../config/cluster/cluster-parameters.ts';
@@ -58,7 +59,10 @@ const templates: readonly string[] = [
   'gluster',
   'rbd',
 ];
-/** Mirrored disks are image files, too: Ganeti knows the owner's copy. */
+/**
+ * Returns Ganeti's disk template for one of Skein's. A mirrored disk is exported as its replica on the
+ * primary node.
+ */
 const templateThere = (ours: string): string =>
   templates.find((theirs) => theirs === detachedTemplate(ours)) ?? 'file';
 
@@ -79,8 +83,8 @@ const aged = ({ uuid, serial_no, ctime, mtime }: Pick<Node, 'uuid' | 'serial_no'
 });
 
 /**
- * @param master name of the node that is to be Ganeti's master; null: the first that may be.
- * @throws Error: there is none
+ * @param master The name of the node that becomes Ganeti's master, or null for the first master candidate.
+ * @throws Error if there is no such node.
  */
 export function exportDocument(present: Present, release: Release, master: string | null): Export {
   const notes = createNotes();
@@ -138,14 +142,18 @@ function notePrivate(sets: readonly Params[], about: string, notes: Notes): void
 function policyThere({ 'memory-ratio': _, ...policy }: GroupIPolicy, enabled: readonly string[]): object {
   const allowed = policy['disk-templates'];
   if (allowed === undefined) return policy;
-  // A policy may name plain although it is not enabled, which Ganeti does not accept.
+  // Skein lets a policy name a template such as plain that is not enabled. Ganeti does not accept that, so it
+  // becomes file.
   const there = allowed.map((each) =>
     templateOf(each).level > 1 && !enabled.includes(each) ? 'file' : templateThere(each),
   );
   return { ...policy, 'disk-templates': [...new Set(there)] };
 }
 
-/** Ganeti refuses the parameters that came with a later feature level. */
+/**
+ * Converts hypervisor parameters for Ganeti. Ganeti refuses the parameters and values that Skein added at a
+ * later feature level, so they are dropped.
+ */
 function hvParamsThere(hypervisor: string, params: Params, about: string, notes: Notes): Params {
   const table = hypervisorTraits(hypervisor)?.params ?? {};
   const left_out = Object.keys(params).filter((name) => table[name]?.level !== undefined);
@@ -204,7 +212,7 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
   };
 }
 
-/** What Ganeti has to have, and Skein has not: Ganeti's defaults. */
+/** Settings that Ganeti requires and Skein does not have. They get Ganeti's default values. */
 const fixed_settings = {
   drbd_usermode_helper: null,
   gluster_storage_dir: '',
@@ -318,13 +326,15 @@ function instanceThere(
           'the security groups and source checks of its NIC are not exported: Ganeti has none',
         );
       const there = network !== null && networks.has(network);
-      // Ganeti copies them from the network when the NIC is made, and never looks there again.
+      // A NIC in a network gets explicit parameters. Ganeti copies them from the network when it creates the
+      // NIC, and never reads the network's parameters again.
       const own: Params =
         network === null ? nicparams : { ...fillNicParams(cluster, { network, nicparams }, group) };
       return {
         uuid,
         mac,
-        // The default bridge would expose the guests of a private network.
+        // A NIC in a private network gets a separate bridge, because the default bridge would expose its
+        // guest.
         nicparams:
           own['mode'] === overlay_mode
             ? { mode: 'bridged', link: privateBridge(own['link']), vlan: '' }
@@ -359,7 +369,7 @@ function diskThere({ instances }: Present, disk: Disk): object {
     iv_name: disk.iv_name,
     nodes: node === undefined ? [] : [node],
     children: [],
-    // Ganeti keeps only a provider's parameters with the disk.
+    // Ganeti stores only the parameters of an external storage provider with the disk.
     params: templateOf(disk.dev_type).providers ? providerParams(disk) : {},
     ...(disk.name === null ? {} : { name: disk.name }),
   };
@@ -367,7 +377,10 @@ function diskThere({ instances }: Present, disk: Disk): object {
 
 const privateBridge = (vni: Params[string] | undefined): string => `private${vni}`;
 
-/** Ganeti's pools are of IPv4, from /16 to /30. */
+/**
+ * Returns whether Ganeti can represent the network, and adds a note if not. Ganeti's address pools need an
+ * IPv4 prefix from /16 to /30.
+ */
 function isKnownThere({ name, network, vni }: Network, notes: Notes): boolean {
   if (vni !== undefined) {
     notes.add(
@@ -410,7 +423,7 @@ const ends = ({ first, last }: Range): readonly Range[] => [
 function bitsOf(prefix: Range, ranges: readonly Range[]): string {
   const bits = new Array<string>(Number(countOf([prefix]))).fill('0');
   for (const { first, last } of ranges) {
-    // Those of the other family are in no pool.
+    // IPv6 ranges lie outside the prefix, and have no bits in Ganeti's address pool.
     if (first < prefix.first || last > prefix.last) continue;
     bits.fill('1', Number(first - prefix.first), Number(last - prefix.first) + 1);
   }

@@ -1,10 +1,10 @@
 /**
- * What a cluster of Ganeti's would be here, worked out before anything is changed: the jobs that enter it,
- * piece by piece, and whatever is left out, with the reason. Everything is tried on a copy of the state first
- * (trial.ts).
+ * Plans the import of a Ganeti cluster before anything is changed. The plan lists the jobs that add Ganeti's
+ * objects in batches, and everything that is left out, with the reason. All changes are tried on a copy of
+ * the cluster state first (trial.ts).
  *
- * A job that is done leaves its traces in the state, and the next plan is without it: whoever was interrupted
- * begins again.
+ * A new plan omits the work that earlier jobs have completed, so an interrupted import can simply be run
+ * again.
  */
 
 import { withoutSecrets } from '../config/jobs/secrets.ts';
@@ -38,20 +38,23 @@ export interface ImportPlan {
   readonly notes: readonly Note[];
   readonly guests: readonly WaitingGuest[];
   /**
-   * Only for an import in place: the instances that its jobs take over, and those that Ganeti still has to
-   * let go.
+   * Only for an import in place: the instances that the plan's jobs take over, and those that Ganeti has yet
+   * to release.
    */
   readonly takeovers?: Omit<Takeovers, 'fate'>;
   readonly filters: readonly WaitingFilter[];
   readonly fates: { readonly [kind in 'networks' | 'groups' | 'instances']: Fate };
-  /** Names: theirs, and ours; null: no member yet. */
+  /**
+   * For each Ganeti node, its name in Ganeti and its name in this cluster. The second is null if the node has
+   * not joined yet.
+   */
   readonly nodes: readonly (readonly [theirs: string, ours: string | null])[];
 }
 
-/** Of one job. */
-const most_ops = 50;
+/** The maximum number of opcodes in one job. */
+const max_ops = 50;
 
-/** @param extent_mib of the volume groups that its disks are on */
+/** @param extent_mib The extent size of the LVM volume groups that hold Ganeti's disks. */
 export function planImport(
   document: GanetiDocument,
   present: Present,
@@ -99,13 +102,16 @@ export function planImport(
   };
 }
 
-/** Without what is private in its jobs. */
+/** Returns the plan for display, with the secrets removed from its opcodes. */
 export const shownPlan = (plan: ImportPlan): ImportPlan => ({
   ...plan,
   steps: plan.steps.map(({ title, ops }) => ({ title, ops: ops.map(withoutSecrets) })),
 });
 
-/** By name, or by address. */
+/**
+ * Maps the UUID of each Ganeti node to the node of this cluster that has the same name, or else the same
+ * primary IP address.
+ */
 export function membersOf({ nodes }: GanetiDocument, ours: readonly Node[]): ReadonlyMap<string, Node> {
   const memberOf = ({ name, primary_ip }: GanetiNode): Node | undefined =>
     ours.find((node) => node.name === name) ?? ours.find((node) => node.primary_ip === primary_ip);
@@ -152,18 +158,23 @@ function planCluster({ document, present, in_place, trial, notes, step }: Planni
       { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes },
     ]);
   }
-  // Once a group of theirs is here, these are whoever's who changed them since.
+  // If one of Ganeti's node groups is here, an earlier import has set the parameters. Do not overwrite
+  // changes that were made since then.
   if (present.groups.some(({ uuid }) => Object.hasOwn(document.nodegroups, uuid))) return;
   const parameters = clusterParameters(document, trial.present().cluster, notes, in_place !== undefined);
   trial.set({ type: 'cluster-set', time: 0, changes: settled(trial.present().cluster, parameters) });
-  // Forced: Ganeti's defaults often name a kernel or a bridge that no host has and no guest uses.
+  // The opcode is forced, because Ganeti's defaults often name a kernel or a bridge that no host has and no
+  // guest uses.
   if (Object.keys(parameters).length > 0)
     step('set the cluster parameters', [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', force: true, ...parameters }]);
   const tags = document.cluster.tags.filter((tag) => !present.cluster.tags.includes(tag));
   if (tags.length > 0) step('add the cluster tags', [{ OP_ID: 'OP_TAGS_SET', kind: 'cluster', tags }]);
 }
 
-/** A node that is in a group of theirs has had its parameters: that it gets there is what comes last. */
+/**
+ * Plans the parameters, tags and group of each node. Moving a node into its Ganeti group is the last step, so
+ * a node that is already in such a group is complete and is skipped.
+ */
 function planNodes({ document, members, trial, notes, step }: Planning): void {
   const moving = new Map<string, string[]>();
   const ops: OpInput[] = [];
@@ -195,8 +206,8 @@ function planNodes({ document, members, trial, notes, step }: Planning): void {
       `node ${node.name} cannot move to the node group that it has in Ganeti`,
     );
   }
-  for (let at = 0; at < ops.length; at += most_ops)
-    step('set node parameters and tags', ops.slice(at, at + most_ops));
+  for (let at = 0; at < ops.length; at += max_ops)
+    step('set node parameters and tags', ops.slice(at, at + max_ops));
   for (const [group_name, nodes] of moving)
     step(`move ${counted(nodes.length, 'node')} into node group ${document.nodegroups[group_name]!.name}`, [
       { OP_ID: 'OP_GROUP_ASSIGN_NODES', group_name, nodes },

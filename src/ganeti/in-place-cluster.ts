@@ -1,4 +1,7 @@
-/** The cluster parameters that disks need if they stay where they are. Pure. */
+/**
+ * Works out the cluster parameters for an import in place, in which Ganeti's disks stay on their volumes.
+ * This module does no I/O.
+ */
 import { clusterParameter } from '../config/cluster/cluster-parameters.ts';
 import { detachedTemplate, isTakenInPlace, templateOf, usesDrbd } from '../config/disk-templates.ts';
 import { drbd_ports } from '../config/disks/drbd.ts';
@@ -8,12 +11,17 @@ import type { GanetiDocument } from './document.ts';
 import { knownDiskParams } from './in-place-disks.ts';
 import type { Notes } from './notes.ts';
 
-/** For the disks and consoles that Ganeti creates while both clusters run. */
+/**
+ * The number of ports to leave free for the disks and consoles that Ganeti creates while both clusters run.
+ */
 const spare_ports = 500;
 
 type ParamSets = Readonly<Record<string, Params>>;
 
-/** The sets of the templates that are taken over, without what Skein does not have. */
+/**
+ * Returns the disk parameters of the templates that are imported in place, without the parameters that Skein
+ * does not have.
+ */
 export function inPlaceDiskParams(sets: ParamSets): ParamSets {
   const known = Object.entries(sets)
     .filter(([template]) => isTakenInPlace(template))
@@ -22,8 +30,9 @@ export function inPlaceDiskParams(sets: ParamSets): ParamSets {
 }
 
 /**
- * Ganeti hands out ports in ascending order, and reuses freed ones. The minors of Skein's new disks equal
- * their ports, so they never meet Ganeti's, which count from 0.
+ * Returns the change that raises `drbd_first_port` above Ganeti's ports, if necessary. Ganeti assigns ports
+ * in ascending order, and reuses freed ones. The DRBD minors of Skein's new disks equal their ports, so they
+ * never collide with Ganeti's minors, which start at 0.
  */
 function firstFreePort({ cluster, disks }: GanetiDocument, present: Cluster): Partial<Cluster> {
   const ports = Object.values(disks).flatMap((disk) =>
@@ -45,7 +54,7 @@ export function inPlaceSettings(document: GanetiDocument, present: Cluster, note
       .map(({ dev_type }) => dev_type)
       .filter(isTakenInPlace),
   );
-  // A detached DRBD disk is a plain one.
+  // Also enable the template that a disk gets when it is detached. For DRBD, that is plain.
   for (const template of [...used]) used.add(detachedTemplate(template));
   const has_drbd = [...used].some(usesDrbd);
   const added = [...used].filter((template) => !present.enabled_disk_templates.includes(template));

@@ -1,4 +1,7 @@
-/** Ganeti's disks as Skein records them when they stay where they are. Pure. */
+/**
+ * Converts Ganeti's disks to Skein's disk records for an import in place, in which the data stays on its
+ * volumes. This module does no I/O.
+ */
 import { isTakenInPlace, templateOf, usesDrbd, usesProviders } from '../config/disk-templates.ts';
 import type { Node, Params } from '../config/model.ts';
 import { fillDiskParams } from '../config/params.ts';
@@ -9,7 +12,10 @@ import type { Present } from './trial.ts';
 type Place = Pick<TakenDisks['disks'][number], 'logical_id' | 'mirror'> & { readonly params?: Params };
 export type Members = ReadonlyMap<string, Pick<Node, 'uuid' | 'name'>>;
 
-/** On a disk, Ganeti has other names for two of DRBD's parameters. */
+/**
+ * Two DRBD parameters have different names in Ganeti's disk objects. This maps them to the names used for the
+ * cluster and groups.
+ */
 const disk_level_names: Readonly<Record<string, string>> = {
   'disabled-barriers': 'disk-barriers',
   'disable-meta-flush': 'meta-barriers',
@@ -19,17 +25,21 @@ export function staysInPlace({ disks }: GanetiDocument, instance: GanetiInstance
   return instance.disks.some((uuid) => isTakenInPlace(disks[uuid]!.dev_type));
 }
 
-/** The parameters of a set that the template has in Skein. */
+/** Returns only those parameters in `given` that Skein supports for the disk template. */
 export function knownDiskParams(template: string, given: Params = {}, on_disk = false): Params {
   const { params = {}, any_params } = templateOf(template);
   const entries = Object.entries(given).map(([key, value]) => [disk_level_names[key] ?? key, value] as const);
-  // Ganeti's default metavg is xenvg even where no such group exists. Each disk names its own.
+  // metavg is dropped, because Ganeti's default is xenvg even if no such volume group exists. Each disk
+  // records its own metadata volume group.
   const isKnown = (key: string): boolean =>
     key !== 'metavg' && (Object.hasOwn(params, key) || (on_disk && any_params === true));
   return Object.fromEntries(entries.filter(([key, value]) => value !== null && isKnown(key)));
 }
 
-/** A disk stores what says where it is, and what it would not inherit in Skein. */
+/**
+ * Returns the parameters to store on the disk itself: those that locate its data, and those that differ from
+ * what it would inherit in Skein.
+ */
 function ownParams(
   document: GanetiDocument,
   present: Present,
@@ -88,7 +98,7 @@ function drbdPlace(
   const ours = theirs.map((node) => members.get(node)!.uuid);
   const owner = members.get(primary)!.uuid;
   return {
-    // The job gets the secret from Ganeti's master.
+    // The DRBD secret stays empty here. The takeover job fetches it from Ganeti's master.
     logical_id: [...ours, port, minor_a, minor_b, ''],
     params: { vg, metavg, volume },
     mirror: {
@@ -113,7 +123,10 @@ function singlePlace({ dev_type, logical_id, spindles }: GanetiDisk, volume_grou
   };
 }
 
-/** @returns why not, in words */
+/**
+ * Returns the instance's disks as Skein records them, or a message that says why they cannot be imported in
+ * place.
+ */
 export function keepDisks(
   document: GanetiDocument,
   instance: GanetiInstance,

@@ -1,12 +1,19 @@
-/** The INI dialect of Python's ConfigParser, in which Ganeti describes an export. Pure. */
+/**
+ * Parses and formats the INI dialect of Python's ConfigParser, in which Ganeti describes an export. This
+ * module does no I/O.
+ */
 
 export type IniSection = ReadonlyMap<string, string>;
 
-/** A `config.ini` is damaged or unsupported. The message follows the name of the file. */
+/**
+ * A `config.ini` is damaged or unsupported. The message is worded so that the caller can put the file name in
+ * front of it.
+ */
 export class ConfigError extends Error {}
 
 /**
- * Keys are in lower case. A line that is indented further than its key continues the value.
+ * Parses the text into sections. Keys are converted to lower case. A line that is indented further than its
+ * key continues the value.
  * @throws ConfigError
  */
 export function parseIni(text: string): ReadonlyMap<string, IniSection> {

@@ -1,21 +1,27 @@
-/** What Ganeti's configuration says about an instance, as far as a takeover depends on it. Pure. */
+/**
+ * Extracts from Ganeti's configuration the facts about an instance that are needed to take it over from
+ * Ganeti. This module does no I/O.
+ */
 
 import { usesDrbd } from '../config/disk-templates.ts';
 import type { GanetiDocument } from './document.ts';
 
-/** It also fits a document that was not checked, because the agent has no time to check a large one. */
+/**
+ * The part of Ganeti's configuration that is read here. The agent passes it unvalidated, because validating a
+ * large document would take too long.
+ */
 type Document = Pick<GanetiDocument, 'instances' | 'disks'>;
 
 export interface InstanceRecord {
   readonly admin_state: string;
   readonly disks_active: boolean;
-  /** It changes with the instance or one of its disks. */
+  /** A fingerprint that changes whenever the instance or one of its disks changes in Ganeti. */
   readonly version: string;
-  /** Of DRBD disks, by the disk's UUID. */
+  /** The shared secret of each DRBD disk, by the disk's UUID. */
   readonly secrets: Readonly<Record<string, string>>;
 }
 
-/** null if Ganeti has no such instance. */
+/** Returns null if Ganeti has no such instance. */
 export function instanceRecord({ instances, disks }: Document, uuid: string): InstanceRecord | null {
   const instance = instances[uuid];
   if (instance === undefined) return null;

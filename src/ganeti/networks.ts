@@ -1,7 +1,8 @@
 /**
- * Ganeti keeps two bits for each address of a network: given to an instance, and nobody's to give. Here the
- * first is told by the instances alone. All of both are reserved until the instances are here; then those go
- * that they have.
+ * Converts Ganeti's networks for an import. Ganeti keeps two bits for each address: "assigned to an instance"
+ * and "reserved externally". Skein derives the first from the NICs of its instances. The import therefore
+ * reserves both kinds of address at first, and releases the assigned ones once their instances have been
+ * imported.
  */
 
 import type { Instance, Network } from '../config/model.ts';
@@ -26,7 +27,7 @@ function marked(prefix: Range, bits: string): readonly Range[] {
   }));
 }
 
-/** @returns why not, in words */
+/** Returns the network as Skein records it, or a message that says why it cannot be imported. */
 export function takeNetwork(given: GanetiNetwork): NewNetwork | string {
   const { gateway, network6, gateway6, mac_prefix } = given;
   const text = given.network ?? null;
@@ -35,7 +36,7 @@ export function takeNetwork(given: GanetiNetwork): NewNetwork | string {
     return `its prefix is ${JSON.stringify(text)}: expected a prefix like 10.0.0.0/24`;
   const own = {
     uuid: given.uuid,
-    // The remote API has it in its paths.
+    // The remote API uses the name in URL paths, so unsafe characters are replaced.
     name: given.name.replaceAll(/[^\w.-]/g, '-'),
     tags: given.tags,
     network: text,
@@ -58,7 +59,10 @@ export function takeNetwork(given: GanetiNetwork): NewNetwork | string {
   return { ...own, reserved: reserved.map(rangeText) };
 }
 
-/** What is reserved only since instances of Ganeti's had it, and have it here now. */
+/**
+ * Returns the reservations that can be released. These addresses were reserved only because Ganeti's
+ * instances had them, and instances of this cluster use them now.
+ */
 export function addressesBack(
   given: GanetiNetwork,
   network: Network,
@@ -70,6 +74,6 @@ export function addressesBack(
   const others = marked(prefix, given.ext_reservations ?? '');
   const used = [...addressesInUse(instances, network.uuid).keys()].flatMap((text) => parseRange(text) ?? []);
   const free = without(used, others);
-  // What of them is reserved: all but what is not.
+  // This computes the intersection of `free` and `reserved`.
   return without(free, without(free, reserved)).map(rangeText);
 }

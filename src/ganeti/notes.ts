@@ -1,15 +1,18 @@
-/** What cannot be taken over as it is, and what becomes of it: one text for all whom it is about. */
+/**
+ * A note about something that an import or export cannot carry over unchanged. All objects with the same text
+ * share one note.
+ */
 
 export interface Note {
-  /** What becomes of it, and why. */
+  /** What happens to the objects, and why. */
   readonly text: string;
-  /** `instance web1`, `the cluster`, … */
+  /** The affected objects, such as `instance web1` or `the cluster`. */
   readonly about: readonly string[];
 }
 
 export interface Notes {
   add(about: string, text: string): void;
-  /** In the order in which they first came. */
+  /** Returns the notes in the order in which they were first added. */
   list(): readonly Note[];
 }
 

@@ -1,4 +1,7 @@
-/** Ganeti's parameter sets as Skein takes them: what it has no use for is left out, and said. */
+/**
+ * Converts Ganeti's parameter sets for an import. Parameters that Skein does not support are left out and
+ * reported in notes.
+ */
 
 import { default_beparams, default_ndparams, default_nicparams } from '../config/defaults.ts';
 import { default_hvparams, hypervisorTraits } from '../config/hypervisors/index.ts';
@@ -21,7 +24,10 @@ const shown = (value: Scalar): string => {
   return text.length > 60 ? `${text.slice(0, 57)}...` : text;
 };
 
-/** Only those that would let a guest start here. */
+/**
+ * Returns only the hypervisor parameters whose names and values Skein accepts, because others would prevent
+ * the guest from starting.
+ */
 export function takeHvParams(hypervisor: string, given: Params, about: string, notes: Notes): Params {
   const known = default_hvparams[hypervisor] ?? {};
   const traits = hypervisorTraits(hypervisor);
@@ -40,8 +46,9 @@ export function takeHvParams(hypervisor: string, given: Params, about: string, n
 }
 
 /**
- * Under Ganeti a CD-ROM that is booted from is IDE, and one without a type has that of the disks. Here the
- * latter is IDE.
+ * Returns the `cdrom_disk_type` that keeps the CD-ROM on the same bus as in Ganeti, if a change is needed. In
+ * Ganeti, a boot CD-ROM is always IDE, and a CD-ROM without a type gets the type of the disks. In Skein, a
+ * CD-ROM without a type is IDE.
  */
 export function sameCdromType(
   cluster: GanetiCluster,
@@ -55,7 +62,10 @@ export function sameCdromType(
   return differs && kvm_parameters['cdrom_disk_type']!.accepts(theirs) ? { cdrom_disk_type: theirs } : {};
 }
 
-/** An instance's own, and the default for each that it has or inherits and could not be started with. */
+/**
+ * Returns the instance's own hypervisor parameters. Each own or inherited value that would prevent a start is
+ * overridden with the parameter's default.
+ */
 export function withoutConflicts(
   cluster: GanetiCluster,
   instance: Pick<Instance, 'hypervisor' | 'os' | 'hvparams' | 'disk_template'>,
@@ -79,8 +89,8 @@ export function takeBeParams(given: Params, about: string, notes: Notes): Params
 }
 
 /**
- * As they are in the file, in the clear: the cluster seals them before anything is written. No note has a
- * value.
+ * Returns the private OS parameters in clear text, as the file has them. The cluster encrypts them before it
+ * stores anything. Notes never contain their values.
  */
 export function takePrivateParams(
   given: Readonly<Record<string, unknown>>,
@@ -117,7 +127,7 @@ export function takeNicParams(given: Params, about: string, notes: Notes): Param
   });
 }
 
-/** What Ganeti does with them, and nobody does here. */
+/** Node parameters that are not imported although Skein knows them, each with the advice for the note. */
 const idle_ndparams: { readonly [key: string]: string } = {
   exclusive_storage: 'set it again once all local disks are plain and have spindles',
   ovs: 'existing switches are kept; set it again to have Skein create them',
@@ -139,7 +149,8 @@ export function takeNdParams(given: Params, about: string, notes: Notes): Params
 }
 
 /**
- * Settings of Ganeti's that have no like here: the values that ask for nothing, and what becomes of others.
+ * Cluster settings of Ganeti that are not imported. Each entry has the key, the values that need no note, and
+ * the explanation for any other value.
  */
 const idle_settings: readonly (readonly [key: string, neutral: readonly unknown[], becomes: string])[] = [
   ['reserved_lvs', [[]], 'set it again with skein cluster modify --reserved-lvs'],

@@ -1,14 +1,14 @@
 /**
- * Rules of the job queue. They are no steps of the plan, and entered only when that is asked for: one that
- * pauses or rejects would stop the very jobs that take guests over.
+ * Plans the import of Ganeti's job filters. They are not steps of the plan, and are added only on request. A
+ * filter that pauses or rejects jobs could block the jobs that take over the guests.
  */
 import type { JobFilter } from '../config/model.ts';
 import type { Planning } from './planning.ts';
 
-/** Its watermark is of the moment of its entry. */
+/** A filter that is not imported yet. It gets its watermark when it is added. */
 export type WaitingFilter = Omit<JobFilter, 'watermark'>;
 
-/** Those that are not here yet, in the order in which they are to be entered. */
+/** Returns the filters that this cluster does not have yet, in the order in which they must be added. */
 export function planFilters({ document, present, trial, notes }: Planning): readonly WaitingFilter[] {
   const theirs = Object.entries(document.filters)
     .map(([uuid, filter]) => ({ ...filter, uuid }))
@@ -16,7 +16,8 @@ export function planFilters({ document, present, trial, notes }: Planning): read
   const waiting: WaitingFilter[] = [];
   let last = { uuid: '', priority: 0 };
   for (const { uuid, priority: given, predicates, action, reason_trail } of theirs) {
-    // They may all get one watermark, and then the UUID decides among equals.
+    // The imported filters may all get the same watermark, and then the UUID decides between equal
+    // priorities. Raise the priority where that would change Ganeti's order.
     const priority = Math.max(given, last.priority + (uuid < last.uuid ? 1 : 0));
     last = { uuid, priority };
     if (present.filters.some((here) => here.uuid === uuid)) continue;

@@ -1,4 +1,7 @@
-/** Instances, in pieces of a bounded size, and what is to be done by hand for their guests. */
+/**
+ * Plans the import of instances in batches of limited size, and lists the guests that an administrator must
+ * then move by hand.
+ */
 import { isTakenInPlace } from '../config/disk-templates.ts';
 import { hypervisor_names } from '../config/hypervisors/index.ts';
 import type { Node, Params } from '../config/model.ts';
@@ -9,9 +12,12 @@ import type { Fate, Planning, WaitingGuest } from './planning.ts';
 import { takeInstance } from './take-instance.ts';
 import type { InstanceAddition } from './trial.ts';
 
-/** Instances of one job, and their size as text: far below what a request and an entry may carry. */
-const most_instances = 50;
-const most_chars = 256 * 1024;
+/**
+ * The limits for one job: the number of instances and their size as JSON. Both are far below what a request
+ * and a Raft log entry may carry.
+ */
+const max_instances = 50;
+const max_chars = 256 * 1024;
 
 export function planInstances(
   planning: Planning,
@@ -47,7 +53,7 @@ export function planInstances(
         `instance ${given.name}`,
         'it was imported as a reservation and has since been created in Ganeti; run skein instance remove, then import again',
       );
-    // A reservation has no guest, and takes none.
+    // A forthcoming instance is only a reservation. There is no guest to move from it or into it.
     if (given.forthcoming || here?.forthcoming) continue;
     const started = here !== undefined && (here.admin_state === 'up' || here.owner.epoch > 1);
     if (here !== undefined && isTakenInPlace(here.disk_template)) continue;
@@ -78,7 +84,7 @@ export function planInstances(
   };
 }
 
-/** Node by node, so that a piece is about few of them. */
+/** Sorts the instances by node and then by name, so that each batch involves few nodes. */
 export function inOrder({ instances, nodes }: GanetiDocument): readonly GanetiInstance[] {
   const keyOf = ({ primary_node, name }: GanetiInstance): string =>
     `${nodes[primary_node ?? '']?.name ?? ''} ${name}`;
@@ -88,7 +94,7 @@ export function inOrder({ instances, nodes }: GanetiDocument): readonly GanetiIn
     .map(([, instance]) => instance);
 }
 
-/** @returns why not, in words */
+/** Returns the command that adds the instance, or a message that says why the instance cannot be imported. */
 export function additionOf(
   { document, notes }: Planning,
   given: GanetiInstance,
@@ -103,7 +109,11 @@ export function additionOf(
   return typeof disks === 'string' ? disks : takeInstance(document, given, node, disks, notes);
 }
 
-/** @param hidden private OS parameters by instance, which are sent beside them */
+/**
+ * Splits the additions into batches that each fit into one job.
+ * @param hidden The private OS parameters by instance UUID. They are sent in the same job, so they count
+ * towards its size.
+ */
 function pieces(
   additions: readonly InstanceAddition[],
   hidden: ReadonlyMap<string, Params>,
@@ -113,7 +123,7 @@ function pieces(
   for (const addition of additions) {
     const more = JSON.stringify([addition, hidden.get(addition.instance.uuid)]).length;
     const last = found.at(-1);
-    if (last === undefined || last.length === most_instances || chars + more > most_chars) {
+    if (last === undefined || last.length === max_instances || chars + more > max_chars) {
       found.push([addition]);
       chars = more;
     } else {

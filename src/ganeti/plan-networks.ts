@@ -1,4 +1,7 @@
-/** Networks and node groups, which come in one entry: groups are connected to networks. */
+/**
+ * Plans the import of networks and node groups. One opcode adds both, because groups refer to the networks
+ * that they are connected to.
+ */
 
 import type { NodeGroup } from '../config/model.ts';
 import { counted } from '../text/quantities.ts';
@@ -60,7 +63,8 @@ export function planNetworksAndGroups({ document, present, in_place, trial, note
     const wrong = trial.add(add);
     if (wrong === null) objects.push(add);
     else {
-      // What may be wrong with it is its policy, or else nothing can be made of it at all.
+      // The group was refused, perhaps because of its instance policy. Retry without the policy, and give up
+      // if that fails too.
       const { ipolicy: _, ...plain } = group;
       const still = trial.add({ ...add, group: plain });
       if (still !== null) throw new DocumentError([`node group ${given.name} cannot be imported: ${still}`]);

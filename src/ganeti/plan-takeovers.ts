@@ -1,4 +1,7 @@
-/** The instances whose disks stay where they are. Each gets a job of its own, once Ganeti has it offline. */
+/**
+ * The plan for the instances that are imported in place, without moving their disks. Each gets its own job
+ * once it is offline in Ganeti.
+ */
 import { isShared } from '../config/disk-templates.ts';
 import type { Node } from '../config/model.ts';
 import type { GanetiInstance } from './document.ts';
@@ -13,11 +16,14 @@ export interface Takeovers {
   readonly fate: Fate;
   readonly taken: readonly PendingGuest[];
   readonly pending: readonly PendingGuest[];
-  /** The jobs that only check whether the wanted instances would start here. */
+  /** Jobs that change nothing, and only check whether the selected instances would start in this cluster. */
   readonly checks: readonly ImportStep[];
 }
 
-/** The members that must confirm that they do not use shared disks, or why they cannot all be asked. */
+/**
+ * Returns the nodes that must confirm that they do not use an instance's shared disks. Returns an error
+ * message if one of them has not joined this cluster.
+ */
 function sharingNodes({ document, members }: Planning): readonly Node[] | string {
   const hosts = Object.values(document.nodes).filter(({ vm_capable }) => vm_capable !== false);
   const absent = hosts.find(({ uuid }) => !members.has(uuid));
@@ -28,7 +34,7 @@ function sharingNodes({ document, members }: Planning): readonly Node[] | string
 function takeoverOf(planning: Planning, given: GanetiInstance, present: Planning['present']) {
   const { document, members, notes } = planning;
   const node = members.get(given.primary_node ?? '');
-  // Ganeti has it offline only so that it does not start it.
+  // The instance is imported as down. It is offline in Ganeti only to prevent Ganeti from starting it.
   const down = { ...given, admin_state: 'down' } as const;
   const object = additionOf(planning, down, node, keepDisks(document, given, members, present));
   if (typeof object === 'string') return object;
@@ -54,7 +60,8 @@ export function planTakeovers(planning: Planning, instances: readonly GanetiInst
   const present = trial.present();
   const known = new Set(present.instances.map(({ uuid }) => uuid));
   const missing = instances.filter(({ uuid }) => !known.has(uuid));
-  // Every instance is tried now, so that a refusal is known before its guest is stopped.
+  // This second trial also includes the instances that are not due yet, so that a refusal is known before a
+  // guest is stopped.
   const later = createTrial(present);
   const taken: PendingGuest[] = [];
   const pending: PendingGuest[] = [];

@@ -1,24 +1,26 @@
-/** What the parts of an import's plan (import-plan.ts) share. */
+/** Types and constants that the parts of the import planner (import-plan.ts) share. */
 import type { Node, OpInput } from '../config/model.ts';
 import type { Bringing } from './disks.ts';
 import type { GanetiDocument } from './document.ts';
 import type { Notes } from './notes.ts';
 import type { Present, Trial } from './trial.ts';
 
-/** Of a group of ours whose name Ganeti's takes. */
+/**
+ * The suffix that is appended to the name of an existing node group when a Ganeti group has the same name.
+ */
 export const former_suffix = '-before-import';
 
-/** One job. */
+/** One job of the import plan. */
 export interface ImportStep {
   readonly title: string;
   readonly ops: readonly OpInput[];
 }
 
-/** An instance that is here, or will be, and was never started here. */
+/** An instance that has been or will be imported, and has never been started in this cluster. */
 export interface WaitingGuest {
   readonly name: string;
   readonly node: string;
-  /** In Ganeti. */
+  /** The state of the instance in Ganeti. */
   readonly admin_state: 'up' | 'down' | 'offline';
   readonly bring: readonly Bringing[];
   readonly was_mirrored: boolean;
@@ -28,11 +30,14 @@ export interface WaitingGuest {
 export type PendingGuest = Pick<WaitingGuest, 'name' | 'node' | 'admin_state'>;
 
 export interface InPlace {
-  /** The names of the only instances to take over now. */
+  /** If set, only the instances with these names are taken over now. */
   readonly only?: readonly string[];
 }
 
-/** Of each kind of object. */
+/**
+ * For one kind of object, how many the plan imports (`taken`), how many already exist (`there`), and how many
+ * are left out.
+ */
 export interface Fate {
   readonly taken: number;
   readonly there: number;
@@ -42,11 +47,11 @@ export interface Fate {
 export interface Planning {
   readonly document: GanetiDocument;
   readonly present: Present;
-  /** Absent: all disks become image files. */
+  /** Set for an import in place. If it is undefined, all disks become image files. */
   readonly in_place?: InPlace;
   readonly trial: Trial;
   readonly notes: Notes;
-  /** Our nodes by the UUIDs of theirs. */
+  /** The nodes of this cluster, by the UUID that each has in Ganeti. */
   readonly members: ReadonlyMap<string, Node>;
   step(title: string, ops: readonly OpInput[]): void;
 }

@@ -1,4 +1,7 @@
-/** `hv_state` and `disk_state` of the cluster, a group or a node, on their way in and out. */
+/**
+ * Converts the `hv_state` and `disk_state` of the cluster, a group or a node for an import from Ganeti or an
+ * export to it.
+ */
 
 import { disk_state_keys, hv_state_keys } from '../config/defaults.ts';
 import { hypervisor_names } from '../config/hypervisors/index.ts';
@@ -7,7 +10,7 @@ import type { Notes } from './notes.ts';
 
 type Sets = Readonly<Record<string, Params>>;
 
-/** As the parameters of opcodes; absent where there is nothing. */
+/** Converts Ganeti's static state to opcode parameters. A parameter is omitted if it would be empty. */
 export function takeState(
   { hv_state_static = {}, disk_state_static = {} }: StaticState,
   about: string,
@@ -38,7 +41,7 @@ export function takeState(
   return { ...(hv_state && { hv_state }), ...(plain && { disk_state: { plain } }) };
 }
 
-/** As the fields of Ganeti's objects. */
+/** Converts Skein's static state to the fields of Ganeti's objects. */
 export function stateThere(
   { hv_state_static = {}, disk_state_static = {} }: StaticState,
   about: string,

@@ -1,6 +1,6 @@
 /**
- * An instance of Ganeti's as it is entered here: down, on the same node, with the same UUIDs, addresses and
- * tags.
+ * Converts a Ganeti instance to the command that adds it to this cluster. The instance is added stopped, on
+ * the same node, with the same UUIDs, addresses and tags.
  */
 import { usesDrbd } from '../config/disk-templates.ts';
 import { hypervisorTraits } from '../config/hypervisors/index.ts';
@@ -18,7 +18,10 @@ interface Aged {
   readonly mtime?: number | null | undefined;
 }
 
-/** Some objects of Ganeti's have no times: 0 says that nobody knows. */
+/**
+ * Returns the serial numbers and timestamps that imported objects keep, by UUID. Some Ganeti objects have no
+ * timestamps, and get 0 for "unknown".
+ */
 export function kept(...objects: readonly Aged[]): NonNullable<Addition['kept']> {
   return Object.fromEntries(
     objects.map(({ uuid, serial_no, ctime, mtime }) => [
@@ -28,7 +31,10 @@ export function kept(...objects: readonly Aged[]): NonNullable<Addition['kept']>
   );
 }
 
-/** Ganeti gives disks, then NICs, the PCI slots behind the reserved ones, but for disks on a SCSI bus. */
+/**
+ * Returns the PCI slot that the NIC has in Ganeti. Ganeti assigns the slots after the reserved ones first to
+ * disks and then to NICs. Disks on a SCSI bus take no slot.
+ */
 function slotOf(document: GanetiDocument, given: GanetiInstance, index: number): Pick<Nic, 'slot'> {
   if (hypervisorTraits(given.hypervisor)?.params['kvm_pci_reservations'] === undefined) return {};
   const params: Params = { ...document.cluster.hvparams[given.hypervisor], ...given.hvparams };
@@ -38,7 +44,8 @@ function slotOf(document: GanetiDocument, given: GanetiInstance, index: number):
 }
 
 /**
- * A NIC of Ganeti's keeps what its network was connected by when it was made; here it follows the connection.
+ * Adds a note if the NIC's mode, link or VLAN will change. In Ganeti, a NIC keeps the values that its network
+ * had when the NIC was created. In Skein, it follows the network's current connection to the node group.
  */
 function noteRewiring(document: GanetiDocument, given: GanetiInstance, index: number, notes: Notes): void {
   const { network, nicparams } = given.nics[index]!;
@@ -78,7 +85,8 @@ export function takeInstance(
       about,
       `its disks lose their secondary replica, because ${given.hypervisor} does not support the template mirror; to keep DRBD, import it in place`,
     );
-  // The last step of its takeover mirrors it again.
+  // A DRBD instance is checked against the mirror template, because the last step of its takeover converts it
+  // to that template.
   const own = {
     hypervisor: given.hypervisor,
     os: given.os ?? '',
@@ -100,7 +108,7 @@ export function takeInstance(
       },
       beparams: takeBeParams(given.beparams, about, notes),
       osparams: given.osparams,
-      // Its guest may run under Ganeti still.
+      // The instance is never imported as up, because its guest may still be running under Ganeti.
       admin_state: given.admin_state === 'offline' && !given.forthcoming ? 'offline' : 'down',
       admin_state_source: 'admin',
       ...(given.forthcoming && { forthcoming: true as const }),

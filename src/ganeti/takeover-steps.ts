@@ -1,17 +1,17 @@
 /**
- * How running guests change hands, one after the other, as commands that a person types: no cluster can do it
- * alone, since each knows its own side only. Ganeti is told first that the instance is offline, so that
- * nothing there starts it again.
+ * Generates the shell commands with which an administrator moves guests from Ganeti to Skein, one at a time.
+ * Neither cluster can do this alone, because each knows only its own side. The instance is first marked
+ * offline in Ganeti, so that Ganeti does not start it again.
  */
 
 import { oneLine, shellWord } from '../text/escape.ts';
 import type { Bringing } from './disks.ts';
 import type { PendingGuest, WaitingGuest } from './planning.ts';
 
-/** A word for a POSIX shell. */
+/** Quotes a string as one argument for a POSIX shell. */
 export const quoted = shellWord;
 
-/** Lines for `sh`, what is not a command as comments. */
+/** Returns the lines of a script for `sh`. Explanations are included as shell comments. */
 export function takeoverSteps(guests: readonly WaitingGuest[]): readonly string[] {
   const nodes = [...new Set(guests.map(({ node }) => node))];
   return nodes.flatMap((node) => {
@@ -28,7 +28,10 @@ export function takeoverSteps(guests: readonly WaitingGuest[]): readonly string[
 /** Where Ganeti's master keeps its live configuration. */
 export const ganeti_config_path = '/var/lib/ganeti/config.data';
 
-/** For guests whose disks stay where they are. A command runs only if the ones before it have succeeded. */
+/**
+ * Returns the commands for guests whose disks stay where they are. Each command of a guest runs only if the
+ * previous ones have succeeded.
+ */
 export function inPlaceSteps(guests: readonly PendingGuest[]): readonly string[] {
   if (guests.length === 0) return [];
   const stepsFor = ({ node, admin_state, ...guest }: PendingGuest): readonly string[] => {
@@ -74,8 +77,8 @@ const share_types =
 const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/'));
 
 /**
- * A share that is not mounted leaves an empty directory, where the only copy of the disk would depend on one
- * host.
+ * Wraps the commands in a check that the destination is on shared storage. An unmounted share leaves an empty
+ * local directory, where the only copy of the disk would depend on one host.
  */
 function onShare({ from, to }: Bringing, commands: readonly string[]): readonly string[] {
   const share = quoted(parentOf(parentOf(to)));
@@ -93,9 +96,12 @@ function bringing(disk: Bringing): readonly string[] {
   return disk.shared ? onShare(disk, transfer(disk)) : transfer(disk);
 }
 
-/** Complete or not there, and never over what is: a guest that has been started since would lose its data. */
+/**
+ * Returns the commands that transfer a disk. The destination file appears only when it is complete. An
+ * existing file is never overwritten, because a guest that has been started on it would lose its data.
+ */
 function transfer({ how, from, to }: Bringing): readonly string[] {
-  // Without -p, because a missing storage directory may be a file system that is not mounted.
+  // mkdir runs without -p, because a missing storage directory may mean that a file system is not mounted.
   const directory = `test -d ${quoted(parentOf(to))} || mkdir -m 750 ${quoted(parentOf(to))}`;
   if (how === 'move') return [directory, `mv -n ${quoted(from)} ${quoted(to)}`];
   const part = quoted(`${to}.part`);

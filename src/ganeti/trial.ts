@@ -1,6 +1,6 @@
 /**
- * A copy of the state that a plan is tried on: what it refuses, the cluster would refuse, too, and in the
- * same words.
+ * Tries the changes of an import plan on a copy of the cluster state. If the copy refuses a change, the real
+ * cluster would refuse it too, with the same message.
  */
 import type { Command } from '../config/commands.ts';
 import { cluster_key } from '../config/keys.ts';
@@ -8,7 +8,7 @@ import type { Cluster, Disk, Instance, JobFilter, Network, Node, NodeGroup } fro
 import { createState } from '../config/store/state.ts';
 import { DocumentError } from './document.ts';
 
-/** The configuration as it is. */
+/** The current configuration of this cluster. */
 export interface Present {
   readonly cluster: Cluster;
   readonly groups: readonly NodeGroup[];
@@ -22,18 +22,22 @@ export interface Present {
 type Added = Extract<Command, { type: 'network-add' | 'group-add' | 'instance-add' }>;
 type Undated<C> = C extends Command ? Omit<C, 'time' | 'boot'> : never;
 /**
- * As OP_CLUSTER_IMPORT takes them: when, and in which boot of a node, is for the moment of the entry to say.
+ * An add command as OP_CLUSTER_IMPORT takes it. The time and the node's boot number are filled in when the
+ * command is submitted.
  */
 export type Addition = Undated<Added>;
 export type InstanceAddition = Extract<Addition, { type: 'instance-add' }>;
 type NewFilter = Undated<Extract<Command, { type: 'filter-set' }>>;
 
 export interface Trial {
-  /** Why it would be refused; null: it was entered. */
+  /** Adds the object to the copy. Returns the reason if it is refused, or null on success. */
   add(addition: Addition | NewFilter): string | null;
-  /** The same for many, in order, at a fraction of the cost. */
+  /** Like `add`, for many objects in order, but much faster than separate calls. */
   addAll(additions: readonly Addition[]): readonly (string | null)[];
-  /** @throws DocumentError when it is refused: what is planned after it stands on it */
+  /**
+   * Applies a command on which the rest of the plan depends.
+   * @throws DocumentError if the command is refused.
+   */
   set(command: Command, problem?: string): void;
   present(): Present;
 }

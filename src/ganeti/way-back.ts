@@ -1,4 +1,7 @@
-/** Compares an instance with what Ganeti still records of it, before it is given back. Pure. */
+/**
+ * Compares an imported instance with Ganeti's record of it, before the instance is given back to Ganeti. This
+ * module does no I/O.
+ */
 import { isShared, usesDrbd } from '../config/disk-templates.ts';
 import type { Disk, Instance } from '../config/model.ts';
 import type { GanetiDocument } from './document.ts';
@@ -18,8 +21,8 @@ const volumesOf = (disks: readonly Placed[]): string =>
   );
 
 /**
- * What has changed since the takeover, so that Ganeti might not start the instance or would use outdated
- * data.
+ * Lists the changes since the takeover that could prevent Ganeti from starting the instance, or make it use
+ * outdated data.
  */
 export function wayBackProblems(
   document: GanetiDocument,
@@ -40,7 +43,8 @@ export function wayBackProblems(
       ? []
       : [`its primary node in Ganeti is ${primary.name}; move it back first`];
   for (const [at, { dev_type, size, logical_id }] of ours.entries()) {
-    // Ganeti shows a guest all of any other volume, whatever size it has recorded.
+    // The size matters only for DRBD. With other templates the guest sees the whole volume, whatever size
+    // Ganeti has recorded.
     if (!usesDrbd(dev_type)) continue;
     const was = theirs.disks[at]!;
     if (size !== was.size) problems.push(`disk ${at} has ${size} MiB, but ${was.size} MiB in Ganeti`);

@@ -1,11 +1,10 @@
 /**
- * Answers what is asked of placement inside a cluster: a node for a new instance, another one for an instance
- * that has to go elsewhere, whether an instance may be where somebody wants it.
+ * Answers the placement requests of a live cluster: it finds nodes for a new instance, finds another node for
+ * an instance that must move, or checks whether an instance may be on a given node.
  *
- * The choice is the engine's (allocate.ts), whose rules hold: of the nodes that have the room, the one that
- * leaves the cluster with the least score, and one after which any node may still die before one after which
- * it may not. An instance that has to be somewhere else is better off on a node beyond its soft limits than
- * nowhere.
+ * allocate.ts makes the choice. Among the nodes with enough capacity, it prefers those that keep the cluster
+ * N+1 redundant, and then the lowest cluster score. An instance that must move may exceed a node's soft
+ * limits if it fits nowhere else.
  */
 
 import {
@@ -62,10 +61,10 @@ import type { PlacementRules } from './rules/rules.ts';
 import { soundRules } from './rules/table-rules.ts';
 
 /**
- * How a cluster that lives is judged; a question about one group may then be asked without the instances of
- * others.
+ * The options for redundancy checks in a live cluster. With them, a request about one group can be answered
+ * without the instances of other groups.
  */
-const living = { only_online: true, by_group: true };
+const live_cluster = { only_online: true, by_group: true };
 
 export function answerAsk(view: PlacementView, ask: PlacementAsk): PlacementAnswer {
   switch (ask.type) {
@@ -99,7 +98,7 @@ function answerAllocate(given: PlacementView, ask: AllocateAsk): PlacementAnswer
 }
 
 function answerRelocate(given: PlacementView, ask: RelocateAsk): PlacementAnswer {
-  // It exists: whether a policy allows it was asked before.
+  // Instance policies are ignored, because the instance already exists and was checked against them earlier.
   const view = { ...given, cluster: withoutPolicies(given.cluster) };
   const { cluster } = view;
   const index = cluster.instances.findIndex(({ uuid }) => uuid === ask.instance);
@@ -122,11 +121,11 @@ function answerRelocate(given: PlacementView, ask: RelocateAsk): PlacementAnswer
 }
 
 /**
- * Where an instance of the table goes that has to leave its node; it is nowhere for as long as that is looked
- * for, and where it was afterwards.
- * @param view without the policies
- * @param group index of the one that is looked at
- * @param unwanted why a node will not do, whatever it has
+ * Finds a new node for an instance of the table that must leave its node. The instance is taken off its node
+ * during the search, and put back afterwards.
+ * @param view The cluster, with its instance policies removed.
+ * @param group The index of the group to search.
+ * @param unwanted Returns why a node is excluded regardless of its capacity, or null.
  */
 export function placeElsewhere(
   view: PlacementView,
@@ -189,7 +188,7 @@ function placeOnUsable(
       group: cluster.groups[group]!.uuid,
       refusalOf: (node) =>
         avoided.has(node) ? { code: 'excluded', text: 'is not preferred' } : refusalOf(node),
-      // It is in the cluster already.
+      // The instance is already in the cluster, so a loss of redundancy only causes a warning.
       admission: 'warn',
       loss: one_node,
       may_force,
@@ -201,7 +200,7 @@ function placeOnUsable(
     const found = avoided.size === 0 ? null : searchWithout(avoided, may_force);
     return found?.nodes?.length ? found : null;
   };
-  // A probe may be wrong or outdated, so the last search leaves no node out because of one.
+  // A health check may be wrong or outdated, so the last search does not exclude any node because of one.
   const answer =
     (with_problem.size > with_obstacle.size
       ? (preferring(with_problem.union(unlike), false) ?? preferring(with_problem, true))
@@ -221,14 +220,15 @@ interface Found {
 }
 
 /**
- * A group that could not bear the loss before is not judged. Of the others a node is taken that keeps it so,
- * if there is one; then a node of a group where nothing is to be kept; then any.
+ * Searches for nodes in order of preference. First come nodes that keep a redundant group redundant. Next
+ * come nodes of groups that were not redundant anyway, which are not checked. Last comes any node on which
+ * the instance fits.
  */
 function search(asked: Search): PlacementAnswer {
   const { placing, wanted, admission, loss } = asked;
   const judges = admission !== 'off';
   const ignored_groups = judges ? unsafeGroups(placing, loss) : new Set<number>();
-  const redundancy: RedundancyOptions = { ...living, loss, ignored_groups, known_safe: judges };
+  const redundancy: RedundancyOptions = { ...live_cluster, loss, ignored_groups, known_safe: judges };
   const attempt = (capacity_checks: boolean, force: boolean, without: ReadonlySet<number> = new Set()) =>
     find(asked, { capacity_checks, force, redundancy }, without);
   let forced = false;
@@ -253,9 +253,9 @@ function search(asked: Search): PlacementAnswer {
 }
 
 /**
- * In the group asked for, of which only its own nodes count in the score then; or in the best of those
- * allocable.
- * @param without groups that will not do
+ * Finds the best nodes in the requested group, scoring only that group's nodes. If no group was requested, it
+ * uses the best allocable group.
+ * @param without The indexes of the groups to exclude.
  */
 function find(asked: Search, options: AllocationOptions, without: ReadonlySet<number>): Found | null {
   const { placing, wanted, node_count, view, refusalOf } = asked;
@@ -282,7 +282,7 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
   const node = cluster.nodes.findIndex(({ uuid }) => uuid === ask.node);
   if (node === -1) return refusedBy([]);
   const named = { node: ask.node, name: cluster.nodes[node]!.name };
-  // Nothing is known of it yet: it is asked itself before anything is made there.
+  // The node has not reported its resources yet. It is asked directly before anything is created on it.
   if (view.refusals[node]?.code === 'no-live-data')
     return { nodes: [named], score: null, refused: [], unsafe: null, forced: false };
   const index = cluster.instances.findIndex(({ uuid }) => uuid === ask.instance.uuid);
@@ -290,13 +290,15 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
   const instance = { ...onNoNode(ask.instance), ...(obstacles && { obstacles }) };
   const refusal = view.refusals[node];
   if (index === -1 && refusal?.code === 'ailing') return refusedBy([{ ...named, ...refusal }]);
-  // Where it is already, its rules were kept or not.
+  // Placement rules are checked only for a new instance. An existing instance is not refused because of them
+  // here.
   const rules = index === -1 ? rulesWith(cluster, [instance]) : null;
   const table = buildTable(cluster, { waiting: [instance], rules });
   const placing = openPlacing(table);
-  // What it is now goes, and before that its group is judged.
+  // Check whether the group is redundant now, and only then remove the instance's current version from the
+  // table.
   const loss = ask.loss ?? one_node;
-  const redundancy = { ...living, loss, ignored_groups: allBut(cluster, cluster.nodes[node]!.group) };
+  const redundancy = { ...live_cluster, loss, ignored_groups: allBut(cluster, cluster.nodes[node]!.group) };
   const safe = ask.admission !== 'off' && isRedundant(judged(placing, redundancy));
   const kept = index === -1 ? -1 : table.secondary[index]!;
   const primary = index === -1 ? -1 : table.primary[index]!;
@@ -305,7 +307,7 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
     removePrimary(table, primary, table.demands[index]!, commonLocations(table, primary, kept));
     if (kept >= 0) removeSecondary(table, kept, table.demands[index]!, primary);
   }
-  // On the node of its second copy the two change their roles.
+  // If the target is the instance's secondary node, the primary and the secondary swap roles.
   const other = kept === node ? primary : kept;
   const second =
     ask.second === undefined ? other : cluster.nodes.findIndex(({ uuid }) => uuid === ask.second);
@@ -322,7 +324,8 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
     if (refusal !== null)
       return refusedBy([{ node: ask.second, name: cluster.nodes[second]!.name, ...refusal }]);
   }
-  // To name a node is no way past its reservations; they give way to what is in the cluster already.
+  // Naming a node does not bypass the capacity that forthcoming instances have reserved on it. Existing
+  // instances take precedence over reservations, so they skip this check.
   for (const at of index === -1 || ask.reserves ? [node, second] : []) {
     if (at === -1 || view.refusals[at]?.code === 'no-live-data') continue;
     const reserved =
@@ -338,7 +341,7 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
   return { nodes: [named], score: null, refused: [], unsafe, forced: false };
 }
 
-/** Of a cluster that has new instances, too. */
+/** Returns the placement rules of the cluster, including those of the new instances in `waiting`. */
 function rulesWith(cluster: PlacementCluster, waiting: readonly PlacementInstance[]): PlacementRules | null {
   return soundRules({ ...cluster, instances: [...cluster.instances, ...waiting] });
 }
@@ -372,7 +375,10 @@ const any = {
   nic_count: endless,
   spindle_use: endless,
 };
-/** Every size and template is allowed; the ratios stay. */
+/**
+ * Returns the cluster with instance policies that allow every size and disk template. The ratios in the
+ * policies are kept.
+ */
 export function withoutPolicies(cluster: PlacementCluster): PlacementCluster {
   const open = (policy: InstancePolicy): InstancePolicy => ({
     ...policy,
@@ -387,7 +393,8 @@ export function withoutPolicies(cluster: PlacementCluster): PlacementCluster {
 }
 
 /**
- * Unlike with the htools, what is lost in a cluster that lives cannot go to a node that is off, or drained.
+ * Opens a redundancy check. Unlike the htools, a live cluster does not count offline or drained nodes as
+ * failover targets.
  */
 function judged({ table, residents, nodes }: Placing, options: RedundancyOptions): Redundancy {
   return openRedundancy(table, residents, nodes, options);
@@ -397,17 +404,21 @@ function allBut({ groups }: PlacementCluster, group: number): ReadonlySet<number
   return new Set([...groups.keys()].filter((other) => other !== group));
 }
 
-/** Groups that could not bear a loss as they are. */
+/** Returns the groups that already could not survive the given failure. */
 function unsafeGroups(placing: Placing, loss: Loss): ReadonlySet<number> {
   const { cluster } = placing.table;
   return new Set(
     [...cluster.groups.keys()].filter(
-      (group) => !isRedundant(judged(placing, { ...living, loss, ignored_groups: allBut(cluster, group) })),
+      (group) =>
+        !isRedundant(judged(placing, { ...live_cluster, loss, ignored_groups: allBut(cluster, group) })),
     ),
   );
 }
 
-/** With the instance in its place: the first loss, by name, that could not be made up for; null: none. */
+/**
+ * Places the instance, and describes the first failure (in order of name) that the cluster could then not
+ * survive. Returns null if there is none.
+ */
 function firstLoss(
   placing: Placing,
   wanted: Wanted,

@@ -1,9 +1,9 @@
 /**
- * What is asked of placement inside a cluster, and what it answers: plain data that can go to a worker thread
- * and back.
+ * The requests that a live cluster sends to placement, and their answers. They are plain data, so that they
+ * can be passed to and from a worker thread.
  *
- * A {@link PlacementView} is a cluster with, of each node, why nobody may be put on it whatever its figures
- * are; such nodes are offline in the cluster.
+ * A {@link PlacementView} is a cluster together with, for each node, any reason why it accepts no instances
+ * regardless of its free capacity. Such nodes are marked as offline in the view's cluster.
  */
 import { counted } from '../text/quantities.ts';
 import type { PlacementCluster, PlacementInstance } from './model/cluster.ts';
@@ -30,25 +30,31 @@ export type RefusedFor =
 
 export interface Refusal {
   readonly code: RefusedFor;
-  /** Follows the node's name: `needs 2048 MiB of memory, has 512 MiB free (1536 MiB short)`. */
+  /**
+   * The reason, worded to follow the node's name, such as `needs 2048 MiB of memory, has 512 MiB free (1536
+   * MiB short)`.
+   */
   readonly text: string;
   /** With the code `group`: the node's group is not connected to one of the instance's networks. */
   readonly lacks_network?: true;
 }
 
 export interface NodeRefusal extends Refusal {
-  /** uuid. */
+  /** The UUID of the node. */
   readonly node: string;
   readonly name: string;
 }
 
 export interface PlacementView {
   readonly cluster: PlacementCluster;
-  /** Of each node of the cluster; null: it takes instances. */
+  /** For each node of the cluster, why it accepts no instances, or null if it accepts them. */
   readonly refusals: readonly (Refusal | null)[];
 }
 
-/** What becomes of an instance after which a loss could no longer be made up for. */
+/**
+ * What to do if placing an instance would leave the cluster unable to survive a failure: skip the check,
+ * warn, or refuse the instance.
+ */
 export type Admission = 'off' | 'warn' | 'refuse';
 
 /** An instance that is on no node yet. */
@@ -60,79 +66,91 @@ export type WantedInstance = Omit<PlacementInstance, 'primary' | 'secondary'> & 
   readonly storage?: string;
 };
 
-/** A place for a new instance. */
+/** A request to find nodes for a new instance. */
 export interface AllocateAsk {
   readonly type: 'allocate';
   readonly instance: WantedInstance;
-  /** 2: with a copy. */
+  /** 2 if the instance needs a secondary node. */
   readonly node_count: 1 | 2;
-  /** uuid of the only group that will do, whatever its policy of allocation; null: any allocable one. */
+  /** The UUID of the group to use, regardless of its allocation policy. Null means any allocable group. */
   readonly group: string | null;
-  /** uuids of nodes that will not do, with the text to show. */
+  /** The nodes to exclude, each as its UUID and the reason to show. */
   readonly exclude: readonly (readonly [string, string])[];
   readonly admission: Admission;
-  /** What loss {@link admission} is about; absent: that of any one node. */
+  /** The failure that the {@link admission} check assumes. By default, it is the failure of any one node. */
   readonly loss?: Loss;
-  /** Whether the instance policies of the groups count. */
+  /** Whether to enforce the instance policies of the groups. */
   readonly check_policy: boolean;
 }
 
-/** Another place for an instance whose disks other nodes reach: in its group, or where somebody wants it. */
+/**
+ * A request to relocate an instance whose disks other nodes can access, either within its group or to a given
+ * node.
+ */
 export interface RelocateAsk {
   readonly type: 'relocate';
-  /** uuid. */
+  /** The UUID of the instance. */
   readonly instance: string;
-  /** Its own node will do too. */
+  /** Whether the instance's current node is an acceptable answer too. */
   readonly may_stay: boolean;
-  /** uuid of the only node that will do, in whatever group; null: any of its group. */
+  /**
+   * The UUID of the only allowed target node, which may be in any group. Null means any node of the
+   * instance's group.
+   */
   readonly to: string | null;
-  /** Nodes that will not do: uuid and reason. */
+  /** The nodes to exclude, each as its UUID and the reason to show. */
   readonly exclude?: readonly (readonly [string, string])[];
 }
 
-/** Whether an instance may be on a node that somebody named, or may become what it is to be where it is. */
+/**
+ * A request to check whether an instance may be placed on a given node, or may be modified on its current
+ * node.
+ */
 export interface AdmitAsk {
   readonly type: 'admit';
-  /** Its room is to be kept for later: no host will be asked for it now. */
+  /** Set if the request reserves capacity for later, so that no host will check that capacity itself now. */
   readonly reserves?: true;
-  /** In place of the one with its uuid, if there is one. */
+  /** The proposed instance. It replaces an existing instance with the same UUID. */
   readonly instance: WantedInstance;
-  /** uuid. */
+  /** The UUID of the primary node. */
   readonly node: string;
-  /** uuid of the node of its second copy; absent: it has none, or keeps the one that it has. */
+  /** The UUID of the secondary node. Undefined if the instance has none, or keeps its current one. */
   readonly second?: string;
   readonly admission: Admission;
-  /** What loss {@link admission} is about; absent: that of any one node. */
+  /** The failure that the {@link admission} check assumes. By default, it is the failure of any one node. */
   readonly loss?: Loss;
 }
 
 export type PlacementAsk = AllocateAsk | RelocateAsk | AdmitAsk;
 
 export interface PlacementAnswer {
-  /** The node, and the one of the copy; null: none will do. */
+  /** The primary node, followed by the secondary if there is one. Null if no node is suitable. */
   readonly nodes: readonly { readonly node: string; readonly name: string }[] | null;
-  /** Of the part of the cluster that was looked at, with the instance there; the least is best. */
+  /** The score of the examined part of the cluster with the instance placed. Lower is better. */
   readonly score: number | null;
-  /** By name; of the nodes that were looked at, only where none will do. */
+  /** If no node is suitable, why each examined node was refused, sorted by name. Otherwise it is empty. */
   readonly refused: readonly NodeRefusal[];
-  /** What loss could no longer be made up for, in words; null: none, or it was so before. */
+  /**
+   * A description of a failure that the cluster could no longer survive. Null if there is none, or if it
+   * already could not before.
+   */
   readonly unsafe: string | null;
-  /** Soft limits (ratios, exclusion tags) were waived, because nothing else would do. */
+  /** Whether soft limits (ratios, exclusion tags) were ignored, because no node satisfied them. */
   readonly forced: boolean;
 }
 
-const most_reasons = 12;
+const max_reasons = 12;
 
 /**
- * Refusals in one line, for an error message: nodes with the same reason together, and not more reasons than
- * can be read.
+ * Formats the refusals as one line for an error message. Nodes with the same reason are grouped, and the
+ * number of reasons is limited.
  */
 export function explainRefusals(refused: readonly NodeRefusal[]): string {
   if (refused.length === 0) return 'the cluster has no nodes';
   const reasons = [...Map.groupBy(refused, ({ text }) => text)];
   const shown = reasons
-    .slice(0, most_reasons)
+    .slice(0, max_reasons)
     .map(([text, nodes]) => `${nodes.map(({ name }) => name).join(', ')}: ${text.replace(/^is /, '')}`);
-  const others = reasons.slice(most_reasons).reduce((sum, [, nodes]) => sum + nodes.length, 0);
+  const others = reasons.slice(max_reasons).reduce((sum, [, nodes]) => sum + nodes.length, 0);
   return [...shown, ...(others > 0 ? [`and ${counted(others, 'more node')}`] : [])].join('; ');
 }

@@ -1,4 +1,7 @@
-/** Of each node that was looked at for an instance: why it will not do, in words that say by how much. */
+/**
+ * Explains why each node cannot take an instance. If a node lacks a resource, the message says how much is
+ * missing.
+ */
 import { counted } from '../text/quantities.ts';
 import type { Placing, Wanted } from './allocate/allocate.ts';
 import { missingNetwork } from './allocate/allocate-group.ts';
@@ -28,22 +31,22 @@ import type { Admission, NodeRefusal, PlacementView, Refusal } from './placement
 import type { Loss } from './redundancy/redundancy-model.ts';
 import { ruleFailures } from './rules/rule-failures.ts';
 
-/** What is looked for, and where. */
+/** The parameters of a search for an instance's nodes. */
 export interface Search {
   readonly view: PlacementView;
   readonly placing: Placing;
   readonly wanted: Wanted;
   readonly node_count: 1 | 2;
   readonly group: string | null;
-  /** Why a node that takes instances will not do for this one. */
+  /** Returns why a node that generally accepts instances is excluded for this one, or null. */
   readonly refusalOf: (node: number) => Refusal | null;
   readonly admission: Admission;
-  /** Which {@link admission} is about. */
+  /** The failure that the {@link admission} check assumes. */
   readonly loss: Loss;
   readonly may_force: boolean;
 }
 
-/** By name. */
+/** Returns the reason for which each node was refused, sorted by the node's name. */
 export function nodeRefusals(search: Search): readonly NodeRefusal[] {
   const { cluster } = search.view;
   return cluster.nodes
@@ -87,15 +90,18 @@ function groupRefusal({ view, group }: Search, node: number): Refusal | null {
   return { code: 'group', text: `is in group ${own.name}, which is unallocable` };
 }
 
-/** Of a node that does not have the memory, whatever else it lacks; null if it has. */
+/**
+ * Returns a refusal if the node lacks the memory for the instance, and otherwise null. No other limit is
+ * checked.
+ */
 export function memoryRefusal(table: Table, node: number, { demand }: Wanted): Refusal | null {
   if (!demand.uses_memory || unallocatedMemory(table, node) - demand.memory > 0) return null;
   return memoryText(demand.memory, unallocatedMemory(table, node), 0);
 }
 
 /**
- * Of a node that lacks the room beside all that is reserved there; a second copy needs no memory. null if it
- * has it.
+ * Returns a refusal if the node lacks the capacity once all reservations are counted, and otherwise null. A
+ * secondary needs only disk space.
  */
 export function reservedRefusal(
   table: Table,
@@ -112,7 +118,7 @@ export function reservedRefusal(
   return null;
 }
 
-/** Why a node cannot keep the second copy, by its hard limits; null if it can. */
+/** Returns why the hard limits prevent a node from holding the secondary replica, or null if they do not. */
 export function secondRefusal(
   table: Table,
   node: number,

@@ -1,6 +1,7 @@
 /**
- * Everything about a whole cluster that takes its time to be worked out: what it holds and can bear, reboots,
- * balancing, evacuation. Pure; plain data in and out, so that a thread can do it.
+ * The entry point for the slow computations about a whole cluster: capacity, redundancy, reboots, balancing
+ * and evacuation. Requests and results are plain data and there are no side effects, so that a worker thread
+ * can run them.
  */
 
 import { type AllocatorTrial, tryAllocator } from './allocate/allocator-trial.ts';

@@ -1,6 +1,7 @@
 /**
- * A view with its instances node by node, so that whoever makes or sends it need not touch those of a node
- * where nothing has changed. Whoever searches puts it together.
+ * A placement view whose instances are stored separately for each node, so that the code that builds or sends
+ * it can skip the nodes on which nothing has changed. The code that runs the search joins the parts with
+ * `joinView`.
  */
 import type { PlacementCluster, PlacementInstance } from './model/cluster.ts';
 import type { PlacementView } from './placement-ask.ts';
@@ -9,18 +10,19 @@ import { hasLabel } from './rules/rule-tags.ts';
 export interface ViewInParts extends Pick<PlacementView, 'refusals'> {
   readonly cluster: Omit<PlacementCluster, 'instances'>;
   /**
-   * Of each node: those whose primary it is, by their uuids. null: it has no bearing on the question, and
-   * only its name, tags and standing count.
+   * For each node, its primary instances, sorted by UUID. Null if the node is irrelevant to the request, so
+   * that only its name, tags and status matter.
    */
   readonly on_nodes: readonly (readonly PlacementInstance[] | null)[];
-  /** New ones, which were given nodes and are not in the state yet. */
+  /** New instances that have been assigned nodes, but are not in the cluster state yet. */
   readonly unowned: readonly PlacementInstance[];
 }
 
 /**
- * The new instances come last.
- * @param ordered the others by their uuids, as reports want them. An answer depends on their order across
- * nodes only by rules between instances, and sorting them makes it half as dear again.
+ * Joins the parts into one view. The new instances come last.
+ * @param ordered Whether to sort the existing instances by UUID, as reports need. For other requests, the
+ * order across nodes matters only if there are rules between instances, and sorting makes an answer about 50%
+ * slower.
  */
 export function joinView(
   { cluster, refusals, on_nodes, unowned }: ViewInParts,

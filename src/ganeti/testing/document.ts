@@ -1,4 +1,4 @@
-/** Documents as Ganeti writes them, made up for tests, of any size. */
+/** Generates Ganeti configuration documents of any size for tests. */
 import type { StateView } from '../../config/api.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Present } from '../trial.ts';
@@ -39,7 +39,10 @@ function diskOf(at: number, nodes: readonly string[]): Record<string, unknown> {
   };
 }
 
-/** `nodes` hosts and `instances` guests under KVM, on DRBD, LVM, shared files and files in turn. */
+/**
+ * Returns a document with `nodes` nodes and `instances` KVM instances. The instances cycle through the
+ * templates drbd, plain, sharedfile and file.
+ */
 // biome-ignore lint/suspicious/noExplicitAny: tests break it wherever they like
 export function ganetiDocument(nodes: number, instances: number): any {
   const byUuid = (kind: string, count: number, make: (at: number) => object): Record<string, object> =>
@@ -50,7 +53,8 @@ export function ganetiDocument(nodes: number, instances: number): any {
       }),
     );
   const nodeOf = (at: number): string => uuidOf('b0b0', at % nodes);
-  // A /16: its own address, its broadcast and the gateway are others', the first that follow the instances'.
+  // Builds the reservation bits of a /16. The network address, gateway and broadcast address are reserved
+  // externally. The instances have the addresses after the gateway.
   const bits = (from: number, to: number): string =>
     '0'.repeat(from) + '1'.repeat(to - from) + '0'.repeat(65_536 - to);
   return {
@@ -160,7 +164,7 @@ export function ganetiDocument(nodes: number, instances: number): any {
   };
 }
 
-/** What an agent answers to `config.get`. */
+/** Returns the configuration in the form in which an agent answers `config.get`. */
 export const presentIn = (state: StateView): Present => ({
   cluster: state.get('cluster', cluster_key)!,
   groups: state.list('groups'),

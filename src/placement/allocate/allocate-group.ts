@@ -1,9 +1,9 @@
 /**
- * Which group a new instance goes to: of those that have a place for it and are not unallocable, a preferred
- * one before one of last resort, then the one whose best place leaves the least score; of equals the last.
- * Groups that are not connected to a network that the instance needs are left out.
+ * Chooses the node group for a new instance. A group qualifies if the instance fits, the group is not
+ * unallocable, and it is connected to all networks of the instance. Preferred groups rank before groups of
+ * last resort. After that, the lowest resulting score wins, and the last group wins a tie.
  *
- * What each group had to say is told in the htools' words.
+ * The result for each group is reported in the wording of Ganeti's htools.
  */
 
 import { fixed } from '../formats/decimal.ts';
@@ -24,38 +24,38 @@ import {
   type Wanted,
 } from './allocate.ts';
 
-/** Of one group: what was found, or why nothing could be tried. */
+/** The result for one group: an allocation, or a message that says why no node could be tried. */
 export interface GroupAttempt<T extends Described> {
   readonly group: number;
   readonly outcome: T | string;
 }
 
-/** What an attempt's description needs, whatever the score is. */
+/** The fields that are needed to describe an allocation attempt, independent of how it is scored. */
 export interface Described extends Pick<Allocation, 'failures' | 'successes'> {
   readonly solution: { readonly primary: number; readonly secondary: number } | null;
   readonly reasons?: readonly string[];
 }
 
 export interface GroupChoice<T extends Described> {
-  /** null: no group will do. */
+  /** Null if no group can take the instance. */
   readonly chosen: { readonly group: number; readonly allocation: T } | null;
-  /** One text for each group. */
+  /** One message for each group, which describes its result. */
   readonly messages: readonly string[];
-  /** No group at all was among those allowed. */
+  /** True if the list of allowed groups left no group to try. */
   readonly none_allowed: boolean;
 }
 
-/** Ways to allocate in one group, and to compare and show what came of it. */
+/** An allocation strategy: how to allocate within one group, and how to compare and display the results. */
 export interface GroupMethod<T extends Described> {
-  /** Text: why nothing could be tried. */
+  /** Returns the allocation, or a message that says why no node could be tried. */
   readonly tryGroup: (group: number) => T | string;
-  /** It looks at networks itself. */
+  /** True if `tryGroup` checks the instance's networks itself, so that `chooseGroup` skips its own check. */
   readonly checks_networks?: boolean;
   readonly compare: (a: T, b: T) => number;
   readonly showScore: (allocation: T) => string;
 }
 
-/** @param allowed the only groups that will do, by index; null: any */
+/** @param allowed The indexes of the groups that may be chosen, or null for all groups. */
 export function chooseGroup<T extends Described>(
   cluster: PlacementCluster,
   instance: PlacementInstance,
@@ -116,7 +116,7 @@ export function missingNetwork(
   return instance.networks.find((network) => !networks.includes(network)) ?? null;
 }
 
-/** Why an instance cannot go to a group for want of a network; null if it can. */
+/** Returns an error message if the group lacks a network that the instance needs, and otherwise null. */
 export function networkRefusal(
   cluster: PlacementCluster,
   group: number,
@@ -137,7 +137,7 @@ export function describeAttempt<T extends Described>(
   return `Group ${name} (${alloc_policy}): ${describeAllocation(cluster, outcome, showScore(outcome))}`;
 }
 
-/** @param score of the solution, as it is to be shown */
+/** @param score The score of the solution, already formatted for display. */
 export function describeAllocation(
   cluster: PlacementCluster,
   { failures, successes, solution, reasons: told = [] }: Described,
@@ -184,12 +184,12 @@ export function groupCandidates(
   return { primaries: online, secondariesOf: othersOf(online) };
 }
 
-/** All but the one asked about. */
+/** Returns a function that lists all of `nodes` except the given node. */
 export function othersOf(nodes: readonly number[]): (node: number) => readonly number[] {
   return (node) => nodes.filter((other) => other !== node);
 }
 
-/** By the score of the whole cluster. */
+/** The strategy that ranks placements by the resulting cluster score. */
 export function byScore(
   placing: Placing,
   wanted: Wanted,

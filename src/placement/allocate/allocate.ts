@@ -1,10 +1,10 @@
 /**
- * Where a new instance goes: the node, or pair of nodes, that leaves the cluster with the least score, of
- * those that have the room, keep to the policy of their group, and leave the cluster so that any one node may
- * die.
+ * Chooses the node, or pair of nodes, for a new instance. A candidate must have enough free capacity, satisfy
+ * the instance policy of its group, and keep the cluster N+1 redundant. The candidate that gives the lowest
+ * cluster score wins.
  *
- * All candidates are tried, and those that will not do are counted by reason, because the htools say so. Of
- * equally good ones the last wins, as there.
+ * As in Ganeti's htools, all candidates are tried, the rejected ones are counted by reason, and the last
+ * candidate wins a tie.
  */
 
 import type { PlacementFailure, PlacementInstance } from '../model/cluster.ts';
@@ -42,7 +42,7 @@ import {
   singleScores,
 } from './allocation-score.ts';
 
-/** In the order in which they are told. */
+/** The failure reasons, in the order in which messages list them. */
 export const failure_order: readonly PlacementFailure[] = [
   'memory',
   'disk',
@@ -60,15 +60,18 @@ export const failure_order: readonly PlacementFailure[] = [
 export type FailureCounts = ReadonlyMap<PlacementFailure, number>;
 
 export interface AllocationOptions {
-  /** Soft limits of the primary do not count. */
+  /** Whether to ignore the soft limits of the primary node. */
   readonly force: boolean;
-  /** Whether the cluster has to stay so that any one node may die. */
+  /** Whether the cluster must remain N+1 redundant, so that it survives the failure of any one node. */
   readonly capacity_checks: boolean;
   readonly redundancy?: RedundancyOptions;
 }
 
 export interface Wanted {
-  /** Its index in the table, and so in the rules; -1: a mere size, of which there may be many. */
+  /**
+   * The instance's index in the table and in the placement rules. It is -1 for a hypothetical instance that
+   * is only a size and may be placed many times.
+   */
   readonly index: number;
   readonly instance: PlacementInstance;
   readonly demand: Demand;
@@ -76,7 +79,7 @@ export interface Wanted {
 
 export interface Solution {
   readonly primary: number;
-  /** -1: none. */
+  /** The index of the secondary node, or -1 if there is none. */
   readonly secondary: number;
   readonly score: number;
 }
@@ -85,15 +88,15 @@ export interface Allocation {
   readonly failures: FailureCounts;
   readonly successes: number;
   readonly solution: Solution | null;
-  /** Of rules that nodes were refused for, some in words. */
+  /** Messages about some of the placement rules that caused nodes to be rejected. */
   readonly reasons: readonly string[];
 }
 
-/** A cluster that instances are put on, one after the other. */
+/** The working state of a cluster while instances are placed on it one at a time. */
 export interface Placing {
   readonly table: Table;
   readonly residents: Residents;
-  /** The nodes whose score counts, by index, ascending. */
+  /** The indexes of the nodes that count towards the score, in ascending order. */
   readonly nodes: readonly number[];
 }
 
@@ -105,13 +108,16 @@ export function openPlacing(table: Table): Placing {
   };
 }
 
-/** Primaries to try, each with the secondaries to try; no secondaries for instances that have none. */
+/**
+ * The primary nodes to try, and the secondary nodes to try with each. `secondariesOf` is null if the instance
+ * needs no secondary.
+ */
 export interface Candidates {
   readonly primaries: readonly number[];
   readonly secondariesOf: ((primary: number) => readonly number[]) | null;
 }
 
-/** Tries all candidates; changes nothing. */
+/** Tries all candidates and returns the best one, without changing the table. */
 export function allocate(
   placing: Placing,
   wanted: Wanted,
@@ -124,7 +130,10 @@ export function allocate(
     : allocatePair(placing, wanted, primaries, secondariesOf, options);
 }
 
-/** Puts an instance where a solution says; one of the table's is there from then on. */
+/**
+ * Places the instance on the nodes of the solution. If the instance has an index in the table, its new nodes
+ * are recorded there too.
+ */
 export function settle(placing: Placing, wanted: Wanted, solution: Solution): void {
   const { table, residents } = placing;
   const { primary, secondary } = solution;
@@ -141,7 +150,7 @@ function count(failures: Counts, failure: PlacementFailure, by: number): void {
   if (by > 0) failures.set(failure, (failures.get(failure) ?? 0) + by);
 }
 
-/** Looked at only where a candidate is good otherwise. */
+/** Defers the N+1 analysis until a candidate has passed all other checks. */
 function lazyOutlook(placing: Placing, options: AllocationOptions): () => Outlook {
   let outlook: Outlook | null = null;
   return () => {
@@ -152,7 +161,7 @@ function lazyOutlook(placing: Placing, options: AllocationOptions): () => Outloo
   };
 }
 
-/** A function that is made when it is first called. */
+/** Returns a function that calls `make` on first use, and delegates to the result. */
 function lazily(make: () => (node: number) => number): (node: number) => number {
   let made: ((node: number) => number) | null = null;
   return (node) => {
@@ -161,7 +170,7 @@ function lazily(make: () => (node: number) => number): (node: number) => number 
   };
 }
 
-/** Why a node cannot have the primary, whatever the secondary; null if it can. */
+/** Returns why a node cannot be the primary with any secondary, or null if it can be the primary. */
 function primaryRefusal(
   table: Table,
   node: number,
@@ -176,7 +185,10 @@ function primaryRefusal(
   return failure === FITS ? null : failureOf(failure);
 }
 
-/** The policy's objection on each node, worked out once for each group. */
+/**
+ * Returns a function that gives the instance policy violation on a node, or null. Results are cached by
+ * group.
+ */
 function policyBreaches(
   table: Table,
   instance: PlacementInstance,
@@ -222,7 +234,8 @@ function allocateSingle(
     scores,
     (index) => exactScoreOn(fitting[index]!),
     (index) => !options.capacity_checks || staysRedundant(outlook(), added, fitting[index]!),
-    // The htools' rounding differs even between nodes that are alike.
+    // Compute the exact score of every tied node, because the htools' rounding differs even between identical
+    // nodes.
     false,
   );
   count(failures, 'n1', best.dropped);
@@ -338,7 +351,8 @@ function bestSecondary(
 }
 
 /**
- * The best of those that are good, as {@link ascending} has them; `dropped`: how many better ones are not.
+ * Returns the index of the best candidate that passes `isGood`, in the order of {@link ascending}, or -1.
+ * `dropped` counts the better candidates that failed `isGood`.
  */
 function firstGood(
   scores: ArrayLike<number>,

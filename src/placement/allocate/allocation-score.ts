@@ -1,11 +1,10 @@
 /**
- * The score of a set of nodes as it would be with one more instance, for every node or pair of nodes that it
- * could go to, without putting it there.
+ * Computes the score that a set of nodes would have with one more instance, for every candidate node or pair
+ * of nodes, without placing the instance.
  *
- * What an instance changes on a node does not depend on what it changes on the other, but for the memory that
- * the secondary keeps for the primary. So the changes of each node are worked out once, as primary and as
- * secondary, and a pair costs a few additions and square roots. Nodes that are alike get scores that are
- * equal to the last bit.
+ * The effects on the primary and on the secondary are independent, except for the memory that the secondary
+ * reserves for the primary. So the changes to each node are computed once for each role, and scoring a pair
+ * takes only a few additions and square roots. Identical nodes get scores that are equal to the last bit.
  */
 import { metrics, metricValues, nodeValue, weightedSum } from '../model/score.ts';
 import {
@@ -25,14 +24,17 @@ import {
 
 const METRICS = metrics.length;
 const at = (name: string): number => metrics.findIndex((metric) => metric.name === name);
-/** What the secondary keeps for the primary shows in these three, which pairs work out for themselves. */
+/**
+ * These three metrics depend on the memory that the secondary reserves for the primary, so they are computed
+ * for each pair.
+ */
 const N1_COUNT = at('n1_cnt');
 const RESERVED_CV = at('reserved_mem_cv');
 const RESERVED_TOTAL = at('reserved_mem_rtotal');
 const LOCATIONS = at('location_score');
 const PAIRS = metrics.findIndex((metric) => metric.kind === 'pairs');
 const weights = Float64Array.from(metrics, (metric) => metric.weight);
-/** Deviations, without the one that pairs work out. */
+/** The metrics that are standard deviations, except `reserved_mem_cv`, which is computed for each pair. */
 const deviations = metrics.flatMap(({ kind }, metric) =>
   kind === 'cv' && metric !== RESERVED_CV ? [metric] : [],
 );
@@ -40,24 +42,30 @@ const sums = metrics.flatMap(({ kind, of }, metric) =>
   kind === 'sum' && of === 'online' && metric !== N1_COUNT && metric !== RESERVED_TOTAL ? [metric] : [],
 );
 
-/** The nodes without the new instance; stays valid for as long as they do not change. */
+/** The statistics of the nodes without the new instance. They stay valid until a node changes. */
 export interface AllocationBase {
   readonly table: Table;
   readonly nodes: readonly number[];
   readonly online_count: number;
-  /** Of each metric: the mean of online nodes, and sums and squares of what they are off it. */
+  /**
+   * For each metric: the mean over the online nodes (0 for metrics that are sums), the sum of the differences
+   * from it, and the sum of their squares.
+   */
   readonly centre: Float64Array;
   readonly sum: Float64Array;
   readonly square: Float64Array;
-  /** [node × metrics + metric], of online nodes. */
+  /** The value of each metric on each online node, at index `node × metrics + metric`. */
   readonly values: Float64Array;
-  /** Of metrics that no allocation on online nodes changes. */
+  /** The weighted sum of the metrics of offline nodes, which no allocation changes. */
   readonly fixed: number;
-  /** [location × tags + tag]: primaries with an exclusion tag in a location. */
+  /**
+   * The number of primary instances with each exclusion tag in each location, at index
+   * `location × tags + tag`.
+   */
   readonly pairs: Int32Array;
 }
 
-/** @param nodes by index, ascending */
+/** @param nodes The indexes of the nodes to score, in ascending order. */
 export function openBase(table: Table, nodes: readonly number[]): AllocationBase {
   const online = nodes.filter((node) => table.offline[node] === 0);
   const values = new Float64Array(table.node_count * METRICS);
@@ -116,14 +124,14 @@ function countPairs(table: Table, nodes: readonly number[]): Int32Array {
   return pairs;
 }
 
-/** What an instance would change on one node. */
+/** How the new instance would change the metrics of one node. */
 interface Change {
-  /** Of each deviation: of the sum, and of the squares. */
+  /** For each standard deviation metric: the change to the sum, and the change to the sum of squares. */
   readonly sum: Float64Array;
   readonly square: Float64Array;
-  /** Of sums of all nodes, with their weights. */
+  /** The weighted change to the metrics that are sums over all nodes. */
   total: number;
-  /** n1_cnt of the node, after it. */
+  /** The node's `n1_cnt` metric after the instance is added. */
   readonly failing: number;
 }
 
@@ -158,7 +166,10 @@ function primaryChange(base: AllocationBase, node: number, demand: Demand): Chan
   return change;
 }
 
-/** Pairs of a location and an exclusion tag that were taken already. */
+/**
+ * Counts the combinations of a location of the node and an exclusion tag of the instance that another
+ * instance already has.
+ */
 function newPairs({ table, pairs }: AllocationBase, node: number, demand: Demand): number {
   if (pairs.length === 0 || demand.forthcoming) return 0;
   const tag_count = table.tags.exclusion_names.length;
@@ -169,7 +180,7 @@ function newPairs({ table, pairs }: AllocationBase, node: number, demand: Demand
   return met;
 }
 
-/** Without what it keeps for the primary. */
+/** Returns the change on a secondary node, excluding the memory that it reserves for the primary. */
 function secondaryChange(base: AllocationBase, node: number, demand: Demand): Change {
   const { table } = base;
   const start = mark(table);
@@ -184,7 +195,10 @@ function deviation(base: AllocationBase, metric: number, sum: number, square: nu
   return Math.sqrt(Math.max(0, (base.square[metric]! + square) / base.online_count - mean * mean));
 }
 
-/** Everything that an allocation changes nothing of: offline nodes, sums, pairs. */
+/**
+ * Returns the constant part of the score: the metrics of offline nodes, and the sums and exclusion tag
+ * conflicts before the allocation.
+ */
 function untouched(base: AllocationBase): number {
   let score = base.fixed;
   for (const metric of sums) score += weights[metric]! * base.sum[metric]!;
@@ -192,7 +206,10 @@ function untouched(base: AllocationBase): number {
   return score;
 }
 
-/** n1_cnt, reserved_mem_cv and reserved_mem_rtotal, with one node's own values replaced. */
+/**
+ * Returns the part of the score from `n1_cnt`, `reserved_mem_cv` and `reserved_mem_rtotal`. The arguments are
+ * changes relative to `base`.
+ */
 function reservedPart(
   base: AllocationBase,
   failing: number,
@@ -206,7 +223,9 @@ function reservedPart(
   );
 }
 
-/** The score with an instance on one node, of each of `targets`; online ones. */
+/**
+ * Returns, for each node in `targets`, the score with the instance on that node. All targets must be online.
+ */
 export function singleScores(base: AllocationBase, targets: readonly number[], demand: Demand): Float64Array {
   const constant = untouched(base);
   return Float64Array.from(targets, (node) => {
@@ -220,17 +239,23 @@ export function singleScores(base: AllocationBase, targets: readonly number[], d
   });
 }
 
-/** Scores of pairs, one at a time. */
+/** Precomputed data with which `pairScore` quickly scores one pair of a primary and a secondary node. */
 export interface PairScores {
   readonly base: AllocationBase;
   readonly demand: Demand;
   readonly constant: number;
-  /** Of each node, where it may be one. */
+  /**
+   * The change to each node as the primary and as the secondary. It is undefined if the node is not a
+   * candidate for that role.
+   */
   readonly primaries: readonly (Change | undefined)[];
   readonly secondaries: readonly (Change | undefined)[];
-  /** Deviations that both change, and those that only the primary or only the secondary does. */
+  /** The standard deviation metrics that both the primary and the secondary change. */
   readonly shared: readonly number[];
-  /** Of each node: what the deviations that it alone decides add up to. */
+  /**
+   * For each node in that role: the weighted standard deviations that depend on this role only, plus the
+   * node's change to the sums.
+   */
   readonly primary_part: Float64Array;
   readonly secondary_part: Float64Array;
   readonly any_locations: boolean;
@@ -299,7 +324,10 @@ export function pairScore(pairs: PairScores, primary: number, secondary: number)
   return score + reservedOfPair(pairs, p, primary, secondary);
 }
 
-/** The secondary keeps memory for the primary, and may fail N+1 for it. */
+/**
+ * Returns the part of the pair's score that depends on reserved memory. The secondary reserves memory for the
+ * primary, and may fail N+1 as a result.
+ */
 function reservedOfPair(pairs: PairScores, p: Change, primary: number, secondary: number): number {
   const { base, demand } = pairs;
   const { table, values, centre } = base;
@@ -327,8 +355,9 @@ function reservedOfPair(pairs: PairScores, p: Change, primary: number, secondary
 }
 
 /**
- * Works out the score with an instance on a node from nothing, in the order of additions of
- * {@link clusterScore} and so of the htools. Values that the instance does not change are worked out once.
+ * Returns a function that computes the full score with the instance on a given node. It adds in the same
+ * order as {@link clusterScore} and the htools, so that the rounding is the same. Values that the instance
+ * does not change are computed once.
  */
 export function exactSingleScores(base: AllocationBase, demand: Demand): (node: number) => number {
   const { table, nodes } = base;
@@ -392,7 +421,10 @@ export function exactPairScore({ base, demand }: PairScores, primary: number, se
   return score + weights[PAIRS]! * newPairs(base, primary, demand);
 }
 
-/** A metric's value before, with those of nodes that have changed replaced one after the other. */
+/**
+ * Computes a metric before the allocation, and then updates it with the new value of each changed node in
+ * turn.
+ */
 function updatedMetric(base: AllocationBase, metric: number, changed: readonly number[]): number {
   const { table, nodes, values } = base;
   const { kind, of } = metrics[metric]!;

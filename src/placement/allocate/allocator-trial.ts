@@ -1,5 +1,6 @@
 /**
- * A request of the IAllocator protocol about the cluster as it is: the message, or what hail answers to it.
+ * Runs a test request of Ganeti's IAllocator protocol on the current cluster. The result is either the input
+ * message for an allocator, or the answer that hail would give.
  */
 
 import { toGanetiTemplate } from '../../config/disk-templates.ts';
@@ -10,23 +11,29 @@ import { fieldsOf } from '../formats/json-fields.ts';
 import type { PlacementCluster } from '../model/cluster.ts';
 import { runAllocator } from './allocator.ts';
 
-/** What is asked. */
+/** The parameters of the test. */
 export interface AllocatorTrial {
-  /** `in`: the message. `out`: the answer. */
+  /** `in` returns the input message for an allocator. `out` returns the allocator's answer. */
   readonly direction: 'in' | 'out';
-  /** As in a message. */
+  /** The request, in the format that it has in an IAllocator message. */
   readonly request: object;
   readonly names: MessageNames;
 }
 
-/** As JSON. @throws InputError */
+/**
+ * Returns the message or the answer as JSON.
+ * @throws InputError
+ */
 export function tryAllocator(cluster: PlacementCluster, trial: AllocatorTrial): string {
   const request = readRequest(fieldsOf(trial.request, 'the request'), cluster);
   if (trial.direction === 'out') return formatAnswer(runAllocator({ cluster, request }).answer);
   return JSON.stringify(JSON.parse(formatAllocatorInput(cluster, request, trial.names)), forGaneti);
 }
 
-/** Other allocators know mirrored disks as `drbd`, and place both kinds alike. */
+/**
+ * A JSON replacer that renames the template `mirror` to `drbd`. Other allocators know only that name, and
+ * both are placed in the same way.
+ */
 function forGaneti(key: string, value: unknown): unknown {
   if (key === 'disk-templates' && Array.isArray(value))
     return [...new Set(value.map((name) => toGanetiTemplate(name, {})))];

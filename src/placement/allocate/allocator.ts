@@ -1,8 +1,8 @@
 /**
- * Fulfils IAllocator requests, as hail does: the same choices, the same words.
+ * Answers IAllocator requests with the same choices and messages as Ganeti's allocator hail.
  *
- * The table that comes with the answer has the instances where the answer says they go; the cluster that was
- * handed in is not changed.
+ * The table that is returned with the answer has the instances on their new nodes. The cluster that was
+ * passed in is not changed.
  */
 
 import { fixed } from '../formats/decimal.ts';
@@ -51,20 +51,28 @@ import { byLostAllocations, isDedicated } from './dedicated.ts';
 import { type Evacuation, evacuate, evacuateOne, inTurn, namesOf, onlineNodes } from './evacuate.ts';
 
 export interface AllocatorOptions {
-  /** Soft limits do not count. */
+  /** Whether to ignore soft limits. */
   readonly ignore_soft_errors?: boolean;
-  /** Not false: the cluster has to stay so that any one node may die. */
+  /**
+   * Unless this is false, the cluster must remain N+1 redundant, so that it survives the failure of any one
+   * node.
+   */
   readonly capacity_checks?: boolean;
-  /** Names of the only nodes for new instances; instead of those that the request names. */
+  /**
+   * The names of the only nodes that may get new instances. This overrides the restriction in the request.
+   */
   readonly restrict_to?: readonly string[] | null;
   readonly redundancy?: RedundancyOptions;
 }
 
 export interface AllocatorOutcome {
   readonly answer: AllocatorAnswer;
-  /** As it is after the request. */
+  /** The state of the cluster after the request. */
   readonly table: Table;
-  /** All instances where they are then, new ones where hail puts them in its lists. */
+  /**
+   * All instances, with their nodes after the request. New instances have the same position in the list as in
+   * hail.
+   */
   readonly instances: readonly PlacementInstance[];
 }
 
@@ -87,7 +95,10 @@ export function runAllocator(input: AllocatorInput, options: AllocatorOptions = 
   return { answer, table, instances: instancesAfter(run, request) };
 }
 
-/** Skein's own rules, new instances among those that have some; text: they cannot all be kept. */
+/**
+ * Reads Skein's placement rules for the existing and the new instances. Returns an error message if the rules
+ * cannot all be satisfied.
+ */
 function rulesWith(
   cluster: PlacementCluster,
   waiting: readonly PlacementInstance[],
@@ -119,7 +130,7 @@ interface Run {
   readonly cluster: PlacementCluster;
   readonly table: Table;
   readonly options: AllocatorOptions;
-  /** New instances, on their nodes. */
+  /** The new instances that have been placed so far, with their nodes. */
   readonly placed: PlacementInstance[];
 }
 
@@ -129,8 +140,8 @@ function wantedOf(request: AllocatorRequest): readonly WantedInstance[] {
 }
 
 /**
- * Is it about new instances where all storage is exclusive? Several count as asked for one group if all that
- * name one name the same.
+ * Returns whether the request allocates instances on nodes that all have exclusive storage. If the instances
+ * of the request name exactly one group between them, only the nodes of that group are considered.
  */
 export function goesByLostAllocations({ cluster, request }: AllocatorInput): boolean {
   const wanted = wantedOf(request);
@@ -167,11 +178,11 @@ function allocationOptions({ options }: Run): AllocationOptions {
   };
 }
 
-/** Where one new instance goes, or nowhere; and what there is to say. */
+/** The nodes that were found for one new instance, or null, and the message for the answer. */
 interface Found {
   readonly solution: Pick<Solution, 'primary' | 'secondary'> | null;
   readonly info: string;
-  /** Nodes of a group that was asked for were tried. */
+  /** True only if the request named a group and the nodes of that group could be tried. */
   readonly could_be_tried: boolean;
 }
 
@@ -189,8 +200,9 @@ function answerAllocate(
 }
 
 /**
- * Each sees where the ones before it went. One that fits nowhere in the cluster fails the whole request; one
- * that does not fit in the group that was asked for is only told of.
+ * Places the instances in order, so that each allocation takes the earlier ones into account. An instance
+ * that fits nowhere in the cluster fails the whole request. An instance that does not fit into its requested
+ * group is only listed as failed.
  */
 function answerMultiAllocate(
   run: Run,
@@ -253,7 +265,7 @@ function findPlace(
     const method = byLostAllocations(table, wanted, node_count, only, allocationOptions(run));
     return scope === null ? inBestGroup(cluster, wanted, method) : inGroup(cluster, wanted, scope, method);
   }
-  // In a group that was asked for, only its own nodes count.
+  // If the request names a group, only the nodes of that group count towards the score.
   const nodes =
     scope === null ? placing.nodes : placing.nodes.filter((node) => cluster.nodes[node]!.group === scope);
   const method = byScore({ ...placing, nodes }, wanted, node_count, only, allocationOptions(run));
@@ -270,10 +282,10 @@ function inBestGroup<T extends Described>(
   method: GroupMethod<T>,
 ): Found {
   const { chosen, messages } = chooseGroup(cluster, wanted.instance, null, method);
-  const told = messages.join(', ');
-  if (chosen === null) return untried(told);
+  const summary = messages.join(', ');
+  if (chosen === null) return untried(summary);
   const { name } = cluster.groups[chosen.group]!;
-  return { ...untried(`Selected group: ${name}, ${told}`), solution: chosen.allocation.solution };
+  return { ...untried(`Selected group: ${name}, ${summary}`), solution: chosen.allocation.solution };
 }
 
 function untried(info: string): Found {
@@ -297,7 +309,10 @@ function inGroup<T extends Described>(
   };
 }
 
-/** A copy for an instance that has none, as for a new one whose primary is where it is. */
+/**
+ * Chooses a secondary node for an instance that has none. The instance is allocated like a new one whose
+ * primary node is fixed.
+ */
 function answerAllocateSecondary(run: Run, index: number): AllocatorAnswer {
   const { cluster, table } = run;
   const primary = table.primary[index]!;
@@ -319,7 +334,10 @@ function answerAllocateSecondary(run: Run, index: number): AllocatorAnswer {
   return successful(info, cluster.nodes[solution.secondary]!.name);
 }
 
-/** One node of an instance is exchanged: the secondary if it has a copy there, otherwise the primary. */
+/**
+ * Replaces one node of an instance: the secondary if the instance has a replica there, and otherwise the
+ * primary.
+ */
 function answerRelocate(
   run: Run,
   index: number,
@@ -359,7 +377,7 @@ function answerEvacuation(
   ]);
 }
 
-/** Each instance to the group that would be chosen for it if it were new. */
+/** Moves each instance to the group that would be chosen for it if it were new. */
 function answerChangeGroup(
   run: Run,
   instances: readonly number[],

@@ -1,11 +1,11 @@
 /**
- * Where a new instance goes when all storage is exclusive (hail's dedicated allocation): where the fewest
- * future instances are lost.
+ * Chooses the nodes for a new instance when all nodes have exclusive storage. This is hail's "dedicated
+ * allocation": it picks the place that loses the least capacity for future instances.
  *
- * For each min-max pair of the policy, the largest disk first, a node still has room for so many of the
- * pair's smallest instances. What an allocation takes off these numbers is compared pair by pair; then the
- * disk that is left, less being better, so that nodes are filled up. Skein's own soft rules come before all
- * that: what breaks fewer of them is better.
+ * For each min-max pair of the instance policy, it counts how many instances of the minimum size still fit on
+ * a node. Candidates are compared by how much they reduce these counts, starting with the pair that has the
+ * largest disk. On a tie, less remaining disk space wins, so that nodes are filled up. The penalty for
+ * breaking Skein's soft placement rules takes precedence over both.
  */
 
 import {
@@ -34,7 +34,10 @@ import { openGate } from '../rules/rule-gate.ts';
 import type { Allocation, AllocationOptions, Candidates, Wanted } from './allocate.ts';
 import { type GroupMethod, groupCandidates, networkRefusal } from './allocate-group.ts';
 
-/** For each size, how many instances are lost; and the disk that is left on the chosen nodes. */
+/**
+ * `lost` says, for each minimum size of the policy, how many fewer instances fit after the allocation.
+ * `left_disk` is the disk space that remains on the chosen nodes.
+ */
 export interface LostAllocations {
   readonly lost: readonly number[];
   readonly left_disk: number;
@@ -47,13 +50,13 @@ export interface DedicatedAllocation extends Pick<Allocation, 'failures' | 'succ
 interface Offer extends LostAllocations {
   readonly primary: number;
   readonly secondary: number;
-  /** Of broken rules. */
+  /** The penalty for the soft placement rules that this offer breaks. */
   readonly penalty: number;
 }
 
 /**
- * Is storage exclusive on every node that an allocation could use?
- * @param group by name; null: any allocable one
+ * Returns whether every node that the allocation could use has exclusive storage.
+ * @param group The name of the group, or null for all allocable groups.
  */
 export function isDedicated(cluster: PlacementCluster, group: string | null): boolean {
   return cluster.nodes.every((node) => {
@@ -63,7 +66,10 @@ export function isDedicated(cluster: PlacementCluster, group: string | null): bo
   });
 }
 
-/** Allocation in one group by what is lost. */
+/**
+ * The allocation strategy that ranks the placements in a group by how much capacity for future instances they
+ * lose.
+ */
 export function byLostAllocations(
   table: Table,
   wanted: Wanted,
@@ -110,7 +116,7 @@ function allocateDedicated(
   const failed = (failure: PlacementFailure, by: number): void => {
     if (by > 0) failures.set(failure, (failures.get(failure) ?? 0) + by);
   };
-  const rooms = openRooms(table);
+  const capacities = openCapacities(table);
   const gate = openGate(table, wanted);
   let successes = 0;
   let solution: DedicatedAllocation['solution'] = null;
@@ -126,7 +132,7 @@ function allocateDedicated(
       failed(refusal, secondaries.length);
       continue;
     }
-    const as_primary = lostOn(rooms, primary, (node) => addPrimary(table, node, wanted.demand, 0));
+    const as_primary = lostOn(capacities, primary, (node) => addPrimary(table, node, wanted.demand, 0));
     for (const secondary of secondaries) {
       if (secondary < 0) {
         offer({ ...as_primary, primary, secondary });
@@ -141,7 +147,7 @@ function allocateDedicated(
         failed(failureOf(failure), 1);
         continue;
       }
-      const as_secondary = lostOn(rooms, secondary, (node) =>
+      const as_secondary = lostOn(capacities, secondary, (node) =>
         addSecondary(table, node, wanted.demand, primary),
       );
       offer({
@@ -163,45 +169,48 @@ function refusalAt(table: Table, node: number, wanted: Wanted, force: boolean): 
   return failure === FITS ? null : failureOf(failure);
 }
 
-/** The room of each node before anything is added, worked out once. */
-interface Rooms {
+/**
+ * A cache. `before` holds, by node, how many instances of each size fit before the allocation. `sizes` holds
+ * those sizes by group.
+ */
+interface Capacities {
   readonly table: Table;
   readonly before: Map<number, readonly number[]>;
   readonly sizes: Map<number, readonly Demand[]>;
 }
 
-function openRooms(table: Table): Rooms {
+function openCapacities(table: Table): Capacities {
   return { table, before: new Map(), sizes: new Map() };
 }
 
-function lostOn(rooms: Rooms, node: number, add: (node: number) => void): LostAllocations {
-  const { table } = rooms;
-  let before = rooms.before.get(node);
+function lostOn(capacities: Capacities, node: number, add: (node: number) => void): LostAllocations {
+  const { table } = capacities;
+  let before = capacities.before.get(node);
   if (before === undefined) {
-    before = roomFor(rooms, node);
-    rooms.before.set(node, before);
+    before = countFitting(capacities, node);
+    capacities.before.set(node, before);
   }
   const start = mark(table);
   add(node);
-  const after = roomFor(rooms, node);
+  const after = countFitting(capacities, node);
   const left_disk = table.state[node * STRIDE + FREE_DISK]!;
   undoTo(table, start);
   return { lost: before.map((count, at) => count - (after[at] ?? 0)), left_disk };
 }
 
-/** How many of each size still fit on a node. */
-function roomFor(rooms: Rooms, node: number): readonly number[] {
-  const { table } = rooms;
+/** Returns how many instances of each of the policy's minimum sizes still fit on a node. */
+function countFitting(capacities: Capacities, node: number): readonly number[] {
+  const { table } = capacities;
   const { group } = table.cluster.nodes[node]!;
-  let sizes = rooms.sizes.get(group);
+  let sizes = capacities.sizes.get(group);
   if (sizes === undefined) {
     sizes = smallestOf(table.cluster, node);
-    rooms.sizes.set(group, sizes);
+    capacities.sizes.set(group, sizes);
   }
   return sizes.map((demand) => {
     const start = mark(table);
     let count = 0;
-    // Something has to be used up, or it would never end.
+    // A size that uses no resources would fit without limit, and the loop would never end.
     const uses_nothing = demand.memory <= 0 && demand.disk <= 0 && demand.vcpus <= 0;
     while (!uses_nothing && primaryFailure(table, node, demand, false) === FITS) {
       addPrimary(table, node, demand, 0);
@@ -212,7 +221,9 @@ function roomFor(rooms: Rooms, node: number): readonly number[] {
   });
 }
 
-/** The smallest instances of each pair of a node's policy, the largest disk first. */
+/**
+ * Returns the minimum instance size of each min-max pair in the node's policy, with the largest disk first.
+ */
 function smallestOf(cluster: PlacementCluster, node: number): readonly Demand[] {
   return policyAt(cluster, node)
     .minmax.map(({ min }) => min)

@@ -1,13 +1,14 @@
 /**
- * Where instances go that have to leave their nodes, and in which steps.
+ * Chooses new nodes for instances that must leave their nodes, and the steps that move them.
  *
- * One after the other, each one's new place chosen for the least score of the group that it goes to, of
- * equally good nodes the last; the next one sees where the ones before it went. An instance that cannot go is
- * told with its reason and stays where it is; the others go all the same.
+ * Instances are placed in order, and each placement takes the earlier ones into account. The node that gives
+ * the target group the lowest score wins, and the last node wins a tie. An instance that cannot move stays
+ * where it is, and is reported with the reason. The others still move.
  *
- * With a copy: `primary-only` swaps roles, `secondary-only` makes a new copy elsewhere, `all` makes a copy on
- * the new primary, swaps roles and makes the other copy. Disks that every node reaches: the instance starts
- * on another node. Others cannot go.
+ * For a mirrored instance, `primary-only` swaps the roles of its nodes, and `secondary-only` creates the
+ * secondary replica on another node. `all` creates a replica on the new primary, swaps the roles, and then
+ * creates the other replica. An instance on shared storage simply starts on another node. Other instances
+ * cannot move.
  */
 
 import type { MoveStep } from '../formats/iallocator-answer.ts';
@@ -22,11 +23,11 @@ import { reasonsOf } from '../rules/table-rules.ts';
 
 export interface EvacuatedInstance {
   readonly instance: number;
-  /** The group that it is in now. */
+  /** The index of the instance's group after the move. */
   readonly group: number;
-  /** Its nodes now, the primary first. */
+  /** The indexes of the instance's nodes after the move, with the primary first. */
   readonly nodes: readonly number[];
-  /** One job. */
+  /** The steps of the move, which together form one job. */
   readonly steps: readonly MoveStep[];
 }
 
@@ -52,10 +53,15 @@ export function evacuate(
   return inTurn(table, instances, leaveOne, mode);
 }
 
-/** Moves an instance in the table, or says why not. @param allowed whether a node will do as the primary */
+/**
+ * Moves an instance in the table. Returns the steps, or a message that says why the instance cannot move.
+ * @param allowed Returns whether a node may become the primary.
+ */
 export type Leave = (instance: number, allowed: (primary: number) => boolean) => readonly MoveStep[] | string;
 
-/** Lets each instance leave, in order; those that only leave together, as soon as the first of them does. */
+/**
+ * Moves the instances in order. Instances that must stay together all move when the first of them is reached.
+ */
 export function inTurn(
   table: Table,
   instances: readonly number[],
@@ -88,7 +94,7 @@ export function inTurn(
   return { moved, failed };
 }
 
-/** Those of the instances that a hard rule binds to this one's node, itself first. */
+/** Returns `instance`, followed by those of `instances` that a hard rule requires to be on the same node. */
 function companyOf(table: Table, instance: number, instances: readonly number[]): readonly number[] {
   if (table.rules === null || table.rules.rules.asks[instance] === 0) return [instance];
   const asked = new Set(instances);
@@ -97,8 +103,8 @@ function companyOf(table: Table, instance: number, instances: readonly number[])
 }
 
 /**
- * The first one goes to its best place where the others fit, too. If there is none, none of them goes: each
- * is told what kept it, or whom it would not leave.
+ * Moves instances that must stay together. The first one goes to its best node on which the others fit too.
+ * If there is no such node, none of them moves, and all get the same failure reason.
  */
 function leaveTogether(
   table: Table,
@@ -139,10 +145,11 @@ function whereAllFit(
     const tried = table.primary[first]!;
     const stuck = outcomes.size === 1 || full.has(tried);
     undoTo(table, start);
-    // Where the first has tried every node, it is the others that did not fit.
+    // If the first instance has run out of nodes to try, keep the earlier reason, which says why the others
+    // did not fit.
     if (!stuck || kept === null) kept = failure;
-    const told = kept;
-    if (stuck) return new Map(company.map((instance) => [instance, told]));
+    const shared_reason = kept;
+    if (stuck) return new Map(company.map((instance) => [instance, shared_reason]));
     full.add(tried);
   }
 }
@@ -155,7 +162,7 @@ export function onlineNodes(table: Table, group: number): readonly number[] {
   return online;
 }
 
-/** Nodes that some instance is to leave: none of the others may go there either. */
+/** Returns the nodes that any of the instances must leave. No evacuated instance may move to one of them. */
 function nodesToLeave(table: Table, instances: readonly number[], mode: EvacuationMode): ReadonlySet<number> {
   const nodes = new Set<number>();
   for (const instance of instances) {
@@ -167,8 +174,9 @@ function nodesToLeave(table: Table, instances: readonly number[], mode: Evacuati
 }
 
 /**
- * Moves one instance to nodes of `targets`, which are in `group`; to one that is `allowed` if its primary
- * moves. The steps; or why it cannot go, and then it has not.
+ * Moves one instance to nodes from `targets`, which are all in `group`. A new primary must also pass
+ * `allowed`. Returns the steps, or a message that says why the instance cannot move. In that case the table
+ * is unchanged.
  */
 export function evacuateOne(
   table: Table,
@@ -205,7 +213,10 @@ export function evacuateOne(
   }
 }
 
-/** In the htools' word; of a rule, in words of its own as well. */
+/**
+ * Returns the htools' name for the failure. If a placement rule caused it, the rule's own message is
+ * appended.
+ */
 function failureText(
   { rules }: Table,
   instance: number,
@@ -220,7 +231,7 @@ function failureText(
 
 const take_over: MoveStep = { kind: 'take-over', node: null };
 
-/** A score of the nodes of one group that is kept while an instance moves between them. */
+/** The score of one group's nodes, which is updated incrementally while an instance moves between them. */
 interface Watch {
   readonly table: Table;
   readonly score: RunningScore;
@@ -238,7 +249,9 @@ function watchGroup(table: Table, group: number): Watch {
   return { table, score: openScore(table, nodes), watched };
 }
 
-/** Changes the table with the score following; both are as they were if it did not fit. */
+/**
+ * Applies `change` to the table and updates the score. If the change does not fit, both stay as they were.
+ */
 function follow({ table, score, watched }: Watch, involved: readonly number[], change: () => number): number {
   for (const node of involved) if (node >= 0 && watched[node] === 1) leave(score, table, node);
   const failure = change();
@@ -253,7 +266,7 @@ function undoing(watch: Watch, involved: readonly number[], start: number): void
   });
 }
 
-/** The score after one move, with the move undone; or why it does not fit. */
+/** Tries one move and undoes it. Returns the score after the move, or the reason why it does not fit. */
 function probe(
   watch: Watch,
   instance: number,
@@ -302,7 +315,7 @@ function moveToBest(
   return fitting[best]!;
 }
 
-/** The group's score after a change, worked out from nothing; the change is undone. */
+/** Applies a change, computes the group's score from scratch, and undoes the change. */
 function exactScore({ table, score }: Watch, change: () => void): number {
   const start = mark(table);
   change();
@@ -311,7 +324,10 @@ function exactScore({ table, score }: Watch, change: () => void): number {
   return value;
 }
 
-/** New primary and new secondary: a copy there, roles swapped, and the other copy. */
+/**
+ * Replaces both nodes of a mirrored instance: creates a replica on the new primary, swaps the roles, and
+ * creates a replica on the new secondary.
+ */
 function replaceBoth(
   table: Table,
   instance: number,
@@ -325,7 +341,7 @@ function replaceBoth(
   let reason = 'no nodes available';
   const pairs: { readonly primary: number; readonly secondary: number }[] = [];
   const scores: number[] = [];
-  // Swapped at once where the primary cannot run it any more.
+  // If the primary is offline and cannot run the instance, fail over to the secondary first.
   const first_swap =
     table.offline[table.primary[instance]!] === 1 ? tryMove(table, instance, FAILOVER, -1, force) : null;
   if (first_swap === FITS) steps.push(take_over);
@@ -373,7 +389,10 @@ function replaceBoth(
   ];
 }
 
-/** A copy on a node, and over to it. Done if the result is no text. */
+/**
+ * Moves the secondary replica to `node` and fails over to it. Returns null on success, or the reason for the
+ * failure.
+ */
 function becomePrimary(
   watch: Watch,
   instance: number,
@@ -398,7 +417,7 @@ function becomePrimary(
   return reason;
 }
 
-/** The names of an evacuation's instances, groups and nodes, for an answer. */
+/** Returns the names of an evacuated instance, its group and its nodes, for an allocator answer. */
 export function namesOf(
   cluster: PlacementCluster,
   { instance, group, nodes }: EvacuatedInstance,

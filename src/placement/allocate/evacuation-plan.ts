@@ -1,10 +1,10 @@
 /**
- * Where everything goes that has its primary on one node of a cluster that lives. Pure; the input is not
- * changed.
+ * Plans the evacuation of one node of a live cluster: a target for each instance and replica on the node. The
+ * input is not changed.
  *
- * Each instance is placed as a failover of it alone would be (answer-ask.ts), and sees where those before it
- * went; those that hard rules bind to each other's node go together. The largest are placed first, while
- * there is room. The node itself takes none of them, whether it is drained or not.
+ * Each instance is placed as in a single failover (answer-ask.ts), taking the earlier placements into
+ * account. Instances that hard rules keep on one node move together. The largest instances are placed first,
+ * while there is still capacity. The evacuated node is never a target, even if it is not drained.
  */
 
 import { placeElsewhere, withoutPolicies } from '../answer-ask.ts';
@@ -39,18 +39,18 @@ import { reasonsOf, soundRules } from '../rules/table-rules.ts';
 import { evacuateOne, inTurn } from './evacuate.ts';
 
 export interface EvacuationRequest {
-  /** uuid of the node to be left. */
+  /** The UUID of the node to evacuate. */
   readonly node: string;
-  /** uuid of the only node that will do; null: any of its group. */
+  /** The UUID of the only allowed target node, or null for any node of the same group. */
   readonly to: string | null;
   /**
-   * Instances that are there, second copies, or both. Of a mirrored instance both leave in the end, one after
-   * the other.
+   * Whether to move primary instances, secondary replicas, or both. With both, a mirrored instance first
+   * fails over, and then its replica leaves the node too.
    */
   readonly mode: EvacuationMode;
   /**
-   * uuids of the only instances that leave, in the order in which they are placed. Absent: all, the largest
-   * first.
+   * The UUIDs of the only instances to move, in the order in which to place them. By default, all instances
+   * move, the largest first.
    */
   readonly only?: readonly string[];
   /**
@@ -58,9 +58,12 @@ export interface EvacuationRequest {
    * returned.
    */
   readonly last_resorts?: readonly string[];
-  /** The node is down, so its guests are tried on nodes whose checks have failed if no other is left. */
+  /**
+   * Set if the node is down. Its guests may then go to nodes whose health checks have failed, if no other
+   * node is left.
+   */
   readonly try_unable?: boolean;
-  /** By the name of an instance: the uuid of the only node that will do for it. */
+  /** Maps the name of an instance to the UUID of its only allowed target node. */
   readonly targets?: ReadonlyMap<string, string>;
 }
 
@@ -68,11 +71,11 @@ export interface EvacuationMove {
   readonly instance: Named;
   readonly to: Named;
   readonly how: HowItMoves;
-  /** What there is to say of the place that was found; null: nothing. */
+  /** A warning about the chosen node, or null if there is none. */
   readonly warning: string | null;
 }
 
-/** A second copy that is made anew on another node. */
+/** A secondary replica that is re-created on another node. */
 export interface CopyMove {
   readonly instance: Named;
   readonly to: Named;
@@ -81,9 +84,9 @@ export interface CopyMove {
 
 export interface EvacuationPlan {
   readonly moves: readonly EvacuationMove[];
-  /** After all moves. */
+  /** The replicas to move once all of `moves` are done. */
   readonly copies: readonly CopyMove[];
-  /** What cannot leave; the moves are those of the others. */
+  /** The instances that cannot leave the node. The rest of the plan covers only the other instances. */
   readonly stuck: readonly { readonly instance: Named; readonly reason: string }[];
 }
 
@@ -91,7 +94,8 @@ export function evacuationPlan(
   given: PlacementView,
   { node, to, mode, only, targets, last_resorts, try_unable }: EvacuationRequest,
 ): EvacuationPlan {
-  // They exist: whether a policy allows them was asked before.
+  // Instance policies are ignored, because these instances already exist and were checked against them
+  // earlier.
   const view = { ...given, cluster: withoutPolicies(given.cluster) };
   const { cluster } = view;
   const source = cluster.nodes.findIndex(({ uuid }) => uuid === node);
@@ -175,7 +179,7 @@ export function evacuationPlan(
   };
 }
 
-/** A mirrored instance can go to its other copy only. */
+/** Plans the failover of a mirrored instance, which can only go to its secondary node. */
 function takeOver(
   { cluster, refusals }: PlacementView,
   table: Table,
@@ -202,8 +206,8 @@ function takeOver(
 type LeavingCopy = CopyMove | { readonly instance: Named; readonly reason: string };
 
 /**
- * Second copies that are on the node by now, each to where it leaves the group with the least score, the
- * largest first.
+ * Places the secondary replicas that are on the node after the primaries have moved, the largest first. Each
+ * goes to the node that gives the group the lowest score.
  */
 function copiesLeaving(
   { cluster, refusals }: PlacementView,
@@ -220,7 +224,8 @@ function copiesLeaving(
     const primary = table.primary[index]!;
     const targets = [...cluster.nodes.keys()].filter((at) => {
       if (at === source || at === primary || cluster.nodes[at]!.group !== group) return false;
-      // Where the instance itself went as it was asked for, its copy cannot go.
+      // If the primary is on the requested node, the replica cannot go there too, so any other node is
+      // allowed.
       const asked = to === null || cluster.nodes[at]!.uuid === to || cluster.nodes[primary]!.uuid === to;
       return asked && refusals[at] === null;
     });
@@ -245,7 +250,9 @@ function named({ name, uuid }: Named): Named {
   return { name, uuid };
 }
 
-/** What takes memory first, the largest before the others. */
+/**
+ * Returns the node's primary instances: running ones first, in descending order of memory, then the others.
+ */
 function primariesOf({ instances }: PlacementCluster, node: number): readonly number[] {
   const size = (at: number): number => (isRunning(instances[at]!.status) ? instances[at]!.memory_mib : -1);
   return [...instances.keys()]
@@ -261,14 +268,15 @@ function move(table: Table, index: number, target: number): void {
   place(table, index, target, -1);
 }
 
-/** A cluster may have hundreds of nodes, all with a reason. */
-const most_told = 5;
+/** The maximum number of nodes whose refusals a message lists. A cluster may have hundreds of nodes. */
+const max_listed = 5;
 
 function refusalText(refused: readonly NodeRefusal[]): string {
-  const told = refused.filter(({ code }) => code !== 'excluded');
-  if (told.length === 0) return 'there is no other node in its group';
-  const shown = told.slice(0, most_told).map(({ name, text }) => `${name}: ${text}`);
-  return [...shown, ...(told.length > most_told ? [`and ${told.length - most_told} more nodes`] : [])].join(
-    '; ',
-  );
+  const relevant = refused.filter(({ code }) => code !== 'excluded');
+  if (relevant.length === 0) return 'there is no other node in its group';
+  const shown = relevant.slice(0, max_listed).map(({ name, text }) => `${name}: ${text}`);
+  return [
+    ...shown,
+    ...(relevant.length > max_listed ? [`and ${relevant.length - max_listed} more nodes`] : []),
+  ].join('; ');
 }

@@ -1,7 +1,7 @@
 /**
- * Clearing nodes on trial: instances go to the first node that holds them, step by step, and back again when
- * one does not fit. What the limits are is `table`'s, and, for what Skein's own rules say, `rules`'. Soft
- * limits do not count: nodes are cleared for a while only.
+ * Simulates emptying nodes. Each instance goes to the first node on which it fits, and the moves are undone
+ * if one instance fits nowhere. The capacity limits come from `table`, and Skein's placement rules from
+ * `rules`. Soft limits are ignored, because the nodes are emptied only temporarily.
  */
 
 import {
@@ -21,41 +21,47 @@ import {
 import { allBreaches, type Breaches, breaksMore } from '../rules/rule-breaches.ts';
 import { boundTo, type PlacementRules, placed, removed } from '../rules/rules.ts';
 
-/** A cluster in which instances are moved on trial. */
+/** A copy of the cluster in which moves are simulated and can be undone. */
 export interface Trial {
   readonly table: Table;
-  /** null: nobody asked for anything. */
+  /** Null if the cluster has no placement rules. */
   readonly rules: PlacementRules | null;
-  /** Hard rules that were broken at first. */
+  /** The hard rules that were already broken when the trial began. */
   readonly broken_before: Breaches;
-  /** Of each node, what was put there last first. Reservations are not in it. */
+  /**
+   * The primary and secondary instances of each node, with the most recently added first. Forthcoming
+   * instances are not included.
+   */
   readonly primaries: readonly number[][];
   readonly secondaries: readonly number[][];
   readonly steps: Step[];
 }
 
-/** Where an instance was, and at which places of its nodes' lists. */
+/** The undo record of one move: the instance's previous nodes, and its positions in those nodes' lists. */
 interface Step {
   readonly instance: number;
   readonly primary: number;
   readonly secondary: number;
   readonly primary_at: number;
   readonly secondary_at: number;
-  /** The table's. */
+  /** The table's undo mark from before the move. */
   readonly mark: number;
 }
 
-/** Where instances may go. */
+/** The nodes to which instances may move. */
 export interface Targets {
-  /** In the order in which they are tried. */
+  /** The node indexes, in the order in which they are tried. */
   readonly nodes: readonly number[];
-  /** By node, 1: not there after all. Cleared nodes are, for as long as the trial goes on. */
+  /**
+   * By node index: 1 if the node must be skipped, for example because it has been emptied earlier in the
+   * trial.
+   */
   readonly away: Uint8Array;
 }
 
 /**
- * @param rules are changed by the trial, and as they were once everything is {@link undo}ne; the table never
- * is
+ * Starts a trial on a copy of `table`. The original table is never changed.
+ * @param rules The trial changes these in place. They are restored once {@link undo} has reverted all steps.
  */
 export function openTrial(table: Table, rules: PlacementRules | null): Trial {
   const own = cloneTable(table);
@@ -76,7 +82,7 @@ export function openTrial(table: Table, rules: PlacementRules | null): Trial {
   };
 }
 
-/** Puts everything back that was moved since there were `to` steps. */
+/** Undoes the latest moves until only `to` steps remain. */
 export function undo(trial: Trial, to: number): void {
   const { table, steps, rules } = trial;
   while (steps.length > to) {
@@ -99,8 +105,9 @@ export function undo(trial: Trial, to: number): void {
 }
 
 /**
- * Moves the instances without a secondary off a node, each to the first target with room for it. All or none.
- * @returns whether there was room for all
+ * Moves the instances without a secondary off a node, each to the first target with enough capacity. Either
+ * all of them move, or none.
+ * @returns Whether all of them fit.
  */
 export function clearNonRedundant(trial: Trial, node: number, targets: Targets): boolean {
   const { table } = trial;
@@ -109,7 +116,7 @@ export function clearNonRedundant(trial: Trial, node: number, targets: Targets):
   const done = new Set<number>();
   for (const instance of waiting) {
     if (done.has(instance)) continue;
-    // Those that must stay together leave together.
+    // Instances that a hard rule keeps on one node move together.
     const unit =
       trial.rules === null
         ? [instance]
@@ -125,7 +132,9 @@ export function clearNonRedundant(trial: Trial, node: number, targets: Targets):
   return true;
 }
 
-/** Moves the instances with a secondary off a node, each to its secondary. All or none. */
+/**
+ * Moves each instance that has a secondary off the node, to its secondary. Either all of them move, or none.
+ */
 export function migrateOff(trial: Trial, node: number): boolean {
   const { table } = trial;
   const before = trial.steps.length;
@@ -137,7 +146,10 @@ export function migrateOff(trial: Trial, node: number): boolean {
   return true;
 }
 
-/** Moves the secondaries off a node, each to the first target with room for it. All or none. */
+/**
+ * Moves the secondary replicas off a node, each to the first target with enough capacity. Either all of them
+ * move, or none.
+ */
 export function clearSecondaries(trial: Trial, node: number, targets: Targets): boolean {
   const { table } = trial;
   const before = trial.steps.length;
@@ -166,18 +178,22 @@ function moveAll(trial: Trial, unit: readonly number[], target: number): boolean
   return false;
 }
 
-/** Gives an instance other nodes if they have room for it, or the roles of its two nodes to each other. */
+/**
+ * Moves an instance to the given nodes, or swaps the roles of its two nodes. Returns false if it does not fit
+ * or would break a rule.
+ */
 function change(trial: Trial, instance: number, primary: number, secondary: number): boolean {
   const { table, rules } = trial;
   const demand = table.demands[instance]!;
   const [old_primary, old_secondary] = [table.primary[instance]!, table.secondary[instance]!];
   const swaps = primary === old_secondary;
-  // A node has to be cleared even of those whose rules are broken already; nothing else must be broken.
+  // An instance whose rules are already broken must still leave the node. The move just must not break any
+  // more rules.
   const breaks =
     rules !== null && !swaps && breaksMore(rules, trial.broken_before, instance, primary, secondary);
   if (breaks) return false;
-  // Only the node that is new to a role has to have room for it; most do not, and are found out without any
-  // change.
+  // Only a node that gets a new role needs free capacity. Most candidates fail here, before the table is
+  // changed.
   if (!swaps && primary !== old_primary && primaryFailure(table, primary, demand, true) !== FITS)
     return false;
   if (!swaps && secondary !== old_secondary) {
@@ -211,7 +227,10 @@ function change(trial: Trial, instance: number, primary: number, secondary: numb
   return true;
 }
 
-/** From one node's list to the head of another's. @returns where it was */
+/**
+ * Moves an instance from one node's list to the front of another's.
+ * @returns Its previous position, or -1 if the node is the same.
+ */
 function relist(lists: readonly number[][], instance: number, from: number, to: number): number {
   if (from === to) return -1;
   const at = lists[from]!.indexOf(instance);

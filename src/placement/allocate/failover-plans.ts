@@ -1,8 +1,9 @@
 /**
- * What placement would do with the guests of each of some nodes, if that node alone failed. Pure.
+ * Predicts, for each of the given nodes, where its guests would go if that node alone failed. The input is
+ * not changed.
  *
- * The guests are placed one by one, as their failovers would place them. That takes too long for every node
- * of a large cluster, so there the sums of N+1 answer for the nodes that give no cause for doubt.
+ * The guests are placed one by one, as real failovers would place them. In a large cluster, that takes too
+ * long to do for every node. There, nodes with no sign of a problem get only the cheaper N+1 capacity check.
  */
 import { hasClaims } from '../model/claims.ts';
 import type { PlacementInstance } from '../model/cluster.ts';
@@ -16,19 +17,26 @@ export interface FailoverAsk {
   readonly node: string;
   /** The UUIDs of the instances that repair would move, in its order. */
   readonly only: readonly string[];
-  /** Those of them that may go to a secondary node that placement normally avoids. */
+  /**
+   * The UUIDs of those instances in `only` that may go to a secondary node that placement normally avoids.
+   */
   readonly last_resorts: readonly string[];
-  /** The caller needs the target of each guest. */
+  /**
+   * True if the caller needs the target of each guest, so that the N+1 capacity check alone is not enough.
+   */
   readonly is_doubtful?: boolean;
 }
 
 export interface FailoverPlan extends EvacuationPlan {
-  /** The guests that would not work afterwards, and those for whose manual failover there is no capacity. */
+  /**
+   * The guests that would not work after the failover, and the guests that lack the capacity for a manual
+   * failover.
+   */
   readonly shortfalls?: readonly Shortfall[];
 }
 
-/** The number of guests that one report places, beyond those of its first node. */
-const most_placed = 300;
+/** A report simulates no further nodes once it has placed this many guests. */
+const max_placed = 300;
 
 function withoutNode({ cluster, refusals }: PlacementView, uuid: string): PlacementView {
   const source = cluster.nodes.findIndex((node) => node.uuid === uuid);
@@ -74,7 +82,10 @@ function play(
   };
 }
 
-/** One plan for each ask. A plan that the sums of N+1 have answered has only `shortfalls`. */
+/**
+ * Returns one plan for each request. If a node got only the N+1 capacity check, its plan has only
+ * `shortfalls`.
+ */
 export function failoverPlans(view: PlacementView, asks: readonly FailoverAsk[]): readonly FailoverPlan[] {
   const reserves = shortfallsOf(
     view.cluster,
@@ -87,14 +98,14 @@ export function failoverPlans(view: PlacementView, asks: readonly FailoverAsk[])
     is_doubtful === true ||
     Boolean(reserves.get(node)?.length) ||
     only.some((uuid) => isSpecial(rows.get(uuid)));
-  const is_small = asks.reduce((sum, { only }) => sum + only.length, 0) <= most_placed;
+  const is_small = asks.reduce((sum, { only }) => sum + only.length, 0) <= max_placed;
   let placed = 0;
   return asks.map((ask) => {
     const reserve = reserves.get(ask.node);
     if (
       reserve === undefined ||
       ask.only.length === 0 ||
-      !(is_small || (isDoubtful(ask) && placed < most_placed))
+      !(is_small || (isDoubtful(ask) && placed < max_placed))
     )
       return { moves: [], copies: [], stuck: [], shortfalls: reserve ?? [] };
     placed += ask.only.length;

@@ -1,11 +1,11 @@
 /**
- * A search that also takes steps back (simulated annealing): moves are drawn at random; one that lowers the
- * score is made, one that raises it is made sometimes, at first often and then hardly ever. So it leaves
- * places from which no single move is better, where the greedy search ends.
+ * Balances a group by simulated annealing. Moves are drawn at random. A move that lowers the score is always
+ * made. A move that raises it is made with a probability that falls as the search cools. This escapes the
+ * local minima in which the greedy search ends.
  *
- * Every move is checked as the greedy search checks its own, so the table is at all times a state that the
- * rules allow (as far as it was one at the beginning). The clock and the numbers drawn are the caller's. Ends
- * with the table in the best state that was seen, which may be the first one.
+ * Every move passes the same checks as in the greedy search, so a valid placement stays valid. The caller
+ * supplies the clock and the random numbers. The result is the best placement that was seen, which may be the
+ * initial one.
  */
 
 import {
@@ -26,41 +26,50 @@ import type { MoveRules } from './search-state.ts';
 
 export interface AnnealingOptions {
   readonly rules: MoveRules;
-  /** The only instances that move. */
+  /** The indexes of the instances that may move. */
   readonly instances: readonly number[];
-  /** Where instances were at the beginning of all, and what each node's copy elsewhere must gain at least. */
+  /**
+   * `home` is the placement before any balancing. `least_gain` is the score that each copy of an instance to
+   * a new node must gain to be worthwhile.
+   */
   readonly home: Placement;
   readonly least_gain: number;
-  /** Share of the search that is over, from 0; the search ends at 1. Asked every some hundred moves. */
+  /**
+   * Returns the fraction of the search that is done, from 0. The search ends at 1. It is called every few
+   * hundred moves.
+   */
   readonly progress: () => number;
-  /** Numbers in 0 … 1. */
+  /** Returns a random number between 0 and 1. */
   readonly random: () => number;
-  /** Given: only moves that lower the score are made, and each is handed over, in its order. */
+  /** If set, only moves that lower the score are made, and each is passed to this callback in order. */
   readonly descend?: (move: Move) => void;
 }
 
-/** Where each instance was in the best state, by index. */
+/** The primary and secondary node of each instance, by instance index. */
 export interface Placement {
   readonly primary: Int32Array;
   readonly secondary: Int32Array;
 }
 
-const moves_between_looks = 256;
-/** Of sums of differences, digits are lost; they are taken anew from the table now and then. */
-const looks_between_sums = 64;
+const moves_between_checks = 256;
 /**
- * How warm it is at first, as a share of what a move in the wrong direction costs, and at the end as a share
- * of that.
+ * Incremental updates accumulate rounding errors, so the score is recomputed from the table after this many
+ * progress checks.
  */
-const first_warmth = 0.6;
-const last_warmth = 0.01;
-/** How often it is warmed up. */
+const checks_between_sums = 64;
+/**
+ * The initial temperature, as a fraction of the cost of a typical worsening move. The final temperature is a
+ * fraction of the initial one.
+ */
+const first_temperature = 0.6;
+const last_temperature = 0.01;
+/** The number of times that the search is heated to the initial temperature and cooled again. */
 const rounds = 4;
 
-/** Less is rounding. */
+/** A smaller improvement counts as a rounding error. */
 const least_descent = 1e-6;
 
-/** @param nodes of one group, ascending */
+/** @param nodes The indexes of one group's nodes, in ascending order. */
 export function anneal(table: Table, nodes: readonly number[], options: AnnealingOptions): Placement {
   const { instances, progress, random } = options;
   const online = nodes.filter((node) => table.offline[node] === 0);
@@ -84,15 +93,15 @@ export function anneal(table: Table, nodes: readonly number[], options: Annealin
   let best_is_now = false;
   if (instances.length === 0 || online.length < 2) return best;
   const cold = options.descend !== undefined;
-  const warmest = cold ? 0 : first_warmth * usualLoss(run);
-  for (let looks = 1; ; looks++) {
+  const max_temperature = cold ? 0 : first_temperature * usualLoss(run);
+  for (let checks = 1; ; checks++) {
     const done = progress();
     if (done >= 1) break;
-    const warmth = warmest * last_warmth ** ((done * rounds) % 1);
-    for (let drawn = 0; drawn < moves_between_looks; drawn++) {
+    const temperature = max_temperature * last_temperature ** ((done * rounds) % 1);
+    for (let drawn = 0; drawn < moves_between_checks; drawn++) {
       const change = tryRandomMove(run);
       if (change === null) continue;
-      const kept = cold ? change < -least_descent : change <= 0 || random() < Math.exp(-change / warmth);
+      const kept = cold ? change < -least_descent : change <= 0 || random() < Math.exp(-change / temperature);
       if (!kept) {
         takeBack(run);
         continue;
@@ -112,7 +121,7 @@ export function anneal(table: Table, nodes: readonly number[], options: Annealin
         best_is_now = true;
       }
     }
-    if (looks % looks_between_sums === 0) {
+    if (checks % checks_between_sums === 0) {
       run.score = openScore(table, nodes);
       run.current = currentScore(run.score) + options.least_gain * run.away;
     }
@@ -125,10 +134,13 @@ interface Run {
   readonly online: readonly number[];
   readonly options: AnnealingOptions;
   score: RunningScore;
-  /** All of {@link awayFromHome}; the score and what that counts. */
+  /**
+   * `away` is the sum of {@link awayFromHome} over all instances. `current` is the score plus the penalty for
+   * `away`.
+   */
   away: number;
   current: number;
-  // What it takes to take the last move back.
+  // The fields from here on are needed to undo the last move.
   readonly saved: { readonly sums: Float64Array; readonly squares: Float64Array };
   readonly nodes: number[];
   readonly drawn: Move[];
@@ -141,8 +153,8 @@ function placementOf(table: Table): Placement {
 }
 
 /**
- * Makes one, or two instances change places; to what that adds to the score. null: not allowed, nothing has
- * changed.
+ * Makes a random move, or swaps the places of two instances. Returns the change of the score, or null if the
+ * move is not allowed and nothing has changed.
  */
 function tryRandomMove(run: Run): number | null {
   const { table, options, score, nodes, drawn } = run;
@@ -152,7 +164,7 @@ function tryRandomMove(run: Run): number | null {
   if (!(random() < exchanges ? drawExchange(run) : drawMove(run))) return null;
   const start = mark(table);
   run.start = start;
-  // The cheap half of the work first: where it does not fit, nothing has to be counted.
+  // Check first that the moves fit, which is cheap. If they do not, the score need not be updated.
   for (const { instance, kind, target } of drawn) {
     note(nodes, table.primary[instance]!);
     note(nodes, table.secondary[instance]!);
@@ -180,7 +192,10 @@ function tryRandomMove(run: Run): number | null {
   return currentScore(score) + options.least_gain * (run.away + away) - run.current;
 }
 
-/** In copies on other nodes than at the beginning; a change of primary is some of one. */
+/**
+ * Returns how far an instance is from its original placement, in copies to new nodes. A change of the primary
+ * counts as a quarter of a copy.
+ */
 function awayFromHome({ table, options }: Run, instance: number): number {
   const { home } = options;
   const [primary, secondary] = [table.primary[instance]!, table.secondary[instance]!];
@@ -192,7 +207,8 @@ function awayFromHome({ table, options }: Run, instance: number): number {
 }
 
 /**
- * Of the draws, those that are for two instances to change places: what balances numbers already needs them.
+ * The fraction of draws that swap two instances. Once the instance counts are balanced, further improvement
+ * needs swaps.
  */
 const exchanges = 0.5;
 const mirrored_kinds: readonly MoveKind[] = [
@@ -221,7 +237,7 @@ function drawMove({ table, online, options, drawn }: Run): boolean {
   return true;
 }
 
-/** Of their primaries, or of their secondaries. */
+/** Draws two instances and the moves that swap their primary nodes or their secondary nodes. */
 function drawExchange({ table, options, drawn }: Run): boolean {
   const { random, instances } = options;
   const one = drawOne(random, instances);
@@ -254,8 +270,8 @@ function takeBack({ table, score, saved, nodes, start }: Run): void {
 }
 
 /**
- * What a move in the wrong direction adds, one of the less bad ones: what breaks N+1 or tags says nothing of
- * balance.
+ * Estimates how much a typical worsening move adds to the score. It takes a low quantile of a sample, because
+ * moves that break N+1 or tags cost far more and say nothing about balance.
  */
 function usualLoss(run: Run): number {
   const losses: number[] = [];

@@ -1,9 +1,9 @@
 /**
- * Which moves would balance a cluster that lives, and whether each is worth what it costs. Pure; the input is
- * not changed.
+ * Plans the moves that would balance a live cluster, and weighs the gain of each against its cost. The input
+ * is not changed.
  *
- * Each move is the best that greedy balancing (balance.ts) finds; one that gains less than it costs is passed
- * over, and the best of the other instances is looked for.
+ * Each move is the best one that greedy balancing (balance.ts) finds. If it gains less than it costs, it is
+ * skipped, and the search continues with the other instances.
  */
 
 import { counted } from '../../text/quantities.ts';
@@ -17,23 +17,22 @@ import { soundRules } from '../rules/table-rules.ts';
 import { type BalanceOptions, balance, default_balance, nodesOfGroup, type Step } from './balance.ts';
 
 export interface BalancePlanRequest {
-  /** uuid; null: every group. */
+  /** The UUID of the group to balance, or null for all groups. */
   readonly group: string | null;
-  /** Of each group. */
+  /** The maximum number of moves in each group. */
   readonly max_moves: number;
-  /** What any move must gain in score. */
+  /** The minimum by which every move must improve the score. */
   readonly min_gain: number;
-  /**
-   * What a move must gain beyond that for each GiB that it copies, and for each second that its instance
-   * stands still.
-   */
+  /** The additional gain that a move needs for each GiB that it copies, and for each second of downtime. */
   readonly gain_per_gib: number;
   readonly gain_per_down_s: number;
-  /** false: only what need not be stopped for it, being down or migrated. */
+  /**
+   * If false, only instances that need no restart are moved: those that are stopped or can be migrated live.
+   */
   readonly allow_restart: boolean;
   /** The number of CPUs that each instance keeps busy, by uuid. An instance that is not named counts as 1. */
   readonly cpu_load?: Readonly<Record<string, number>>;
-  /** UUIDs of nodes that take no part. The score is that of the others. */
+  /** The UUIDs of the nodes to exclude from balancing. They do not count towards the score either. */
   readonly left_out?: readonly string[];
 }
 
@@ -42,11 +41,11 @@ export interface PlannedMove {
   readonly from: Named;
   readonly to: Named;
   readonly gain: number;
-  /** Of its group, after it. */
+  /** The score of the group after the move. */
   readonly score: number;
-  /** What goes over the network: the memory of a guest that is migrated. */
+  /** The amount of data that is sent over the network, which is the memory of a migrated guest. */
   readonly mib: number;
-  /** How long the instance does not run; the moment of a migration is taken for none. */
+  /** The instance's estimated downtime. The brief pause of a live migration counts as 0. */
   readonly down_s: number;
 }
 
@@ -55,7 +54,7 @@ export interface GroupBalance {
   readonly before: number;
   readonly after: number;
   readonly moves: readonly PlannedMove[];
-  /** Moves that gain less than they cost. */
+  /** The number of moves that were skipped, mostly because they gain less than they cost. */
   readonly not_worth: number;
 }
 
@@ -63,10 +62,12 @@ export interface BalancePlan {
   readonly groups: readonly GroupBalance[];
 }
 
-/** Stop and start elsewhere, of what cannot be migrated: assumed of any guest. */
+/**
+ * The assumed downtime of any guest that cannot be migrated, and must be stopped and started on another node.
+ */
 const restart_s = 40;
-/** So many instances are passed over, then it is good enough as it is. */
-const most_passed_over = 20;
+/** Planning stops after this many instances have been skipped. */
+const max_skipped = 20;
 
 function withCpuLoad(cluster: PlacementCluster, cpu_load: BalancePlanRequest['cpu_load']): PlacementCluster {
   if (cpu_load === undefined) return cluster;
@@ -97,8 +98,8 @@ function balanceGroup(
   const nodes = nodesOfGroup(table, at).filter((node) => !isLeftOut(node));
   const before = clusterScore(table, nodes);
   const moves: PlannedMove[] = [];
-  // What has a copy of its own elsewhere changes roles with that, and does so while it runs: only then is the
-  // copy kept up.
+  // The instances that must not move. A mirrored instance may only swap roles with its secondary, and only by
+  // live migration, because its replica is kept in sync only while it runs.
   const fixed = new Set(
     cluster.instances.flatMap((instance, index) => {
       if (isLeftOut(table.primary[index]!) || isLeftOut(table.secondary[index]!)) return [index];
@@ -110,7 +111,7 @@ function balanceGroup(
   );
   let score = before;
   let not_worth = 0;
-  while (moves.length < request.max_moves && not_worth < most_passed_over) {
+  while (moves.length < request.max_moves && not_worth < max_skipped) {
     const options: BalanceOptions = {
       ...default_balance,
       disk_moves: false,
@@ -149,7 +150,10 @@ function bestStep(table: Table, nodes: readonly number[], options: BalanceOption
   return step === undefined ? null : { trial, step };
 }
 
-/** If `step` would change its guest's CPU: the best move of that instance that does not. Otherwise null. */
+/**
+ * If `step` would give the guest a different CPU model, returns the best move of that instance that keeps the
+ * model. Otherwise returns null.
+ */
 function onSameCpu(
   table: Table,
   nodes: readonly number[],
@@ -167,7 +171,10 @@ function onSameCpu(
   return found && { ...found, step: { ...found.step, score: clusterScore(found.trial, nodes) } };
 }
 
-/** Balancing is optional, so it changes a guest's CPU only where no other node has the same one. */
+/**
+ * Returns whether the step changes the guest's CPU model although another node has the same model. Balancing
+ * is optional, so it avoids such moves.
+ */
 function leavesItsCpu({ cluster }: Table, nodes: readonly number[], step: Step): boolean {
   const unlike = withOtherCpu(cluster, step.instance, step.old_primary);
   return unlike.has(step.primary) && nodes.some((node) => node !== step.old_primary && !unlike.has(node));
@@ -190,7 +197,7 @@ function described(table: Table, step: Step, before: number): PlannedMove {
   };
 }
 
-/** Lines for people. */
+/** Formats the plan as lines of text for display. */
 export function balanceLines({ groups }: BalancePlan): readonly string[] {
   return groups.flatMap(({ group, before, after, moves, not_worth }) => [
     `group ${group.name}: score ${before.toFixed(8)}${moves.length === 0 ? ', nothing to do' : ` -> ${after.toFixed(8)} in ${counted(moves.length, 'move')}`}${not_worth === 0 ? '' : `; skipped ${counted(not_worth, 'move')} with more cost than gain`}`,

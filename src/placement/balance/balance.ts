@@ -1,6 +1,7 @@
 /**
- * Balancing a group of nodes: the best move, again and again, as long as it is worth it. Greedy, and stable:
- * started again from the middle of its own solution it goes on with the rest of it.
+ * Balances a group of nodes greedily: it repeats the best single move for as long as that gains enough. The
+ * result is stable. If balancing is restarted partway through its own plan, it produces the rest of that
+ * plan.
  */
 import { hasDisks } from '../../config/disk-templates.ts';
 import { type DiskTemplate, mirrorKind } from '../model/cluster.ts';
@@ -11,14 +12,14 @@ import { findMove, openSearch } from './move-search.ts';
 import type { MoveRules, MoveSearch } from './search-state.ts';
 
 export interface BalanceOptions extends MoveRules {
-  /** At most so many moves; negative: no limit. */
+  /** The maximum number of moves. A negative value means no limit. */
   readonly max_moves: number;
-  /** How near to the least score of all is near enough. */
+  /** Balancing stops when the score is within this distance of the lowest possible score. */
   readonly min_score: number;
-  /** What a move must gain, once the score is at most `min_gain_limit`. */
+  /** The minimum by which a move must improve the score, once the score is at most `min_gain_limit`. */
   readonly min_gain: number;
   readonly min_gain_limit: number;
-  /** Only instances on offline nodes. */
+  /** Whether to move only the instances that are on offline nodes. */
   readonly evacuate: boolean;
   /** Instances that must stay, by index. */
   readonly fixed: ReadonlySet<number>;
@@ -43,11 +44,11 @@ export interface Step {
   readonly kind: MoveKind;
   readonly target: number;
   readonly old_primary: number;
-  /** -1: none. */
+  /** The previous secondary node, or -1 if the instance had none. */
   readonly old_secondary: number;
   readonly primary: number;
   readonly secondary: number;
-  /** After it. */
+  /** The score after the move. */
   readonly score: number;
 }
 
@@ -68,7 +69,7 @@ export function instancesOn(table: Table, nodes: readonly number[]): readonly nu
   return table.cluster.instances.flatMap((_, at) => (wanted.has(table.primary[at]!) ? [at] : []));
 }
 
-/** Of the instances on a group's nodes, those that may be moved. */
+/** Returns the instances on the given nodes that balancing may move. */
 export function movableOn(
   table: Table,
   nodes: readonly number[],
@@ -88,8 +89,8 @@ export function movableOn(
 }
 
 /**
- * Makes one move after another in the table, and yields each when it is made.
- * @param nodes of one group, ascending
+ * Makes one move after another in the table, and yields each move after making it.
+ * @param nodes The indexes of one group's nodes, in ascending order.
  */
 export function* balance(
   table: Table,

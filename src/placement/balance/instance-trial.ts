@@ -1,10 +1,10 @@
 /**
- * Every move of one instance, scored without applying it. Part of `move-search.ts`, which says what it is
- * for.
+ * Scores every possible move of one instance without applying it. This is part of the search for the best
+ * balancing move (`move-search.ts`).
  *
- * The instance is taken off its nodes while its moves are looked at, so that each limit is asked about the
- * state that the steps of the move would find (`moves.ts` has the steps). A move's score is then made of what
- * all nodes have without the instance, and of what its nodes gain from it.
+ * The instance is taken off its nodes while its moves are evaluated, so that each limit is checked against
+ * the state that the steps of the move would find (see `moves.ts`). The score of a move is then the score of
+ * all nodes without the instance, plus what the instance adds on its new nodes.
  */
 
 import {
@@ -42,12 +42,14 @@ import { isCandidate, keepCandidate } from './search-candidates.ts';
 import type { Columns } from './search-columns.ts';
 import type { MoveSearch } from './search-state.ts';
 
-/** What the score has for an instance whose primary is offline, or whose secondary is. */
+/**
+ * What an instance adds to the score if its primary node is offline, and if its secondary node is offline.
+ */
 const offline_primary = 20;
 const offline_secondary = 4;
 const tag_weight = 2;
 
-/** Offers every allowed move of the instance that may be the best one to the search's candidates. */
+/** Adds to the search's candidates every allowed move of the instance that could be the best move. */
 export function tryInstance(search: MoveSearch, instance: number): void {
   const { table, rules } = search;
   const demand = table.demands[instance]!;
@@ -63,14 +65,17 @@ export function tryInstance(search: MoveSearch, instance: number): void {
   countPairsOf(search, primary, demand, 1);
 }
 
-/** Rules that an instance has to keep to, while it counts as being nowhere. */
+/**
+ * The placement rules that apply to an instance. While its moves are scored, the rules treat it as being on
+ * no node.
+ */
 interface Ruled {
   readonly rules: TableRules;
   readonly instance: number;
-  /** Where it is. */
+  /** The instance's current nodes. */
   readonly primary: number;
   readonly secondary: number;
-  /** What the score has for it there. */
+  /** The instance's rule penalty on its current nodes. */
   readonly here: number;
 }
 
@@ -87,7 +92,7 @@ function askRules({ rules, primary, secondary }: Table, instance: number): Ruled
   };
 }
 
-/** What the score has for it there; infinite where it may not be. */
+/** Returns the instance's rule penalty on the given nodes, or infinity if a hard rule forbids them. */
 function ruledAt(ruled: Ruled | null, primary: number, secondary: number): number {
   if (ruled === null) return 0;
   const { rules, instance } = ruled;
@@ -95,7 +100,7 @@ function ruledAt(ruled: Ruled | null, primary: number, secondary: number): numbe
   return addedPenalty(rules, instance, primary, secondary);
 }
 
-/** Disks that every node reaches: only the primary moves. */
+/** Scores the moves of an instance on shared storage, for which only the primary node changes. */
 function tryExternal(search: MoveSearch, instance: number, demand: Demand, ruled: Ruled | null): void {
   const { table, online, rules, roles, copies, base, candidates, scratch } = search;
   const { state } = table;
@@ -147,7 +152,7 @@ function tryExternal(search: MoveSearch, instance: number, demand: Demand, ruled
  */
 type Removal = Readonly<ReturnType<typeof removeMirrored>>;
 
-/** With a copy on its secondary node: five kinds of move. */
+/** Scores the moves of a mirrored instance, which has five kinds of move. */
 function tryMirrored(search: MoveSearch, instance: number, demand: Demand, ruled: Ruled | null): void {
   const removal = removeMirrored(search, instance, demand, ruled);
   const over = tryFailover(search, demand, ruled, removal);
@@ -169,7 +174,7 @@ function removeMirrored(search: MoveSearch, instance: number, demand: Demand, ru
   const used = demand.uses_memory ? demand.memory : 0;
   const kept = demand.reserves_memory && !demand.forthcoming ? demand.memory : 0;
 
-  // Its two nodes, with it and without it.
+  // Record the figures of the instance's two nodes before and after it is removed.
   const first_count = state[first_at + PRIMARIES]! + state[first_at + SECONDARIES]!;
   const second_count = state[second_at + PRIMARIES]! + state[second_at + SECONDARIES]!;
   const first_reserved = state[first_at + RESERVED_MEMORY]!;
@@ -189,7 +194,7 @@ function removeMirrored(search: MoveSearch, instance: number, demand: Demand, ru
   const on_first = first_online ? real : 0;
   const on_second = second_online ? real : 0;
 
-  // The columns without it.
+  // Compute the sums of the metric columns without the instance.
   takeOut(roles, scratch.primary_sums, scratch.primary_squares, instance, first);
   takeOut(copies, scratch.first_sums, scratch.first_squares, instance, first);
   takeOut(copies, scratch.second_sums, scratch.second_squares, instance, second);
@@ -197,7 +202,7 @@ function removeMirrored(search: MoveSearch, instance: number, demand: Demand, ru
   const sum = reserved.sum + drop;
   const squares = reserved.squares + drop * (2 * reserved_value[second]! + drop);
 
-  // What each of its nodes adds in the part that it may have after the move.
+  // What each of the two old nodes adds to the score in each role that it may have after the move.
   const first_stays =
     (first_online ? roleGain(search, first, demand) : real * offline_primary) +
     on_first * (first_with <= first_reserved ? first_count : 0);
@@ -285,7 +290,8 @@ function tryThirdNodes(
   const force_second = force || !removal.second_online;
   const may_replace = primaryFailure(table, first, demand, true) === FITS;
   const may_swap = rules.instance_moves && (!rules.restricted_migration || !removal.first_online);
-  // It runs on the secondary for as long as the new copy takes.
+  // While the new replica is created, the instance runs on its secondary node, so the rules must allow that
+  // too.
   const may_replace_primary =
     over !== null && !rules.restricted_migration && Number.isFinite(ruledAt(ruled, second, first));
   const unknown = demand.spindles < 0;
@@ -412,7 +418,7 @@ function tryThirdNodes(
   }
 }
 
-/** The sums of all columns without what the instance has on a node. */
+/** Writes to `sums` and `squares` the totals of all columns, minus the instance's contribution on `node`. */
 function takeOut(
   columns: Columns,
   sums: Float64Array,
@@ -431,7 +437,7 @@ function takeOut(
   }
 }
 
-/** The columns' share of the score once a node has the instance. */
+/** Returns the columns' part of the score after the instance is added to `node`. */
 function spreadWith(
   search: MoveSearch,
   columns: Columns,
@@ -462,24 +468,31 @@ function spreadWith(
   return spread;
 }
 
-/** Of a variance that is less than this share of what it was made of, few digits are left. */
+/**
+ * If a variance is below this fraction of the terms from which it was computed, cancellation has left few
+ * significant digits.
+ */
 const vanishing = 1e-6;
-/** How far off its root may be, for a whole of 1. */
+/** The possible error in the square root of such a variance, relative to the square root of those terms. */
 const lost_digits = 1e-7;
 /**
- * Has a move scored the long way in any case: a node with exclusive storage that gets an instance of which
- * nobody knows how many spindles it needs counts as having -1 left, as in the htools.
+ * A slack so large that the move is always rescored exactly. It is used when an instance with an unknown
+ * number of spindles goes to a node with exclusive storage. As in the htools, that node then counts as having
+ * -1 free spindles, which the sums cannot predict.
  */
 const unforeseeable = 1e12;
 
-/** The share of the score for memory in reserve, once a node's has changed. */
+/**
+ * Returns the part of the score for the spread of reserved memory, after one node's `value` has changed by
+ * `change`.
+ */
 function reservedSpread(sum: number, squares: number, change: number, value: number, nodes: number): number {
   const after = sum + change;
   const variance = squares + change * (2 * value + change) - (after * after) / nodes;
   return variance > 0 ? Math.sqrt(variance) : 0;
 }
 
-/** Instances that count because the node fails N+1. */
+/** Returns the node's `n1_cnt` metric: its number of instances if it fails N+1, and otherwise 0. */
 function n1Of(table: Table, node: number): number {
   if (table.offline[node] === 1) return 0;
   const { state } = table;
@@ -487,7 +500,7 @@ function n1Of(table: Table, node: number): number {
   return state[at + FAILS_N1] === 1 ? state[at + PRIMARIES]! + state[at + SECONDARIES]! : 0;
 }
 
-/** The same for an online node that takes a primary. */
+/** Like `n1Of`, for an online node after it gets one more primary instance that uses `used` MiB of memory. */
 function n1WithPrimary(table: Table, node: number, used: number): number {
   const { state } = table;
   const at = node * STRIDE;
@@ -503,8 +516,8 @@ function tagsOf(table: Table, node: number): number {
 }
 
 /**
- * What an online node's share of the score for tags gains from a primary; but for locations common to both
- * nodes.
+ * Returns how much an online node's score for tags and locations grows if it becomes the instance's primary.
+ * Locations that it shares with the secondary are not counted here.
  */
 function roleGain(search: MoveSearch, node: number, demand: Demand): number {
   const { table } = search;
@@ -520,7 +533,8 @@ function roleGain(search: MoveSearch, node: number, demand: Demand): number {
 }
 
 /**
- * By how much the metric of pairs grows if the instance, now on no node, gets its primary on an online one.
+ * Returns how many conflicts between exclusion tags within a location arise if the unplaced instance gets
+ * this online node as its primary.
  */
 function pairsAdded(search: MoveSearch, node: number, demand: Demand): number {
   const { pairs, table } = search;

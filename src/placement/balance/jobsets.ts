@@ -1,6 +1,6 @@
 /**
- * A plan as Ganeti carries it out: moves that touch no common node form a jobset, and a jobset waits for the
- * one before. Each move is one job, and each job is one to three commands.
+ * Converts a balancing plan to the form in which Ganeti runs it. Moves that have no node in common form a
+ * jobset, and each jobset waits for the previous one. Each move is one job of one to three commands.
  */
 
 import { isRunning, type RunStatus } from '../model/cluster.ts';
@@ -16,9 +16,9 @@ import { hardPairRules, type PlacementRules } from '../rules/rules.ts';
 import type { Step } from './balance.ts';
 
 /**
- * Consecutive steps that share no node, nor a hard rule between instances: of two in one set nobody knows
- * which comes first. As in the htools they are gathered from the last one backwards, which decides where a
- * set is cut.
+ * Splits the steps into jobsets. A jobset holds consecutive steps that share neither a node nor a hard rule
+ * between instances, because its jobs may run in any order. As in the htools, the steps are collected from
+ * the last one backwards, which determines where the sets are cut.
  */
 export function splitJobsets(
   steps: readonly Step[],
@@ -43,7 +43,10 @@ export function splitJobsets(
   return sets;
 }
 
-/** hbal's notation: `f` and `fa:node` move the primary, `r:node` makes a new copy. */
+/**
+ * Returns a move in hbal's notation: `f` and `fa:node` move the primary, and `r:node` creates a new secondary
+ * replica.
+ */
 export function moveText(step: Step, nodeName: (node: number) => string): string {
   const target = step.target < 0 ? '' : nodeName(step.target);
   switch (step.kind) {
@@ -62,7 +65,7 @@ export function moveText(step: Step, nodeName: (node: number) => string): string
   }
 }
 
-/** The commands of one job, each to be put behind `gnt-instance`. */
+/** Returns the commands of one job, each as the arguments for `gnt-instance`. */
 export function moveCommands(
   step: Step,
   status: RunStatus,

@@ -1,4 +1,7 @@
-/** Which kinds of move an instance has under the rules, and the one that leads where it is to be. */
+/**
+ * Decides which kinds of move the balancing options allow for an instance, and finds the move that takes it
+ * to given nodes.
+ */
 
 import {
   FAILOVER,
@@ -15,8 +18,8 @@ import { FITS, type Table } from '../model/table.ts';
 import type { MoveRules } from './search-state.ts';
 
 /**
- * From where it is now, whatever the limits of nodes. All kinds but a failover go to a target, which must be
- * online.
+ * Returns whether the instance may make this kind of move from its current nodes. Node capacity is not
+ * checked. Every kind except a failover also needs a target node, which must be online.
  */
 export function kindAllowed(table: Table, instance: number, kind: MoveKind, rules: MoveRules): boolean {
   const secondary = table.secondary[instance]!;
@@ -33,7 +36,7 @@ export function kindAllowed(table: Table, instance: number, kind: MoveKind, rule
   return kind === REPLACE_AND_FAILOVER || (kind === FAILOVER_AND_REPLACE && over);
 }
 
-/** Puts an instance elsewhere, if one move leads there and is allowed. */
+/** Moves an instance to the given nodes if a single allowed move leads there. Returns that move, or null. */
 export function moveTo(
   table: Table,
   instance: number,
@@ -55,7 +58,7 @@ export function moveTo(
   return null;
 }
 
-/** The ones that send least come first. */
+/** The kinds of move, with those that transfer the least data first. */
 const all_kinds: readonly MoveKind[] = [
   FAILOVER,
   FAILOVER_TO_ANY,

@@ -1,14 +1,14 @@
 /**
- * The best single move: of all moves of all instances of a group, the one after which the score is least; the
- * first of several, in the order instances, nodes, kinds. This is where balancing spends its time.
+ * Finds the best single balancing move: the move of any instance in a group that gives the lowest score. The
+ * first move wins a tie, ordered by instance, then node, then kind. Balancing spends most of its time here.
  *
- * A move changes at most three nodes, so every metric after it follows from the sums over all nodes and from
- * what those three add and take away (`instance-trial.ts`). Nothing is applied to find that out, and nothing
- * is allocated. Limits are asked only about moves that would be as good as the best one so far.
+ * A move changes at most three nodes, so each metric after the move follows from the sums over all nodes and
+ * the changes on those three (`instance-trial.ts`). No move is applied to compute that, and no memory is
+ * allocated. Capacity limits are checked only for moves that would be as good as the best one so far.
  *
- * Sums and squares know a score to about 1e-12. The htools choose by the last bit. So the moves that come
- * within `near` of the best are scored again the long way, in the order of additions of the htools, and of
- * those the least is taken.
+ * These sums give a score to about 1e-12, but Ganeti's htools compare scores to the last bit. So all moves
+ * within `near` of the best are scored again from scratch, adding in the same order as the htools, and the
+ * lowest of them wins.
  */
 
 import {
@@ -37,10 +37,7 @@ import { type Candidates, dropBeaten, isCandidate } from './search-candidates.ts
 import { buildColumns, type Columns, fillColumns } from './search-columns.ts';
 import type { MoveRules, MoveSearch } from './search-state.ts';
 
-/**
- * How near to each other two scores can be so that sums and squares cannot say which is less, relative to 1 +
- * score.
- */
+/** Two scores that are closer than this, relative to 1 + score, cannot be ordered reliably from the sums. */
 const near = 1e-10;
 
 export interface FoundMove {
@@ -50,7 +47,10 @@ export interface FoundMove {
   readonly score: number;
 }
 
-/** @param instances those that may move, ever: columns are laid out for them */
+/**
+ * @param instances All instances that may move at any time during the search. The columns are built only for
+ * them.
+ */
 export function openSearch(
   table: Table,
   nodes: readonly number[],
@@ -95,8 +95,9 @@ export function openSearch(
 }
 
 /**
- * The best move of any of the instances (in ascending order); null if none lowers the score.
- * @param current_score {@link clusterScore} of the nodes
+ * Returns the best move of any of the instances, or null if no move lowers the score. `instances` must be in
+ * ascending order.
+ * @param current_score The {@link clusterScore} of the nodes.
  */
 export function findMove(
   search: MoveSearch,
@@ -115,7 +116,8 @@ export function findMove(
 }
 
 /**
- * Looks at the moves of all instances that can have the best one, beginning with the one that promises most.
+ * Scores the moves of each instance whose lower bound could beat the best move so far. It starts with the
+ * instance that has the lowest bound.
  */
 function tryPromising(search: MoveSearch, instances: readonly number[]): void {
   const { candidates, scratch } = search;
@@ -131,7 +133,7 @@ function tryPromising(search: MoveSearch, instances: readonly number[]): void {
   }
 }
 
-/** Takes all figures anew from the table. */
+/** Recomputes the search's sums and base scores from the table. */
 function refresh(search: MoveSearch): void {
   const { table, nodes, online, roles, copies, reserved, base } = search;
   fillColumns(roles, table, online);
@@ -189,7 +191,10 @@ function leastCandidate(search: MoveSearch, current_score: number): FoundMove | 
   return best;
 }
 
-/** The htools' order: instances, targets, kinds; a failover before all targets. */
+/**
+ * Returns the candidates in the htools' order: by instance, then target, then kind. A failover comes before
+ * all moves with a target.
+ */
 function inOrder(candidates: Candidates): readonly number[] {
   const { count, instance, target, kind } = candidates;
   const order = Array.from({ length: count }, (_, at) => at);
@@ -201,7 +206,7 @@ function inOrder(candidates: Candidates): readonly number[] {
   );
 }
 
-/** Of the kinds that have the same target. */
+/** The order of the kinds of move among moves with the same target. */
 const place_of_kind: { readonly [kind in MoveKind]: number } = {
   [FAILOVER]: 0,
   [FAILOVER_TO_ANY]: 0,
@@ -211,7 +216,9 @@ const place_of_kind: { readonly [kind in MoveKind]: number } = {
   [FAILOVER_AND_REPLACE]: 3,
 };
 
-/** {@link clusterScore}, to the bit; metrics that cannot differ are computed once. */
+/**
+ * Returns the same value as {@link clusterScore}, to the last bit, but computes identical metrics only once.
+ */
 export function exactScore(search: MoveSearch): number {
   const { table, nodes, online } = search;
   const offline = nodes.length === online.length ? [] : nodes.filter((node) => table.offline[node] === 1);

@@ -1,10 +1,11 @@
 /**
- * From one placement of a cluster to another, step by step, so that no step breaks a rule in the state that
- * those before it left. An instance takes one step, or two where both of its nodes change; none if it ends
- * where it began. Where instances wait for each other's places, one of them makes a step more, out of the
- * way.
+ * Finds a sequence of moves from one placement of a cluster to another, in which each move is valid in the
+ * state that the earlier moves leave. An instance needs one move, or two if both of its nodes change, or none
+ * if it is already in place. If instances block each other's targets, one of them makes an extra move out of
+ * the way.
  *
- * What cannot be reached all the same stays where it is: the end is then another than was asked for.
+ * An instance that still cannot reach its target stays where it is, so the result may differ from the
+ * requested placement.
  */
 
 import {
@@ -23,8 +24,8 @@ import { kindAllowed, moveTo } from './move-kinds.ts';
 import type { MoveRules } from './search-state.ts';
 
 /**
- * Makes the steps in the table, and answers them.
- * @param order instances, the first to move first; others do not move
+ * Makes the moves in the table, and returns them as steps.
+ * @param order The instances to move, in the order in which to try them. Other instances do not move.
  */
 export function planSteps(
   table: Table,
@@ -37,10 +38,10 @@ export function planSteps(
   let waiting = order.filter((instance) => !isThere(table, instance, wanted));
   while (waiting.length > 0) {
     const before = plan.steps.length;
-    // Each one that moves may make room for another.
+    // Repeat in passes, because each instance that moves may free capacity for another.
     for (const instance of waiting) stepTowards(plan, instance);
     waiting = waiting.filter((instance) => !isThere(table, instance, wanted));
-    if (plan.steps.length === before && !makeRoom(plan, waiting)) break;
+    if (plan.steps.length === before && !moveAside(plan, waiting)) break;
   }
   return plan.steps;
 }
@@ -51,18 +52,18 @@ interface Plan {
   readonly wanted: Placement;
   readonly rules: MoveRules;
   readonly steps: Step[];
-  /** Of making room. */
+  /** The number of attempts so far to move an instance out of the way. */
   tries: number;
 }
 
-/** Looking for room ends there: what is not there by then stays behind. */
-const most_tries = 100_000;
+/** The limit for those attempts. Instances that are still blocked after that do not reach their targets. */
+const max_attempts = 100_000;
 
 /**
- * Moves one of those that are stuck out of the way, so that another of them gets on. False: no such move was
- * found.
+ * Moves one blocked instance out of the way, so that another blocked instance can make a step. Returns false
+ * if there is no such move.
  */
-function makeRoom(plan: Plan, stuck: readonly number[]): boolean {
+function moveAside(plan: Plan, stuck: readonly number[]): boolean {
   const { table, nodes, rules } = plan;
   const online = nodes.filter((node) => table.offline[node] === 0);
   for (const instance of stuck) {
@@ -71,7 +72,7 @@ function makeRoom(plan: Plan, stuck: readonly number[]): boolean {
       if (!kindAllowed(table, instance, kind, rules)) continue;
       for (const target of kind === FAILOVER ? [-1] : online) {
         if (from.includes(target) && target >= 0) continue;
-        if (++plan.tries > most_tries) return false;
+        if (++plan.tries > max_attempts) return false;
         const start = mark(table);
         if (tryMove(table, instance, kind, target, rules.ignore_soft_errors) !== FITS) continue;
         const parked = stepMade(plan, instance, from, { kind, target });
@@ -99,8 +100,9 @@ function isThere(table: Table, instance: number, wanted: Placement): boolean {
 }
 
 /**
- * One step of an instance, if there is one.
- * @param before a step that was made in the table already, and counts if this one is made
+ * Moves an instance one step towards its target, and returns whether that was possible.
+ * @param before A step that is already applied to the table. It is added to the plan only if this step
+ * succeeds.
  */
 function stepTowards(plan: Plan, instance: number, before?: Step): boolean {
   const { table, wanted, rules } = plan;
@@ -108,7 +110,7 @@ function stepTowards(plan: Plan, instance: number, before?: Step): boolean {
   const to = [wanted.primary[instance]!, wanted.secondary[instance]!] as const;
   let move = moveTo(table, instance, ...to, rules);
   if (move === null && from[1] >= 0 && !to.some((node) => from.includes(node))) {
-    // Both nodes are new: one of them first, from which the other is one more step.
+    // Both nodes change. Replace one of them now, so that one more step can replace the other.
     for (const half of [
       [to[0], from[0]],
       [from[0], to[1]],

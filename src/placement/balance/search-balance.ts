@@ -1,10 +1,10 @@
 /**
- * Balancing with time to think: the greedy plan, then a search for a better placement that goes on from its
- * end, and a plan that leads there from the beginning. The better of the two plans is the answer: never a
- * worse one than greedy's.
+ * Balances a group within a time budget. It computes the greedy plan, searches for a better placement
+ * starting from that plan's result, and then plans the moves to that placement. It returns the better plan,
+ * so the result is never worse than the greedy one.
  *
- * Pure: the clock is handed in, and what is drawn depends on the seed alone. The same clock readings give the
- * same plan.
+ * The caller supplies the clock, and the random numbers depend only on the seed. The same clock readings
+ * therefore give the same plan.
  */
 
 import { type Move, tryMove } from '../model/moves.ts';
@@ -18,34 +18,35 @@ import { planSteps } from './plan-steps.ts';
 import { shortenPlan } from './shorten-plan.ts';
 
 export interface SearchTime {
-  /** Milliseconds, from any beginning; never backwards. */
+  /** A monotonic clock in milliseconds, with any origin. */
   readonly now_ms: () => number;
-  /** For the search alone: the greedy plan and the making of the other one take what they take. */
+  /** The time for the search itself. Computing the greedy plan and the final moves takes additional time. */
   readonly budget_ms: number;
   readonly seed: number;
 }
 
 export interface SearchedPlan {
   readonly steps: readonly Step[];
-  /** Where the greedy plan ends. */
+  /** The score after the greedy plan. */
   readonly greedy_score: number;
   readonly greedy_steps: number;
 }
 
-/** Less than that is no better. */
+/** A smaller difference between two scores does not count as an improvement. */
 const least_gain = 1e-9;
 /**
- * What a copy on another node must gain, as a share of greedy's score: disks are not sent about for nothing.
+ * The gain that each copy of disks to another node must bring, as a fraction of the greedy score. This
+ * prevents pointless disk transfers.
  */
 const copy_gain = 0.002;
-/** Share of the time that is spent going downhill. */
+/** The fraction of the time budget for the first phase, which accepts only moves that lower the score. */
 const descent_share = 0.15;
-/** Of what is gained beyond greedy's score, how much may be given back for fewer moves. */
+/** The fraction of the gain over the greedy score that may be given up to get a plan with fewer moves. */
 const given_back = 0.05;
 
 /**
- * Leaves the table as it is after the plan.
- * @param nodes of one group, ascending
+ * Returns the plan, and leaves the table in the state after it.
+ * @param nodes The indexes of one group's nodes, in ascending order.
  */
 export function searchBalance(
   table: Table,
@@ -62,7 +63,7 @@ export function searchBalance(
   const random = randomFrom(time.seed);
   const search = { rules: options, instances, random, home: origin, least_gain: copyGain(greedy_score) };
   const spent = (): number => (time.now_ms() - begun_ms) / time.budget_ms;
-  // First downhill only: such moves are a plan as they are.
+  // The first phase makes only moves that lower the score, so its moves already form a usable plan.
   const moves: Move[] = [];
   const lower = cloneTable(table);
   anneal(lower, nodes, {
@@ -78,7 +79,7 @@ export function searchBalance(
   const task = { nodes, order, options };
   const plans = [
     leadingTo({ ...task, origin, before: [] }, best, greedy_score),
-    // Ways that are open to the greedy plan's end only, and not to the beginning.
+    // Some placements can be reached only from the end of the greedy plan, and not from the initial state.
     leadingTo({ ...task, origin: table, before: greedy }, best, greedy_score),
     replay({ ...task, origin: table, before: greedy }, moves),
   ];
@@ -95,7 +96,10 @@ export function searchBalance(
   return { steps, greedy_score, greedy_steps: greedy.length };
 }
 
-/** The first one unless the other is clearly lower: what comes later has more steps. */
+/**
+ * Returns whether `plan` scores clearly lower than the best plan so far. The earlier plan wins a near tie,
+ * because later plans have more steps.
+ */
 function better(plan: Plan | null, least: Plan | null): boolean {
   if (plan === null) return false;
   return least === null || plan.score < least.score - least_gain;
@@ -107,32 +111,36 @@ function copyGain(greedy_score: number): number {
 
 interface Task {
   readonly origin: Table;
-  /** What leads from the beginning to there. */
+  /** The steps that lead from the initial state to `origin`. */
   readonly before: readonly Step[];
   readonly nodes: readonly number[];
-  /** Of the instances, in which they move. */
+  /** The instances, in the order in which they move. */
   readonly order: readonly number[];
   readonly options: BalanceOptions;
 }
 
 interface Plan {
   readonly steps: readonly Step[];
-  /** As it is after them. */
+  /** The table after the steps. */
   readonly table: Table;
   readonly score: number;
 }
 
-/** The best of the plans that lead to a placement or near it; null if none ends below a score. */
+/**
+ * Returns the best plan that leads to the placement `best` or close to it. Returns null if no plan scores
+ * below `beyond`.
+ */
 function leadingTo(task: Task, best: Placement, beyond: number): Plan | null {
   const { nodes, options } = task;
   const straight = planTo(task, best);
   const plans = [straight];
   if (straight.score < beyond - least_gain) {
-    // Where some stay behind, the others may do with other places.
-    const mended = cloneTable(straight.table);
-    for (const step of balance(mended, nodes, { ...options, max_moves: -1 })) void step;
-    returnHome(task, mended, given_back * Math.max(0, beyond - clusterScore(mended, nodes)));
-    plans.push(planTo(task, mended));
+    // Some instances may not have reached their targets, so other nodes may now suit the rest better. Balance
+    // again from this state.
+    const rebalanced = cloneTable(straight.table);
+    for (const step of balance(rebalanced, nodes, { ...options, max_moves: -1 })) void step;
+    returnHome(task, rebalanced, given_back * Math.max(0, beyond - clusterScore(rebalanced, nodes)));
+    plans.push(planTo(task, rebalanced));
   }
   const good = plans.filter(({ score }) => score < beyond - least_gain);
   return good.at(-1) ?? null;
@@ -144,7 +152,10 @@ function planTo(task: Task, wanted: Placement): Plan {
   return cut(task, table, steps);
 }
 
-/** A plan from its steps and the table after them, or from as many of them as are allowed. */
+/**
+ * Builds a plan from the steps and the table after them. Steps beyond `max_moves` are dropped, and the table
+ * is adjusted to match.
+ */
 function cut({ origin, before, nodes, options }: Task, table: Table, steps: readonly Step[]): Plan {
   const most = options.max_moves < 0 ? steps.length : Math.max(0, options.max_moves - before.length);
   if (steps.length > most) {
@@ -157,7 +168,7 @@ function cut({ origin, before, nodes, options }: Task, table: Table, steps: read
   return { steps: [...before, ...steps.slice(0, most)], table, score: clusterScore(table, nodes) };
 }
 
-/** A plan of moves that were made one after the other. */
+/** Builds a plan by applying the given moves in order. */
 function replay(task: Task, moves: readonly Move[]): Plan {
   const { origin, nodes, options } = task;
   const table = cloneTable(origin);
@@ -180,7 +191,10 @@ function replay(task: Task, moves: readonly Move[]): Plan {
   return cut(task, table, steps);
 }
 
-/** Has instances stay where they began after all, as long as that costs no more than so much of the score. */
+/**
+ * Moves instances back to their original nodes, as long as that raises the score by at most `allowed` in
+ * total.
+ */
 function returnHome({ origin, nodes, order, options }: Task, table: Table, allowed: number): void {
   const limit = clusterScore(table, nodes) + allowed;
   const goHome = (instance: number): boolean =>

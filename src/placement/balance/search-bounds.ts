@@ -1,14 +1,15 @@
 /**
- * What the best move of an instance can be at most, without looking at its moves. Part of `move-search.ts`.
+ * Computes a lower bound for the score after any move of an instance, without evaluating its moves. The
+ * search for the best move (`move-search.ts`) uses the bound to skip most instances.
  *
- * The score is a sum of roots of variances. A root lies above the chord between the least and the greatest
- * value that a single move can give, and on the chord the shares of the node that an instance leaves and of
- * the node that it goes to simply add up. So the least that any target can add is worked out once for all
- * instances that take the same, and for each instance it remains to add what it leaves behind. Most instances
- * are ruled out by that.
+ * The score is a sum of square roots of variances. The square root is concave, so it lies above its chord:
+ * the straight line between the lowest and the highest variance that one move can give. On that line, the
+ * effects on the source node and on the target node simply add up. So the smallest effect on any target is
+ * computed once for all instances with the same demand. For each instance, only the effect on its source node
+ * remains to be added.
  *
- * What a node adds is counted as no more than a node at the mean would add: that keeps chords short, and a
- * bound that is too low is still a bound.
+ * The effect of a node is capped at that of a node with the mean load. This keeps the chords short, and a
+ * lower bound that is too low is still valid.
  */
 
 import {
@@ -26,8 +27,11 @@ import { penalty } from '../rules/rules.ts';
 import type { Columns } from './search-columns.ts';
 import type { Bounds, Chord, Chords, MoveSearch, Taker } from './search-state.ts';
 
-/** With more classes than that, buckets are made of them. */
-const most_buckets = 128;
+/**
+ * The maximum number of buckets. If there are more classes of instances with equal demand, similar classes
+ * share a bucket.
+ */
+const max_buckets = 128;
 
 export function openBounds(
   table: Table,
@@ -46,8 +50,8 @@ export function openBounds(
     class_of[instance] = found?.taker ?? taker;
   }
   const takers = [...classes.values()].map(({ taker }) => taker);
-  const split = splitUp(takers, most_buckets);
-  const buckets = split.map(around);
+  const split = splitUp(takers, max_buckets);
+  const buckets = split.map(mergeTakers);
   const bucket_of_class = new Map(split.flatMap((part, at) => part.map((taker) => [taker, buckets[at]!])));
   return {
     roles: openChords(
@@ -85,7 +89,10 @@ function takerOf(table: Table, roles: Columns, copies: Columns, instance: number
   };
 }
 
-/** Halves the takers again and again, each time by what they differ most in. */
+/**
+ * Splits the takers into at most `parts` groups by halving them recursively, each time along the figure in
+ * which they differ most.
+ */
 function splitUp(takers: readonly Taker[], parts: number): readonly (readonly Taker[])[] {
   if (takers.length <= 1 || parts <= 1) return takers.length === 0 ? [] : [takers];
   const figures = takers.map(({ role_low, copy_low, kept }) => [...role_low, ...copy_low, kept]);
@@ -110,8 +117,8 @@ function splitUp(takers: readonly Taker[], parts: number): readonly (readonly Ta
   ];
 }
 
-/** One that stands for several. */
-function around(takers: readonly Taker[]): Taker {
+/** Returns one taker whose low and high amounts enclose those of all the given takers. */
+function mergeTakers(takers: readonly Taker[]): Taker {
   const only = takers[0]!;
   if (takers.length === 1) return only;
   const least = (of: (taker: Taker) => Float64Array): Float64Array =>
@@ -149,12 +156,12 @@ function openChords(amounts: readonly Float64Array[], spindles: readonly Float64
   };
 }
 
-/** Memory that an instance's secondary keeps for it. */
+/** Returns the memory that an instance's secondary node reserves for it. */
 function keptFor(demand: Demand): number {
   return demand.reserves_memory && !demand.forthcoming ? demand.memory : 0;
 }
 
-/** Draws the chords for the state as it is. */
+/** Recomputes the chords for the current state of the table. */
 export function refreshBounds(search: MoveSearch): void {
   const { bounds, roles, copies } = search;
   bounds.round += 1;
@@ -179,8 +186,9 @@ function drawChords(search: MoveSearch, chords: Chords, columns: Columns): void 
       least_change = Math.min(least_change, change);
       most_change = Math.max(most_change, change);
     }
-    // Off an offline node nothing is left behind; and where some nodes count disk and others spindles, an
-    // instance may take much of the one and little of the other.
+    // The range must include 0 in two cases. An instance that leaves an offline node changes no column there.
+    // And if some nodes count disk space and others spindles, an instance may need much of one and little of
+    // the other.
     if (spindle_unit !== null || online.length < search.nodes.length) {
       least_change = Math.min(least_change, 0);
       most_change = Math.max(most_change, 0);
@@ -198,14 +206,14 @@ function drawChords(search: MoveSearch, chords: Chords, columns: Columns): void 
 }
 
 /**
- * The least that one node adds to a sum of squares: a change c where the value is v adds c(2v + c), least at
- * c = -v.
+ * Returns the lowest possible change to a sum of squares from one node. Changing a value v by c adds c(2v +
+ * c), which is lowest at c = -v.
  */
 function leastSquares(most_value: number, most_change: number): number {
   return most_value <= most_change ? -most_value * most_value : most_change * (most_change - 2 * most_value);
 }
 
-/** From `variance + low` to `variance + high`. */
+/** Returns the chord of the square root function between `variance + low` and `variance + high`. */
 function chord(variance: number, low: number, high: number): Chord {
   const from = Math.max(low, -variance);
   if (!(high > from)) return { base: Math.sqrt(Math.max(0, variance + from)), slope: 0 };
@@ -233,7 +241,10 @@ function drawReserved(search: MoveSearch): void {
   bounds.reserved.cap = most_change * most_change;
 }
 
-/** Works out the least that any target adds, once a round. */
+/**
+ * Computes the least that any target node adds to the score for this taker. The result is cached for the
+ * current round.
+ */
 function boundTargets(search: MoveSearch, taker: Taker): void {
   const { bounds, online, roles, copies, reserved } = search;
   if (taker.round === bounds.round) return;
@@ -257,7 +268,10 @@ function boundTargets(search: MoveSearch, taker: Taker): void {
   }
 }
 
-/** The least that a node's columns add if it gets something between the two amounts. */
+/**
+ * Returns the least that a node's columns add to the score if the node gets an amount between `low` and
+ * `high`.
+ */
 function leastShare(
   chords: Chords,
   columns: Columns,
@@ -278,7 +292,7 @@ function leastShare(
       one += spindles_low![column]! * spindle_unit[here]!;
       other += spindles_high![column]! * spindle_unit[here]!;
     }
-    // A change c adds c(2v + c) to the squares, least at c = -v.
+    // Changing a value v by c adds c(2v + c) to the sum of squares, which is lowest at c = -v.
     const lowest = -value[here]!;
     const change = clamp(lowest, Math.min(one, other), Math.max(one, other));
     share += slope[column]! * Math.min(change * (change - 2 * lowest), cap[column]!);
@@ -290,7 +304,10 @@ function clamp(value: number, from: number, to: number): number {
   return Math.min(Math.max(value, from), to);
 }
 
-/** What a node's columns add (sign 1) if it gets the instance, or if it loses it (sign -1). */
+/**
+ * Returns what a node's columns add to the bound if the node gets the instance (`sign` 1) or loses it (`sign`
+ * -1).
+ */
 function shareOf(chords: Chords, columns: Columns, instance: number, node: number, sign: number): number {
   const { count, value, unit, amount, spindle_unit, spindles } = columns;
   const { slope, cap } = chords;
@@ -307,7 +324,9 @@ function shareOf(chords: Chords, columns: Columns, instance: number, node: numbe
   return share;
 }
 
-/** The least that memory in reserve can add on a node where it rises, by `most` at most. */
+/**
+ * Returns the least that the score changes if a node's reserved memory rises by anything from 0 to `most`.
+ */
 function leastOfRise(search: MoveSearch, value: number, most: number): number {
   const { slope } = search.bounds.reserved;
   const { total_weight } = search.reserved;
@@ -315,22 +334,23 @@ function leastOfRise(search: MoveSearch, value: number, most: number): number {
   return rise * (total_weight + slope * (2 * value + rise));
 }
 
-/** The same where it changes by something between a fall and a rise. */
+/** Like `leastOfRise`, for a change of reserved memory anywhere between `fall` (at most 0) and `rise`. */
 function leastOfChange(search: MoveSearch, value: number, fall: number, rise: number): number {
   const nearest = clamp(-value, fall, rise);
   return fall * search.reserved.total_weight + search.bounds.reserved.slope * nearest * (2 * value + nearest);
 }
 
 /**
- * No move of the instance brings the score below this.
- * @param closely work it out for its own class, not for the bucket of that
+ * Returns a lower bound for the score after any move of the instance.
+ * @param closely Whether to use the instance's own class instead of its bucket, which gives a tighter bound.
  */
 export function leastScoreOf(search: MoveSearch, instance: number, closely: boolean): number {
   const { bounds, base, table, roles, copies } = search;
   const taker = (closely ? bounds.class_of : bounds.bucket_of)[instance]!;
   boundTargets(search, taker);
   const demand = table.demands[instance]!;
-  // What an unknown number of spindles does where storage is exclusive is not seen from the sums.
+  // There is no bound here, because the sums cannot predict the effect of an unknown number of spindles on
+  // exclusive storage.
   if (demand.spindles < 0 && copies.spindles !== null) return Number.NEGATIVE_INFINITY;
   const first = table.primary[instance]!;
   const second = table.secondary[instance]!;
@@ -370,7 +390,10 @@ export function leastScoreOf(search: MoveSearch, instance: number, closely: bool
   return linear - real * n1Of(table, second) + bounds.reserved.base + least;
 }
 
-/** By how much the memory in reserve changes if the instance's copy goes away; at most 0. */
+/**
+ * Returns the change of a secondary node's reserved memory if the instance's replica is removed. It is at
+ * most 0.
+ */
 function dropOf(table: Table, node: number, primary: number, kept: number): number {
   const { peers, node_count, state } = table;
   const reserved = state[node * STRIDE + RESERVED_MEMORY]!;
@@ -391,12 +414,14 @@ function n1Of(table: Table, node: number): number {
   return state[at + FAILS_N1] === 1 ? state[at + PRIMARIES]! + state[at + SECONDARIES]! : 0;
 }
 
-/** What the score loses at most, for rules, if the instance leaves its nodes. */
+/** Returns the most that the rule penalty can fall if the instance leaves its nodes. */
 function rulesLost({ rules, primary, secondary }: Table, instance: number): number {
   return rules === null ? 0 : penalty(rules.rules, instance, primary[instance]!, secondary[instance]!);
 }
 
-/** What the score loses at most, for tags and locations, if the primary leaves its node. */
+/**
+ * Returns the most that the score for tags and locations can fall if the instance leaves its primary node.
+ */
 function tagsLost(search: MoveSearch, first: number, second: number, demand: Demand): number {
   const { table, pairs } = search;
   if (table.offline[first] === 1) return 0;

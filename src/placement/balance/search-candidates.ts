@@ -1,19 +1,20 @@
 /**
- * The moves that a search has kept so far, because their score is too close to the best to tell them apart.
+ * Tracks the candidates in the search for the best balancing move: the moves whose approximate score is too
+ * close to the best to rule them out.
  */
 import type { MoveKind } from '../model/moves.ts';
 
-/** Moves that may be the best one. */
+/** The moves that could be the best one, stored as parallel arrays of `count` entries. */
 export interface Candidates {
   count: number;
   /** The best move's score is at most this. */
   bound: number;
-  /** Added to `bound` when a move is judged; how well two scores can be told apart. */
+  /** The rounding tolerance of scores, which is added to `bound` when a move is compared with it. */
   margin: number;
   readonly instance: number[];
   readonly kind: MoveKind[];
   readonly target: number[];
-  /** Its score is at least this. */
+  /** A lower bound for the score of each move. */
   readonly least: number[];
 }
 
@@ -22,7 +23,9 @@ export function isCandidate(candidates: Candidates, score: number, slack: number
   return score - slack <= candidates.bound + candidates.margin;
 }
 
-/** Keeps a move that is allowed and {@link isCandidate}. */
+/**
+ * Adds a move to the candidates. The caller has checked that it is allowed and passes {@link isCandidate}.
+ */
 export function keepCandidate(
   candidates: Candidates,
   instance: number,
@@ -41,7 +44,10 @@ export function keepCandidate(
   candidates.count = at + 1;
 }
 
-/** Drops those that were kept when the best was not known yet. */
+/**
+ * Removes the candidates that can no longer be the best, because a better move has been found since they were
+ * added.
+ */
 export function dropBeaten(candidates: Candidates): void {
   const limit = candidates.bound + candidates.margin;
   let kept = 0;

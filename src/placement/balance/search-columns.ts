@@ -1,31 +1,39 @@
 /**
- * The spread of what each node has, as the search for moves needs it: one column for each metric that is a
- * standard deviation, with what one unit of an instance's demand changes on each node.
+ * Stores the load of the nodes in the form that the search for balancing moves needs. There is one column for
+ * each metric that is a standard deviation. It also records how much one unit of an instance's demand changes
+ * the value on each node.
  *
- * Metrics that cannot differ (in a cluster without reservations, most `…_forth` are their plain ones; with
- * all loads at 1 those of CPU, memory and network are one) share a column. Values are scaled by weight /
- * √nodes and taken from their mean, so that a column's share of the score is √(squares - sums² / nodes).
+ * Metrics that are always equal share a column. For example, without forthcoming instances most `…_forth`
+ * metrics equal their plain versions, and if all loads are 1, the CPU, memory and network load metrics are
+ * equal. Values are scaled by weight / √nodes and stored relative to their mean, so that a column adds
+ * √(squares - sums² / nodes) to the score.
  */
 import { metrics, nodeValue } from '../model/score.ts';
 import type { Demand, Table } from '../model/table.ts';
 
-/** What an instance takes with it: its primary role, or a copy of its disks whatever the role. */
+/**
+ * The part of an instance that causes a load: its primary role, or a copy of its disks on either of its
+ * nodes.
+ */
 export type Part = 'primary' | 'copy';
 
 export interface Columns {
   readonly count: number;
-  /** The metrics of each column, by index; the first one stands for all. */
+  /** The indexes of the metrics that share each column. The first one is used to compute the values. */
   readonly metrics: readonly (readonly number[])[];
-  /** [node × count + column] */
+  /** The scaled value of each column on each node, relative to the mean, at index `node × count + column`. */
   readonly value: Float64Array;
-  /** What a demand of 1 adds to the value. */
+  /** What a demand of 1 adds to the value, indexed like `value`. */
   readonly unit: Float64Array;
-  /** The same for a demand of one spindle, on nodes with exclusive storage; null where there are none. */
+  /**
+   * Like `unit`, for a demand of one spindle on nodes with exclusive storage. Null if there are no such
+   * nodes.
+   */
   readonly spindle_unit: Float64Array | null;
-  /** [instance × count + column] */
+  /** The demand of each instance in each column, at index `instance × count + column`. */
   readonly amount: Float64Array;
   readonly spindles: Float64Array | null;
-  /** Over all nodes. */
+  /** For each column, the sum of `value` over all nodes, and the sum of its squares. */
   readonly sums: Float64Array;
   readonly squares: Float64Array;
 }
@@ -33,7 +41,7 @@ export interface Columns {
 interface Source {
   readonly metric: number;
   readonly part: Part;
-  /** Of an instance, in the units of its demand. */
+  /** Returns how much of this metric's resource an instance needs. */
   amount(demand: Demand): number;
   /** What one unit adds to the metric's value on a node. */
   unit(table: Table, node: number): number;
@@ -93,14 +101,20 @@ const sources: readonly Source[] = [
   { metric: 9, part: 'copy', amount: (demand) => real(demand, demand.disk_load), unit: each },
 ];
 
-/** Spindles that a copy takes where storage is exclusive, for the metrics that count them there. */
+/**
+ * Returns the spindles that a replica uses on exclusive storage, or 0 if the metric does not count spindles
+ * there.
+ */
 function spindlesOf(source: Source, demand: Demand): number {
   if (source.metric !== 1 && source.metric !== 14) return 0;
   const known = Math.max(0, demand.spindles);
   return source.metric === 1 ? real(demand, known) : known;
 }
 
-/** @param nodes online ones; @param instances those that may move, the only ones that have amounts */
+/**
+ * @param nodes The online nodes.
+ * @param instances The instances that may move. Amounts are filled in only for them.
+ */
 export function buildColumns(
   table: Table,
   part: Part,
@@ -156,7 +170,7 @@ function scaleOf(columns: Columns, column: number, node_count: number): number {
   return weight / Math.sqrt(node_count);
 }
 
-/** Takes the values anew from the table. */
+/** Recomputes the values and their sums from the table. */
 export function fillColumns(columns: Columns, table: Table, nodes: readonly number[]): void {
   const { count, value } = columns;
   for (let column = 0; column < count; column++) {
@@ -178,7 +192,10 @@ export function fillColumns(columns: Columns, table: Table, nodes: readonly numb
   }
 }
 
-/** Equal at all nodes now, and for ever, since every instance changes both alike. */
+/**
+ * Returns whether two metrics can share a column: they are equal on all nodes now, and every instance changes
+ * both in the same way.
+ */
 function alike(
   table: Table,
   one: Source,
@@ -194,7 +211,8 @@ function alike(
     ) &&
     instances.every((instance) => {
       const demand = table.demands[instance]!;
-      // A reservation of which nobody knows the spindles: see `unforeseeable` in the trial of instances.
+      // Never share the column if a forthcoming instance has an unknown number of spindles. See
+      // `unforeseeable` in instance-trial.ts.
       if (demand.forthcoming && demand.spindles < 0 && spindleMetric(one)) return false;
       return (
         one.amount(demand) === other.amount(demand) && spindlesOf(one, demand) === spindlesOf(other, demand)

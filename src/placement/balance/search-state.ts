@@ -1,26 +1,35 @@
-/** The working data of the search for the best move, shared by the search, its trials and its bounds. */
+/**
+ * Types for the working data of the search for the best balancing move. They are shared by move-search.ts,
+ * instance-trial.ts and search-bounds.ts.
+ */
 import type { Table } from '../model/table.ts';
 import type { Candidates } from './search-candidates.ts';
 import type { Columns } from './search-columns.ts';
 
 export interface MoveRules {
-  /** May a copy be made on another node? */
+  /** Whether a move may create a replica on another node. */
   readonly disk_moves: boolean;
-  /** May the primary change? */
+  /** Whether a move may change the primary node. */
   readonly instance_moves: boolean;
-  /** No replacing of primaries; migrations only off drained nodes, other than plain failovers. */
+  /**
+   * If true, moves that replace the primary are forbidden. Moves that combine a failover with a new replica
+   * are allowed only if the primary is offline or drained. Plain failovers are not restricted.
+   */
   readonly restricted_migration: boolean;
-  /** Soft limits do not count. */
+  /** Whether to ignore soft limits. */
   readonly ignore_soft_errors: boolean;
 }
 
 export interface MoveSearch {
   readonly table: Table;
-  /** Of the group, ascending; and those of them that can take instances. */
+  /** `nodes` has all nodes of the group, in ascending order. `online` has those that can take instances. */
   readonly nodes: readonly number[];
   readonly online: readonly number[];
   readonly rules: MoveRules;
-  /** What goes with the primary; what goes with each copy. */
+  /**
+   * `roles` has the metrics that follow the primary role. `copies` has the metrics that follow each copy of
+   * the disks.
+   */
   readonly roles: Columns;
   readonly copies: Columns;
   readonly reserved: Reserved;
@@ -32,40 +41,43 @@ export interface MoveSearch {
   readonly scratch: Scratch;
 }
 
-/** The column of memory in reserve. */
+/** The metric column for the memory that nodes reserve as secondaries. */
 export interface Reserved {
   readonly value: Float64Array;
   readonly unit: Float64Array;
   sum: number;
   squares: number;
-  /** What the score gains for each unit of the sum. */
+  /** How much the score rises for each unit by which `sum` rises. */
   readonly total_weight: number;
 }
 
-/** Shares of the score as it is now. */
+/** The parts of the current score. */
 export interface Base {
-  /** Of all metrics that are sums, and of broken rules. */
+  /** The part from all metrics that are sums, and from broken placement rules. */
   linear: number;
   roles: number;
   copies: number;
   reserved: number;
 }
 
-/** What is left of the columns' sums without the instance that is being looked at. */
+/** Reusable buffers, mainly for the columns' sums without the instance whose moves are being scored. */
 export interface Scratch {
-  /** Of each instance: {@link leastScoreOf}. */
+  /** The lower bound from {@link leastScoreOf}, for each instance. */
   readonly least: Float64Array;
-  /** Of the primary columns, without its primary. */
+  /** The totals of the `roles` columns without the instance's primary. */
   readonly primary_sums: Float64Array;
   readonly primary_squares: Float64Array;
-  /** Of the copy columns, without its copy on the primary node; without that on the secondary node. */
+  /**
+   * The totals of the `copies` columns without the instance's copy on its primary node (`first_…`), or on its
+   * secondary node (`second_…`).
+   */
   readonly first_sums: Float64Array;
   readonly first_squares: Float64Array;
   readonly second_sums: Float64Array;
   readonly second_squares: Float64Array;
   /**
-   * How far off the scores of the moves to one target may be: where a spread nearly vanishes, digits are
-   * lost.
+   * The possible error in the scores of the moves to the current target. Precision is lost when a variance is
+   * close to zero.
    */
   slack: number;
 }
@@ -75,16 +87,20 @@ export interface Bounds {
   readonly copies: Chords;
   readonly reserved: Chord & { cap: number };
   /**
-   * Instances that take the same are of one class, and classes that take about the same are in one bucket.
+   * The class and the bucket of each instance. Instances with the same demand form a class, and classes with
+   * similar demands share a bucket.
    */
   readonly class_of: readonly (Taker | undefined)[];
   readonly bucket_of: readonly (Taker | undefined)[];
   readonly buckets: readonly Taker[];
-  /** Counts the states for which bounds were worked out. */
+  /** A counter that rises whenever the bounds are recomputed for a new state. */
   round: number;
 }
 
-/** What some instances take: something between the low amounts and the high ones. */
+/**
+ * The demand of a class or a bucket of instances. Each instance's demand lies between the low and the high
+ * amounts.
+ */
 export interface Taker {
   readonly role_low: Float64Array;
   readonly role_high: Float64Array;
@@ -92,28 +108,31 @@ export interface Taker {
   readonly copy_high: Float64Array;
   readonly spindles_low: Float64Array | null;
   readonly spindles_high: Float64Array | null;
-  /** Memory that a secondary keeps for them, at most. */
+  /** The most memory that a secondary node reserves for any of these instances. */
   readonly kept: number;
-  /** The round for which the rest was worked out. */
+  /** The round for which `least_secondary` and `least_primary` were computed. */
   round: number;
-  /** The least that any target adds: as the new secondary; as the new primary, with a copy. */
+  /**
+   * The least that any target node adds to the score: as the new secondary, and as the new primary including
+   * its copy of the disks.
+   */
   least_secondary: number;
   least_primary: number;
 }
 
-/** A column's chord: its share of the score is at least `base + slope × change of the sum of squares`. */
+/** A linear lower bound for a column's part of the score: `base + slope × change of the sum of squares`. */
 export interface Chord {
   base: number;
   slope: number;
 }
 
 export interface Chords {
-  /** Of all columns. */
+  /** The sum of the chords' bases over all columns. */
   base: number;
   readonly slope: Float64Array;
-  /** What one node's change counts for at most. */
+  /** For each column, the most that one node's change to the sum of squares is counted as. */
   readonly cap: Float64Array;
-  /** The largest amounts of any instance. */
+  /** For each column, the largest demand of any instance. */
   readonly most: Float64Array;
   readonly most_spindles: Float64Array;
 }

@@ -1,7 +1,6 @@
 /**
- * A plan without its detours: where an instance moves more than once, a stop on its way is left out if all
- * that comes after can still be done, so that no rule is broken in between. Where the plan ends stays the
- * same.
+ * Removes detours from a balancing plan. If an instance moves more than once, an intermediate stop is
+ * dropped, provided that all later moves remain valid. The final placement stays the same.
  */
 
 import { clusterScore } from '../model/score.ts';
@@ -13,10 +12,10 @@ import type { MoveRules } from './search-state.ts';
 /** Where an instance is after a step. */
 type Stop = Pick<Step, 'instance' | 'primary' | 'secondary'>;
 
-/** Moves that are tried; what is left then stays as it is. */
-const most_tries = 1_000_000;
+/** The maximum number of moves to try. After that, the rest of the plan is left as it is. */
+const max_attempts = 1_000_000;
 
-/** @param origin where the plan begins; it is not changed */
+/** @param origin The table in which the plan starts. It is not changed. */
 export function shortenPlan(
   origin: Table,
   nodes: readonly number[],
@@ -26,7 +25,7 @@ export function shortenPlan(
   const table = cloneTable(origin);
   const stops: Stop[] = [...steps];
   let tries = 0;
-  /** Whether these can be done from the state that the table is in. */
+  /** Returns whether these stops can be reached in order from the table's current state. */
   const possible = (rest: readonly Stop[]): boolean => {
     const start = mark(table);
     const done = rest.every((stop) => isThere(table, stop) || (++tries && go(table, stop, rules) !== null));
@@ -36,7 +35,7 @@ export function shortenPlan(
   for (let at = 0; at < stops.length; ) {
     const stop = stops[at]!;
     const next = stops.findIndex(({ instance }, later) => later > at && instance === stop.instance);
-    if (next > 0 && tries < most_tries) {
+    if (next > 0 && tries < max_attempts) {
       const after = stops.slice(at + 1);
       const without_next = after.filter((_, place) => place !== next - at - 1);
       const sooner = [stops[next]!, ...without_next];

@@ -1,10 +1,11 @@
 /**
- * How many more instances a cluster holds (hspace): of one size, or of the largest size that fits, made
- * smaller step by step. Each is placed as a new instance would be, until none fits any more.
+ * Computes how many more instances fit into a cluster, like Ganeti's hspace. Instances are placed like new
+ * ones until no more fit. They either all have one size (standard), or start at the largest size and shrink
+ * step by step (tiered).
  *
- * The smaller sizes: what most candidates failed for is made one step less. Where that leads nowhere, down to
- * the least step, the smallest cut of any one resource that makes room is looked for, of what most failed for
- * first.
+ * To shrink a size, the resource that most candidate nodes lacked is reduced by one step. If that reaches the
+ * minimum without success, the search looks for the smallest reduction of any single resource with which an
+ * instance fits. It tries the most frequently lacking resource first.
  */
 import {
   type Allocation,
@@ -30,7 +31,7 @@ import { demandOf, mark, type Table, undoTo } from '../model/table.ts';
 import { isRedundant, openRedundancy } from '../redundancy/redundancy.ts';
 import { moveOutNewest, residentOf } from '../redundancy/residents.ts';
 
-/** What is asked for again and again. */
+/** The size of the hypothetical instances that are placed. */
 export interface InstanceSize {
   readonly memory_mib: number;
   readonly disk_mib: number;
@@ -43,9 +44,9 @@ export interface PlacedSize extends Pick<Solution, 'primary' | 'secondary'> {
 }
 
 export interface CapacityRun {
-  /** In the order in which they were placed. */
+  /** The instances that fit, in the order in which they were placed. */
   readonly placed: readonly PlacedSize[];
-  /** Why no further one fits. */
+  /** The reasons why one more instance does not fit. */
   readonly failures: FailureCounts;
 }
 
@@ -53,7 +54,7 @@ export interface CapacityOptions extends AllocationOptions {
   readonly template: DiskTemplate;
   readonly spindle_use: number;
   readonly candidates: Candidates;
-  /** As many as are placed at most; null: as many as fit. */
+  /** The maximum number of instances to place, or null for as many as fit. */
   readonly limit: number | null;
 }
 
@@ -66,7 +67,7 @@ export function sizeOf(spec: Spec): InstanceSize {
   };
 }
 
-/** Steps by which sizes are made smaller, and below which they do not go. */
+/** The amount by which each resource shrinks in one step. It is also the minimum for that resource. */
 const step: InstanceSize = { memory_mib: 64, disk_mib: 256, vcpus: 1, spindles: 1 };
 
 const shrunk_for: { readonly [failure in PlacementFailure]?: keyof InstanceSize } = {
@@ -76,7 +77,10 @@ const shrunk_for: { readonly [failure in PlacementFailure]?: keyof InstanceSize 
   spindles: 'spindles',
 };
 
-/** One step less of what a failure is about; null if there is no such step. */
+/**
+ * Returns the size with one step less of the resource that caused the failure, or null if it cannot be
+ * reduced.
+ */
 export function shrink(size: InstanceSize, failure: PlacementFailure): InstanceSize | null {
   const key = shrunk_for[failure];
   if (key === undefined) return null;
@@ -84,7 +88,10 @@ export function shrink(size: InstanceSize, failure: PlacementFailure): InstanceS
   return less < step[key] ? null : { ...size, [key]: less };
 }
 
-/** All online nodes of groups that may be used, in pairs of one group for templates with a copy. */
+/**
+ * Returns all online nodes of the usable groups as candidates. If the template needs a secondary, it pairs
+ * nodes of the same group.
+ */
 export function capacityCandidates(
   table: Table,
   template: DiskTemplate,
@@ -105,7 +112,7 @@ export function capacityCandidates(
   return { primaries: online.filter((node) => secondariesOf(node).length > 0), secondariesOf };
 }
 
-/** Something to place: the same for all of one size. */
+/** Returns a hypothetical instance of the given size, which can be placed any number of times. */
 function wantedOf(size: InstanceSize, { template, spindle_use }: CapacityOptions): Wanted {
   const instance: PlacementInstance = {
     name: 'new',
@@ -129,7 +136,7 @@ function wantedOf(size: InstanceSize, { template, spindle_use }: CapacityOptions
   return { index: -1, instance, demand: demandOf(instance) };
 }
 
-/** Places instances of one size until none fits; they stay. */
+/** Places instances of one size until no more fit. They remain in `placing`. */
 export function fillStandard(placing: Placing, size: InstanceSize, options: CapacityOptions): CapacityRun {
   const wanted = wantedOf(size, options);
   const run = fillUp(placing, wanted, options, options.limit);
@@ -145,16 +152,19 @@ interface Filling {
   readonly failures: FailureCounts;
 }
 
-/** Steps between two looks at whether any node may die, once a long run has turned out to be too long. */
+/** The number of instances to place between two N+1 checks, after a long run has failed the check. */
 const short_run = 10;
 const least_long_run = 20;
 
 /**
- * Whether any node may die is not looked at for each instance: as long as the cluster can bear it after a run
- * of them, it could all the way. Runs are long at first, as long as the memory promises; then short; and from
- * the last run that was borne on, each instance is placed with that check. (The same runs as hspace's: where
- * placing more changes how the homeless would be packed, they decide what is found.) Instances with a copy
- * are placed without it, as in hspace: the memory kept for each copy answers for them.
+ * Places instances until no more fit. The N+1 check runs only after each run of instances: if the cluster is
+ * redundant after a run, it was redundant throughout. The first runs are long, as estimated from the free
+ * memory. After a failed check they are short. After a second failed check, each further instance is checked
+ * individually.
+ *
+ * The run lengths are the same as in hspace. They can affect the result, because additional instances change
+ * how the instances of a failed node would be packed. As in hspace, instances with a secondary skip the
+ * check, because their secondary reserves memory for them.
  */
 function fillUp(placing: Placing, wanted: Wanted, options: CapacityOptions, most: number | null): Filling {
   const trail = openTrail(placing, wanted);
@@ -167,7 +177,7 @@ function fillUp(placing: Placing, wanted: Wanted, options: CapacityOptions, most
     const run = long ? longRun(placing, wanted) : short_run;
     const start = trail.solutions.length;
     const failures = extend(trail, unchecked, limit === null ? run : Math.min(run, limit));
-    if (bears(placing, options)) {
+    if (passesN1Check(placing, options)) {
       limit = limit === null ? null : Math.max(0, limit - run);
       if (limit === 0 || trail.solutions.length === start) return { failures, solutions: trail.solutions };
     } else {
@@ -178,7 +188,10 @@ function fillUp(placing: Placing, wanted: Wanted, options: CapacityOptions, most
   }
 }
 
-/** About as many as there is memory for, less one for each node, and without the largest node. */
+/**
+ * Returns the length of a long run: roughly how many instances fit into the free memory without the largest
+ * node, minus one for each node.
+ */
 function longRun({ table }: Placing, { instance }: Wanted): number {
   const { nodes } = table.cluster;
   const free = nodes.reduce((sum, node) => sum + node.free_memory_mib, 0);
@@ -187,11 +200,11 @@ function longRun({ table }: Placing, { instance }: Wanted): number {
   return Math.max(least_long_run, fitting - nodes.length);
 }
 
-function bears({ table, residents, nodes }: Placing, { redundancy }: CapacityOptions): boolean {
+function passesN1Check({ table, residents, nodes }: Placing, { redundancy }: CapacityOptions): boolean {
   return isRedundant(openRedundancy(table, residents, nodes, redundancy));
 }
 
-/** What was placed since, with where the table's journal stood before each. */
+/** The instances placed so far, each with the table's undo mark from before it was placed. */
 interface Trail {
   readonly placing: Placing;
   readonly wanted: Wanted;
@@ -209,7 +222,10 @@ function take(trail: Trail, solution: Solution): void {
   settle(trail.placing, trail.wanted, solution);
 }
 
-/** Until none fits, or `limit` more are placed. Why the next one was not. */
+/**
+ * Places instances until none fits or `limit` more have been placed. Returns the failure counts for the next
+ * instance.
+ */
 function extend(trail: Trail, options: CapacityOptions, limit: number | null): FailureCounts {
   for (let count = 0; ; count++) {
     const { solution, failures } = allocate(trail.placing, trail.wanted, options.candidates, options);
@@ -218,7 +234,7 @@ function extend(trail: Trail, options: CapacityOptions, limit: number | null): F
   }
 }
 
-/** Undoes all but the first `length`. */
+/** Undoes all placements except the first `length`. */
 function goBack(trail: Trail, length: number): void {
   const { placing, wanted, solutions, marks } = trail;
   while (solutions.length > length) {
@@ -228,7 +244,10 @@ function goBack(trail: Trail, length: number): void {
   }
 }
 
-/** A size at which nothing fitted any more, and what then most failed for, the most frequent first. */
+/**
+ * A size at which no more instances fit, with the failure reasons. `by_frequency` has the most frequent
+ * reason first.
+ */
 interface Level {
   readonly size: InstanceSize;
   readonly failures: FailureCounts;
@@ -237,9 +256,9 @@ interface Level {
 }
 
 /**
- * Places instances of ever smaller sizes, from each of `sizes` on; they stay.
+ * Places instances of decreasing size, starting from each of `sizes` in turn. They remain in `placing`.
  *
- * A limit is counted down as hspace does it.
+ * The limit on their number is counted down in the same way as in hspace.
  */
 export function fillTiered(
   placing: Placing,
@@ -263,8 +282,8 @@ function fillFrom(
   first_limit: number | null,
   placed: PlacedSize[],
 ): FailureCounts {
-  // Levels since something was last placed, the largest size first. What failed there is what is told in the
-  // end.
+  // The sizes tried since an instance was last placed, the largest first. The failures of the first one are
+  // reported in the end.
   let levels: Level[] = [];
   let tried = new Map<string, Allocation>();
   let size: InstanceSize | null = first;
@@ -281,7 +300,7 @@ function fillFrom(
     limit = limit === null ? null : limit - placed.length;
     levels.push({ size, failures, by_frequency, limit });
     size = full ? null : shrink(size, by_frequency[0]!);
-    // One that is full has no further steps of its own, but those before it may.
+    // If the limit is reached, the current level is not shrunk further, but earlier levels may be.
     for (let depth = levels.length - (full ? 2 : 1); size === null && depth >= 0; depth--) {
       const level = levels[depth]!;
       size = largeStep(placing, level, options, tried);
@@ -292,13 +311,19 @@ function fillFrom(
   return levels[0]?.failures ?? new Map();
 }
 
-/** Of equally frequent ones the last in {@link failure_order} first. */
+/**
+ * Sorts the failure reasons by descending count. On a tie, the later one in {@link failure_order} comes
+ * first.
+ */
 function mostFrequentFirst(failures: FailureCounts): readonly PlacementFailure[] {
   const count = (failure: PlacementFailure): number => failures.get(failure) ?? 0;
   return [...failure_order].sort((a, b) => count(a) - count(b)).reverse();
 }
 
-/** The largest size that fits with less of one resource, as long as that is what candidates fail for. */
+/**
+ * Returns the largest size that fits if only one resource is reduced, or null. A resource is reduced only
+ * while some candidate still fails because of it.
+ */
 function largeStep(
   placing: Placing,
   { size, by_frequency }: Level,

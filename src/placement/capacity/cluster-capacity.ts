@@ -1,7 +1,7 @@
 /**
- * The whole of what hspace finds out of a cluster: how it is, what more it holds in the largest sizes that
- * fit, and how many of the standard size. A cluster on which some node fails N+1 already holds nothing more,
- * unless its groups are looked at one by one or what is wrong is accepted.
+ * Measures the capacity of a cluster, like Ganeti's hspace: its current state, how many more instances fit at
+ * the largest possible sizes, and how many fit at the standard size. If a node already fails N+1, nothing
+ * more fits, unless `independent_groups` or `accept_existing` is set.
  */
 import { openPlacing } from '../allocate/allocate.ts';
 import { type DiskTemplate, hasSecondaryInHtools } from '../model/cluster.ts';
@@ -19,46 +19,52 @@ import {
 } from './capacity.ts';
 
 export interface CapacityRequest {
-  /** null: the first that the cluster's policy allows. */
+  /** If null, the first disk template that the cluster's instance policy allows is used. */
   readonly template?: DiskTemplate | null;
-  /** null: the policy's standard. */
+  /** If null, the standard spindle use of the instance policy is used. */
   readonly spindle_use?: number | null;
-  /** null: the policy's standard. */
+  /** If null, the standard size of the instance policy is used. */
   readonly standard?: InstanceSize | null;
-  /** null: the greatest of each of the policy's pairs. */
+  /**
+   * The size at which the tiered allocation starts. If null, it starts from the maximum of each min-max pair
+   * of the instance policy.
+   */
   readonly tiered?: InstanceSize | null;
   readonly limit?: number | null;
   readonly independent_groups?: boolean;
   readonly accept_existing?: boolean;
-  /** What is lost cannot go to nodes that are offline or drained. */
+  /** If true, the N+1 check does not fail instances over to offline or drained nodes. */
   readonly only_online?: boolean;
   readonly capacity_checks?: boolean;
 }
 
-/** A run, and the cluster as it then is. */
+/** The result of filling the cluster with instances, and the table afterwards. */
 export interface CapacityResult extends CapacityRun {
   readonly table: Table;
-  /** What was asked for; of several sizes the first. */
+  /** The requested size, or the first one if there were several. */
   readonly size: InstanceSize;
   readonly spindle_use: number;
-  /** Nothing was tried, as nodes fail N+1 already. */
+  /** True if nothing was tried, because some nodes already fail N+1. */
   readonly stopped: boolean;
 }
 
 export interface ClusterCapacity {
   readonly template: DiskTemplate;
-  /** Before anything is added. */
+  /** The cluster before any instance is added. */
   readonly table: Table;
   /** Online nodes that could not take over the instances of some other node. */
   readonly bad_nodes: readonly number[];
-  /** Groups that could not bear the death of one of their nodes. */
+  /** The groups that could not survive the failure of one of their nodes. */
   readonly bad_groups: readonly number[];
   readonly candidates: CapacityOptions['candidates'];
   readonly tiered: CapacityResult;
   readonly standard: CapacityResult;
 }
 
-/** Text: why nothing can be measured. @param table is not changed */
+/**
+ * Returns the capacity, or a message that says why it cannot be measured.
+ * @param table The cluster to measure. It is not changed.
+ */
 export function measureCapacity(table: Table, request: CapacityRequest): ClusterCapacity | string {
   const { cluster } = table;
   const { policy } = cluster;

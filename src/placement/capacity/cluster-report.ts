@@ -1,7 +1,7 @@
 /**
- * What a cluster still holds and what it can bear: of each group, how many more instances fit in the standard
- * size and in ever smaller ones from the largest on; of each node, which instances would find no place if it
- * were lost.
+ * Reports the free capacity and the redundancy of a cluster. For each group, it counts how many more
+ * instances fit, both at the standard size and at decreasing sizes from the largest. For each node, it lists
+ * the instances that would fit nowhere if the node failed.
  */
 
 import type { AllocPolicy, DiskTemplate, PlacementCluster } from '../model/cluster.ts';
@@ -17,13 +17,13 @@ import { type InstanceSize, type PlacedSize, sizeOf } from './capacity.ts';
 import { measureCapacity } from './cluster-capacity.ts';
 
 export interface ReportAsk {
-  /** What new instances have their disks on. */
+  /** The disk template of the hypothetical new instances. */
   readonly template: DiskTemplate;
-  /** uuids of nodes that are lost at once: only that is looked at. Empty: nobody names any. */
+  /** The UUIDs of nodes that fail together. If the list is not empty, only this failure is examined. */
   readonly lost: readonly string[];
-  /** Which losses are looked at otherwise. */
+  /** The kinds of failure to examine if `lost` is empty. */
   readonly losses: readonly Loss[];
-  /** Only what losses would do. */
+  /** If true, only failures are examined, and the free capacity is not computed. */
   readonly losses_only: boolean;
 }
 
@@ -36,17 +36,17 @@ export interface GroupReport {
   readonly name: string;
   readonly alloc_policy: AllocPolicy;
   readonly nodes: number;
-  /** Of them, how many take instances. */
+  /** The number of the group's nodes that accept instances. */
   readonly usable: number;
   readonly standard: SizeCount;
-  /** The largest sizes first. */
+  /** How many instances fit at decreasing sizes, with the largest size first. */
   readonly tiered: readonly SizeCount[];
-  /** Why nothing was counted; null: it was. */
+  /** The problem that limits or prevents counting, or null if there is none. */
   readonly stopped: string | null;
 }
 
 export interface LossReport {
-  /** `node n1`, `nodes n1 and n2`, `rack r7 (n1, n2)` */
+  /** A description of what fails, such as `node n1`, `nodes n1 and n2` or `rack r7 (n1, n2)`. */
   readonly name: string;
   readonly nodes: readonly string[];
   readonly instances: number;
@@ -64,7 +64,10 @@ export interface ClusterReport {
   readonly template: DiskTemplate;
   readonly groups: readonly GroupReport[];
   readonly losses: readonly LossReport[];
-  /** Of the losses that were looked at, what can be borne whichever it is: `any one node`, `any rack`. */
+  /**
+   * The examined kinds of failure that the cluster survives in every case, such as `any one node` or
+   * `any rack`.
+   */
   readonly borne: readonly string[];
 }
 
@@ -83,7 +86,7 @@ function losses(cluster: PlacementCluster, ask: ReportAsk): Pick<ClusterReport, 
   const table = tableOf(cluster);
   const residents = readResidents(table);
   const nodes = [...cluster.nodes.keys()];
-  const look = (redundancy: Redundancy, { nodes: gone, name }: LostTogether): LossReport => {
+  const reportLoss = (redundancy: Redundancy, { nodes: gone, name }: LostTogether): LossReport => {
     const { instances, homeless } = lossOf(redundancy, gone);
     return {
       name,
@@ -94,16 +97,16 @@ function losses(cluster: PlacementCluster, ask: ReportAsk): Pick<ClusterReport, 
   };
   if (ask.lost.length > 0) {
     const gone = nodes.filter((node) => ask.lost.includes(cluster.nodes[node]!.uuid));
-    // Whoever names nodes wants to know of instances that have both copies there, too.
+    // If the user names the nodes, also report the instances that have both replicas on them.
     const redundancy = openRedundancy(table, residents, nodes, {
       only_online: true,
       loss: { level: 'node' },
     });
-    return { losses: [look(redundancy, lostTogether(cluster, gone, null))], borne: [] };
+    return { losses: [reportLoss(redundancy, lostTogether(cluster, gone, null))], borne: [] };
   }
   const found = ask.losses.map((loss) => {
     const redundancy = openRedundancy(table, residents, nodes, { only_online: true, loss });
-    const reports = everyLoss(redundancy).map((one) => look(redundancy, one));
+    const reports = everyLoss(redundancy).map((one) => reportLoss(redundancy, one));
     return { loss, reports: reports.sort((a, b) => (a.name < b.name ? -1 : 1)) };
   });
   return {
@@ -118,7 +121,7 @@ function shown({ instance, ...rest }: HomelessInstance): LossReport['homeless'][
   return { name: instance.name, ...rest };
 }
 
-/** A group by itself: what the others are like does not matter to it. */
+/** Reports the capacity of one group, independently of the other groups. */
 function reportGroup(
   cluster: PlacementCluster,
   refusals: PlacementView['refusals'],
@@ -133,7 +136,7 @@ function reportGroup(
   const report = { name, alloc_policy, nodes: own.nodes.length, usable };
   if (usable === 0) return { ...report, ...empty, stopped: 'no node in the group accepts instances' };
   if (alloc_policy === 'unallocable') return { ...report, ...empty, stopped: 'the group is unallocable' };
-  // One node alone was never to be made up for.
+  // A group with one usable node can never survive its failure, so N+1 is not checked for it.
   const alone = usable === 1;
   const measured = measureCapacity(tableOf(own), {
     template,

@@ -1,4 +1,7 @@
-/** What a cluster has, what of it is used, and what is left, in sums over all nodes (hspace's figures). */
+/**
+ * Sums the total, used and free resources over all nodes of a cluster. These are the figures that Ganeti's
+ * hspace reports.
+ */
 import { clusterScore } from '../model/score.ts';
 import {
   FREE_DISK,
@@ -20,27 +23,27 @@ export interface ClusterStats {
   readonly total_disk: number;
   readonly total_cpus: number;
   readonly total_spindles: number;
-  /** As many as the policies' ratios allow. */
+  /** The number of virtual CPUs that the vCPU ratios of the instance policies allow. */
   readonly total_vcpus: number;
-  /** Not taken by any instance, nor missing. */
+  /** The memory that is neither allocated to an instance nor counted in `missing_memory`. */
   readonly free_memory: number;
-  /** Of that: not kept for instances of other nodes. */
+  /** The part of `free_memory` that is not reserved for the failover of instances from other nodes. */
   readonly available_memory: number;
   readonly instance_memory: number;
-  /** The nodes' own. */
+  /** The memory that the nodes use themselves. */
   readonly node_memory: number;
-  /** In use by nobody known. */
+  /** The memory that is in use, but not by a known instance or by the node itself. */
   readonly missing_memory: number;
   readonly most_available_memory: number;
   readonly free_disk: number;
-  /** Of that: beyond what is to stay free. */
+  /** The part of `free_disk` above the minimum that must stay free. */
   readonly available_disk: number;
   readonly used_disk: number;
   readonly most_available_disk: number;
   readonly free_spindles: number;
   readonly used_spindles: number;
   readonly used_vcpus: number;
-  /** Used ones, each divided by its node's ratio. */
+  /** The used vCPUs as physical CPUs: each node's count is divided by its vCPU ratio. */
   readonly used_cpus: number;
 }
 
@@ -103,7 +106,10 @@ export function clusterStats(table: Table): ClusterStats {
   return stats;
 }
 
-/** What was used before, what an allocation took, and what nothing can be made of any more. */
+/**
+ * The resources that were used before an allocation, those that it took, and those that are left over and
+ * unusable.
+ */
 export interface AllocationDelta {
   readonly used: Amounts;
   readonly taken: Amounts;

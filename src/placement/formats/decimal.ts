@@ -1,14 +1,15 @@
 /**
- * Numbers in decimal as the htools print them: the shortest digits that stand for the number are rounded, a
- * half to the even digit, where JavaScript's `toFixed` rounds the binary value.
+ * Formats decimal numbers exactly as Ganeti's htools print them. The htools round the shortest decimal
+ * representation of a number, with ties to the even digit. JavaScript's `toFixed` rounds the binary value
+ * instead.
  */
 
-/** With so many digits after the point (`%.8f`). */
+/** Formats a number with `digits` digits after the decimal point, like `%.8f`. */
 export function fixed(value: number, digits: number): string {
   if (!Number.isFinite(value)) return Number.isNaN(value) ? 'NaN' : value < 0 ? '-Infinity' : 'Infinity';
   const sign = value < 0 || Object.is(value, -0) ? '-' : '';
   const { mantissa, exponent } = shortest(Math.abs(value));
-  // As many digits before the point as exponent + 1, or leading zeros after it.
+  // Pad the digits with zeros, in front for a negative exponent and behind for a positive one.
   const all = '0'.repeat(Math.max(0, -exponent)) + mantissa + '0'.repeat(Math.max(0, exponent));
   const point = Math.max(0, exponent) + 1;
   const rounded = roundHalfEven(all, point + digits);
@@ -18,8 +19,8 @@ export function fixed(value: number, digits: number): string {
 }
 
 /**
- * As many digits as it takes, at least one after the point; with an exponent below 0.1 and from 10,000,000
- * on.
+ * Formats a number with as few digits as identify it, but at least one after the decimal point. Values below
+ * 0.1 or from 10,000,000 upwards get an exponent.
  */
 export function shortestDecimal(value: number): string {
   if (!Number.isFinite(value)) return fixed(value, 0);
@@ -34,13 +35,16 @@ export function shortestDecimal(value: number): string {
   return `${sign}${padded.slice(0, exponent + 1)}.${padded.slice(exponent + 1) || '0'}`;
 }
 
-/** d.ddd × 10^exponent, with the fewest digits that give the number back. */
+/** Splits a number into d.ddd × 10^exponent, with the fewest digits that still parse to the same number. */
 function shortest(value: number): { readonly mantissa: string; readonly exponent: number } {
   const [mantissa = '0', exponent = '0'] = value.toExponential().split('e');
   return { mantissa: mantissa.replace('.', ''), exponent: Number(exponent) };
 }
 
-/** The first `count` digits, rounded; one more if it carries. Short ones are filled with zeros. */
+/**
+ * Rounds a string of digits to `count` digits, with ties to even. A carry can add one digit. A shorter string
+ * is padded with zeros.
+ */
 function roundHalfEven(digits: string, count: number): string {
   if (digits.length <= count) return digits.padEnd(count, '0');
   const kept = digits.slice(0, count);

@@ -1,13 +1,14 @@
 /**
- * Answers of the IAllocator protocol, byte for byte as hail gives them: one object, its keys in hail's order,
- * and the opcodes of evacuations with the parameters that hail gives.
+ * Formats the answers of Ganeti's IAllocator protocol, byte for byte as its allocator hail does. An answer is
+ * one JSON object with its keys in hail's order. The opcodes for evacuations have the same parameters as
+ * hail's.
  */
 import type { PlacementCluster } from '../model/cluster.ts';
 
 export interface AllocatorAnswer {
   readonly success: boolean;
   readonly info: string;
-  /** What it is depends on the request; an empty list where there is none. */
+  /** The format depends on the type of the request. It is an empty list if there is no result. */
   readonly result: unknown;
 }
 
@@ -15,28 +16,34 @@ export function formatAnswer({ success, info, result }: AllocatorAnswer): string
   return JSON.stringify({ success, info, result });
 }
 
-/** That a request was fulfilled. */
+/** Returns the answer to a request that succeeded. */
 export function successful(info: string, result: unknown): AllocatorAnswer {
   return { success: true, info: `Request successful: ${info}`, result };
 }
 
-/** That a request was understood and cannot be fulfilled. */
+/** Returns the answer to a valid request that cannot be fulfilled. */
 export function failed(info: string): AllocatorAnswer {
   return { success: false, info: `Request failed: ${info}`, result: [] };
 }
 
-/** A step of moving an instance; several in order are a job. */
+/** One step in moving an instance. The steps of one instance form a job. */
 export type MoveStep =
   | { readonly kind: 'replace-secondary'; readonly node: number }
-  /** Roles are swapped, or (with a node) the instance goes where its disks can be reached. */
+  /**
+   * If `node` is null, the primary and the secondary swap roles. Otherwise the instance, which is on shared
+   * storage, moves to `node`.
+   */
   | { readonly kind: 'take-over'; readonly node: number | null };
 
 export type Opcode = { readonly OP_ID: string } & { readonly [parameter: string]: unknown };
 
-/** Ganeti's default, in seconds. */
+/** Ganeti's default shutdown timeout, in seconds. */
 const shutdown_timeout = 120;
 
-/** The opcode of a step. A reservation cannot be migrated, there is nothing of it yet. */
+/**
+ * Returns the opcode for a step. A forthcoming instance is failed over instead of migrated, because it has no
+ * guest yet.
+ */
 export function opcodeOf(cluster: PlacementCluster, instance: number, step: MoveStep): Opcode {
   const { name, forthcoming } = cluster.instances[instance]!;
   const target = step.node === null ? undefined : cluster.nodes[step.node]!.name;

@@ -1,7 +1,7 @@
 /**
- * An IAllocator message from a cluster and a request: what an external allocator is given. Only what
- * placement knows is in it; names of hypervisors and of the cluster are handed in. `iallocator-format.ts`
- * reads it back.
+ * Writes a cluster and a request as an IAllocator message, which is the input of an external allocator. The
+ * message contains only the data that placement has, so the caller supplies the cluster's name and
+ * hypervisors. `iallocator-format.ts` parses this format.
  */
 import type {
   InstancePolicy,
@@ -73,7 +73,7 @@ function nodeJson(cluster: PlacementCluster, node: PlacementNode): Json {
     group: cluster.groups[node.group]?.uuid,
     ndparams: { exclusive_storage, spindle_count: exclusive_storage ? 1 : node.spindles },
   };
-  // Nobody can ask the others.
+  // Nodes that are offline or not vm_capable do not report their resources.
   if (node.offline || !node.vm_capable) return fixed;
   return {
     ...fixed,

@@ -1,11 +1,11 @@
 /**
- * The request of Ganeti's IAllocator protocol, version 2: a cluster and what is asked of it.
+ * Parses a message of Ganeti's IAllocator protocol, version 2, which contains a cluster and a request.
  *
- * Groups, nodes and instances keep the order of the message, which decides between placements that are
- * equally good. Of policies only the groups' are read: they are complete, and the cluster's decides nothing.
- * What a node that is offline or not vm_capable says of its resources is ignored, as it was not asked for
- * them. Every refusal is an {@link InputError} with the field, the value and what was expected. Answers:
- * `iallocator-answer.ts`.
+ * Groups, nodes and instances keep their order from the message, because it breaks ties between equally good
+ * placements. Only the groups' instance policies are read: they are complete, so the cluster's policy has no
+ * effect. The resources of a node that is offline or not vm_capable are ignored, because Ganeti did not query
+ * them. Invalid input causes an {@link InputError} with the field, the value and what was expected.
+ * `iallocator-answer.ts` formats the answers.
  */
 
 import { parseJson } from '../../text/decode.ts';
@@ -44,20 +44,23 @@ export type EvacuationMode = (typeof evacuation_modes)[number];
 
 /** An instance that does not exist yet. */
 export interface WantedInstance {
-  /** On no node: `primary` and `secondary` are -1. */
+  /** The instance has no nodes yet, so its `primary` and `secondary` are -1. */
   readonly instance: PlacementInstance;
-  /** 1, or 2 for one with a copy; whoever asks may ask for nonsense. */
+  /**
+   * The number of nodes to allocate: 1, or 2 for an instance with a secondary. The parser does not reject
+   * other values.
+   */
   readonly node_count: number;
-  /** Name or uuid of the only group that will do. */
+  /** The name or UUID of the group in which to allocate, or null for any group. */
   readonly group: string | null;
 }
 
-/** Instances, nodes and groups by their index in the cluster. */
+/** A parsed request. It refers to existing instances, nodes and groups by their index in the cluster. */
 export type AllocatorRequest =
   | {
       readonly type: 'allocate';
       readonly wanted: WantedInstance;
-      /** Names of the only nodes that will do. */
+      /** The names of the only nodes that may be chosen, or null for all nodes. */
       readonly restrict_to: readonly string[] | null;
     }
   | { readonly type: 'multi-allocate'; readonly wanted: readonly WantedInstance[] }
@@ -72,7 +75,7 @@ export type AllocatorRequest =
   | {
       readonly type: 'change-group';
       readonly instances: readonly number[];
-      /** Empty: any group but theirs. */
+      /** If the list is empty, the instances may go to any group except their current ones. */
       readonly target_groups: readonly number[];
     };
 
@@ -82,9 +85,12 @@ export interface AllocatorInput {
 }
 
 export interface AllocatorInputOptions {
-  /** Memory that a node with kvm needs itself, in place of what it reports; 0: what it reports. */
+  /**
+   * The memory that a KVM node is assumed to use itself, instead of the value that it reports. With 0, the
+   * reported value is used.
+   */
   readonly kvm_node_memory_mib?: number;
-  /** A cluster to look at in place of the one in the message. */
+  /** A cluster to use instead of the one in the message. */
   readonly cluster?: PlacementCluster;
 }
 
@@ -249,7 +255,7 @@ const statuses: { readonly [admin_state: string]: RunStatus } = {
 
 const not_measured = { cpu: 1, memory: 1, disk: 1, net: 1 };
 
-/** What instances and requests for one have in common. */
+/** Reads the fields that existing instances and requested new instances have in common. */
 function readInstance(name: string, fields: Fields): PlacementInstance {
   const disks = childrenField(fields, 'disks').map((disk) => ({
     size_mib: wholeField(disk, 'size', 0),
@@ -264,7 +270,7 @@ function readInstance(name: string, fields: Fields): PlacementInstance {
     disk_mib: wholeField(fields, 'disk_space_total', 0),
     disks,
     vcpus: wholeField(fields, 'vcpus', 0),
-    // Requests have none: what is made is started.
+    // A requested instance has no `admin_state`. It counts as running, because a new instance is started.
     status: statuses[String(fields.object['admin_state'])] ?? 'running',
     auto_balance: true,
     primary: -1,
@@ -288,7 +294,7 @@ function checkNicMode(instance: string, nic: Fields): void {
 
 const nic_modes: readonly string[] = ['bridged', 'routed', 'openvswitch', 'ext'];
 
-/** All that an allocator can be asked. */
+/** The request types of the IAllocator protocol. */
 export const request_types = [
   'allocate',
   'relocate',
@@ -298,7 +304,7 @@ export const request_types = [
   'allocate-secondary',
 ] as const;
 
-/** The part `request` of a message. Throws {@link InputError}. */
+/** Reads the `request` part of a message. Throws {@link InputError}. */
 export function readRequest(fields: Fields, cluster: PlacementCluster): AllocatorRequest {
   const text = textField(fields, 'type');
   const type = request_types.find((one) => one === text);
@@ -359,7 +365,7 @@ function knownInstance(cluster: PlacementCluster, name: string): number {
   throw new InputError(request_where, `Unknown instance ${quoted(name)}`, 'the name of one of the instances');
 }
 
-/** Every name that each of them answers to: with the domain and without. */
+/** Returns the accepted names of each node: with and without the cluster's common domain. */
 function nodeNames(cluster: PlacementCluster): readonly (readonly string[])[] {
   const domain = clusterDomain(cluster);
   return cluster.nodes.map(({ name }) => [name, shortName(name, domain)]);
@@ -370,7 +376,10 @@ function instanceNames(cluster: PlacementCluster): readonly (readonly string[])[
   return cluster.instances.map(({ name }) => [name, shortName(name, domain)]);
 }
 
-/** The index of what has each name. */
+/**
+ * Resolves each of `names` to the index of the one entry of `all` that contains it. An unknown or ambiguous
+ * name is an error.
+ */
 function lookup(
   names: readonly string[],
   all: readonly (readonly string[])[],

@@ -1,10 +1,14 @@
-/** What is wrong with a description of a cluster: where, what was found there, and what was expected. */
+/**
+ * An error in an input that describes a cluster. The message says where it is, what was found and what was
+ * expected.
+ */
 export class InputError extends Error {
-  /** E.g. `line 12`, `instance 'web1'`. */
+  /** The location of the error, such as `line 12` or `instance 'web1'`. */
   readonly where: string;
   readonly expected: string;
   /**
-   * @param problem names the value that was found, quoted; worded as the htools do where they say anything.
+   * @param problem Describes the error and quotes the value found. It uses the htools' wording if they have a
+   * message for this case.
    */
   constructor(where: string, problem: string, expected: string) {
     super(`${where}: ${problem}: expected ${expected}`);
@@ -14,7 +18,9 @@ export class InputError extends Error {
   }
 }
 
-/** In single quotes, as the htools quote; shortened so that it stays one line of a terminal. */
+/**
+ * Puts a value in single quotes, as the htools do. A long value is truncated to fit one line of a terminal.
+ */
 export function quoted(value: string): string {
   return `'${value.length > 120 ? `${value.slice(0, 117)}...` : value}'`;
 }

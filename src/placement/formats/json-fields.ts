@@ -1,11 +1,11 @@
 /**
- * Fields of JSON objects, checked as they are read. What is wrong is told as the htools tell it
- * (`key 'x' not found`, `Unable to read String`), then with the value that was found and what was expected.
+ * Reads and validates the fields of JSON objects. Error messages start with the wording of Ganeti's htools
+ * (`key 'x' not found`, `Unable to read String`), and add the value that was found and what was expected.
  */
 import { InputError, quoted } from './input-error.ts';
 import { known } from './names.ts';
 
-/** An object, and what to call it: e.g. `invalid data for node 'node1'`. */
+/** A JSON object, with the prefix for error messages about it, such as `invalid data for node 'node1'`. */
 export interface Fields {
   readonly where: string;
   readonly object: { readonly [key: string]: unknown };
@@ -20,7 +20,7 @@ function isObject(value: unknown): value is { readonly [key: string]: unknown } 
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Undefined also where it is null. */
+/** Reads a field with `read`, or returns undefined if the field is missing or null. */
 export function optional<T>(
   fields: Fields,
   key: string,
@@ -40,7 +40,10 @@ export function flagField(fields: Fields, key: string): boolean {
   return typeof value === 'boolean' ? value : unreadable(fields, key, 'Bool', value, 'true or false');
 }
 
-/** A whole number; fractions are rounded, as the htools do. @param least the smallest that makes sense */
+/**
+ * Reads an integer. Fractions are rounded, as in the htools.
+ * @param least The smallest valid value.
+ */
 export function wholeField(fields: Fields, key: string, least: number = Number.NEGATIVE_INFINITY): number {
   const value = numberField(fields, key, 'Int', least);
   return Number.isInteger(value) ? value : Math.round(value);
@@ -62,7 +65,7 @@ export function textsField(fields: Fields, key: string): readonly string[] {
     : unreadable(fields, key, 'String', wrong, 'a list of strings');
 }
 
-/** One of Ganeti's words. */
+/** Reads a string that must be one of `words`, the values of one of Ganeti's enumerations. */
 export function wordField<T extends string>(
   fields: Fields,
   key: string,
@@ -103,7 +106,10 @@ export function childrenField(fields: Fields, key: string): readonly Fields[] {
   );
 }
 
-/** The entries of an object of objects, in their order. @param where what to call one of them */
+/**
+ * Reads an object whose values are objects, and returns its entries in order.
+ * @param where Returns the prefix for error messages about an entry.
+ */
 export function entriesField(
   fields: Fields,
   key: string,

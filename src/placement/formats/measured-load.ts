@@ -1,8 +1,8 @@
 /**
- * The CPU load that Ganeti's monitoring daemons (MonD) report, put into a cluster: the one kind that is known
- * of whole nodes (`cpu-avg-load`: divided among a node's instances by their virtual CPUs), and the one that
- * Xen knows of each instance (`xen-cpu-avg-load`). Either all nodes have reported, or nothing is changed.
- * Asking is the caller's.
+ * Applies the CPU load that Ganeti's monitoring daemons (MonD) report to a cluster. The collector
+ * `cpu-avg-load` measures whole nodes, and its load is divided among a node's instances by their number of
+ * virtual CPUs. The collector `xen-cpu-avg-load` measures each Xen instance. The loads are applied only if
+ * all nodes have reported. The caller fetches the reports.
  */
 
 import { parseJson } from '../../text/decode.ts';
@@ -12,10 +12,10 @@ import { fieldsOf, listField, textField } from './json-fields.ts';
 
 export type Collector = 'cpu-avg-load' | 'xen-cpu-avg-load';
 
-/** What a collector reported, by node; what it is worth is seen later. */
+/** The data of one collector, by node name. It is validated only when it is applied. */
 export type Reports = ReadonlyMap<string, unknown>;
 
-/** From a list of what nodes' daemons said (hbal's `--mond-data`). Throws {@link InputError}. */
+/** Parses a JSON list of each node's reports, as in hbal's `--mond-data`. Throws {@link InputError}. */
 export function parseReports(text: string, collector: Collector): Reports {
   const found = new Map<string, unknown>();
   for (const [at, entry] of listOf(text).entries()) {
@@ -46,7 +46,7 @@ function listOf(text: string): readonly unknown[] {
   return value;
 }
 
-/** What one daemon answered when it was asked for one report. Throws {@link InputError}. */
+/** Parses one daemon's answer to a request for a single report. Throws {@link InputError}. */
 export function parseReport(text: string, node: string): unknown {
   try {
     return fieldsOf(parseJson(text), node).object.data;
@@ -56,7 +56,7 @@ export function parseReport(text: string, node: string): unknown {
   }
 }
 
-/** The cluster with these loads, or why it cannot be told. */
+/** Returns the cluster with the reported loads, or a message that says which data is missing. */
 export function withMeasuredLoad(
   cluster: PlacementCluster,
   collector: Collector,
@@ -105,7 +105,10 @@ function withCpu(instance: PlacementInstance, cpu: number): PlacementInstance {
   return { ...instance, utilisation: { ...instance.utilisation, cpu } };
 }
 
-/** As the htools do, whole reports only: the number of CPUs, and a load for each. */
+/**
+ * Returns a node's total CPU load, or null. As in the htools, the report must be complete, with the number of
+ * CPUs and the list of their loads.
+ */
 function total(data: unknown): number | null {
   if (typeof data !== 'object' || data === null) return null;
   const { cpu_number, cpus, cpu_total } = data as Readonly<Record<string, unknown>>;

@@ -1,4 +1,7 @@
-/** Ganeti's words for what {@link PlacementCluster} knows by name, checked as they are read. */
+/**
+ * Ganeti's names for the disk templates, instance states and allocation policies in a
+ * {@link PlacementCluster}. The parsers check their input against these lists.
+ */
 import { policy_template_names } from '../../config/disk-templates.ts';
 import type { AllocPolicy, DiskTemplate, RunStatus } from '../model/cluster.ts';
 
@@ -18,7 +21,7 @@ export const run_statuses: readonly RunStatus[] = [
 
 export const alloc_policies: readonly AllocPolicy[] = ['preferred', 'last_resort', 'unallocable'];
 
-/** The one of `known` that reads like `text`, or undefined. */
+/** Returns `text` as one of `known_values`, or undefined if it is not among them. */
 export function known<T extends string>(known_values: readonly T[], text: string): T | undefined {
   return known_values.find((value) => value === text);
 }

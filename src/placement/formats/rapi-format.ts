@@ -1,11 +1,10 @@
 /**
- * A cluster from what its remote API answers: `/2/info`, and `/2/groups`, `/2/nodes`, `/2/instances` with
- * `bulk=1`.
+ * Builds a cluster from the answers of its remote API (RAPI): `/2/info`, and `/2/groups`, `/2/nodes` and
+ * `/2/instances` with `bulk=1`.
  *
- * What a node says of its resources counts only while it is online and may hold instances. Groups, nodes and
- * instances keep the order of the answers. The networks of a group are known if `/2/networks` was asked as
- * well. Every refusal is an {@link InputError} that names the object, the field, the value and what was
- * expected.
+ * A node's resources are read only if it is online and vm_capable. Groups, nodes and instances keep their
+ * order from the answers. The networks of a group are known only if `/2/networks` was requested too. Invalid
+ * input causes an {@link InputError} that names the object, the field, the value and what was expected.
  */
 import type {
   InstancePolicy,
@@ -35,20 +34,20 @@ import {
 } from './json-fields.ts';
 import { alloc_policies, disk_templates, run_statuses } from './names.ts';
 
-/** The answers, parsed. */
+/** The parsed JSON body of each answer. */
 export interface RapiAnswers {
   readonly info: unknown;
   readonly groups: unknown;
   readonly nodes: unknown;
   readonly instances: unknown;
-  /** undefined: not asked. */
+  /** Undefined if `/2/networks` was not requested. */
   readonly networks?: unknown;
 }
 
 export interface RapiOptions {
   /**
-   * Where guests run in KVM, what a node itself takes cannot be told from its memory: so much is assumed; 0:
-   * what it says.
+   * The memory that a KVM node is assumed to use itself, because that cannot be derived from its memory
+   * figures. With 0, the reported value is used.
    */
   readonly static_kvm_node_memory_mib: number;
 }
@@ -80,7 +79,7 @@ export function parseRapiCluster(answers: RapiAnswers, options: RapiOptions): Pl
   };
 }
 
-/** The items of a list of objects. */
+/** Checks that the value is a list of named objects, and returns them ready for reading their fields. */
 function objects(value: unknown, what: string): readonly Fields[] {
   if (!Array.isArray(value)) {
     throw new InputError(
@@ -172,7 +171,7 @@ function parseNode(fields: Fields, group_at: ReadonlyMap<string, number>, master
   const live = !offline && vm_capable;
   const whole = (key: string, least?: number): number => (live ? wholeField(fields, key, least) : 0);
   const size = (key: string): number => (live ? numberField(fields, key, 'Double', 0) : 0);
-  /** Storage that nobody reports counts as none. */
+  /** A storage figure that the node does not report counts as 0. */
   const perhaps = (key: string): number => (live ? (optional(fields, key, wholeField) ?? 0) : 0);
   return {
     name,
@@ -224,7 +223,7 @@ function parseInstance(fields: Fields, node_at: ReadonlyMap<string, number>): Pl
   };
 }
 
-/** What it has while it runs; what it is to have otherwise. */
+/** Returns the instance's actual memory if it is running, and otherwise its configured memory. */
 function memoryOf(fields: Fields, beparams: Fields): number {
   const running = optional(fields, 'oper_ram', (from, key) => wholeField(from, key, 0));
   const wanted = running ?? optional(beparams, 'memory', (from, key) => wholeField(from, key, 0));

@@ -1,10 +1,13 @@
-/** In which lines of Ganeti's text format the tags are that cannot be read, or be kept together. */
+/**
+ * Finds the lines of a file in Ganeti's text format that contain invalid or conflicting placement rule tags,
+ * for error messages.
+ */
 import type { RuleError } from '../rules/failure-domains.ts';
 import { sectionsOf } from './text-format.ts';
 
 const sections = ['group', 'node', 'instance', 'tag'] as const;
 
-/** `line 7`, `lines 7 and 8`; '' if they are in none. */
+/** Returns a text such as `line 7` or `lines 7 and 8`, or an empty string if no line matches. */
 export function ruleLines(text: string, { objects, tags }: Pick<RuleError, 'objects' | 'tags'>): string {
   const found: number[] = [];
   for (const [at, rows] of sectionsOf(text).entries()) {

@@ -1,10 +1,10 @@
 /**
- * Names without the domain that all of a cluster's nodes and instances share, as the htools show and accept
- * them.
+ * Shortens names by removing the domain that all nodes and instances of a cluster share. Ganeti's htools show
+ * and accept such short names.
  */
 import type { PlacementCluster } from '../model/cluster.ts';
 
-/** The longest common ending that begins with a dot; empty if there is none. */
+/** Returns the longest common suffix that begins with a dot, or an empty string if there is none. */
 export function commonDomain(names: readonly string[]): string {
   const [first, ...others] = names;
   if (first === undefined) return '';

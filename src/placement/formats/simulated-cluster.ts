@@ -1,7 +1,7 @@
 /**
- * An empty cluster from a few figures for each group (`--simulate`):
- * `policy,nodes,disk,memory,cpus[,spindles]`. The policy may be shortened: p, l (or a, as the htools have
- * it), u.
+ * Builds an empty cluster for the option `--simulate`. Each group is described as
+ * `policy,nodes,disk,memory,cpus[,spindles]`. The allocation policy may be abbreviated: `p` for preferred,
+ * `l` (or the htools' `a`) for last_resort, and `u` for unallocable.
  */
 import type { AllocPolicy, PlacementCluster, PlacementNode } from '../model/cluster.ts';
 import { default_policy } from '../model/default-policy.ts';
@@ -23,7 +23,7 @@ export function simulateCluster(specs: readonly string[]): PlacementCluster {
     })),
     nodes: groups
       .flatMap(({ nodes }) => nodes)
-      // Somebody has to be.
+      // A cluster needs a master, so the first node gets that role.
       .map((node, at) => (at === 0 ? { ...node, master: true } : node)),
     instances: [],
     tags: [],

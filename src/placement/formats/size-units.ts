@@ -1,8 +1,14 @@
-/** Sizes on htools' command lines: a whole number and a unit, MiB where there is none. */
+/**
+ * Parses sizes as the command lines of Ganeti's htools take them: an integer with an optional unit. The
+ * default unit is MiB.
+ */
 import { InputError, quoted } from './input-error.ts';
 
 const kibi = 1024;
-/** Lower case and …iB count in 1024, upper case and …B in 1000. */
+/**
+ * The size of each unit in MiB. Lowercase letters (and MiB, GiB, TiB) are powers of 1024. Uppercase letters
+ * (and MB, GB, TB) are powers of 1000.
+ */
 const in_mib: { readonly [unit: string]: number } = {
   '': 1,
   m: 1,
@@ -13,7 +19,10 @@ const in_mib: { readonly [unit: string]: number } = {
   T: 1e12 / kibi / kibi,
 };
 
-/** In MiB, fractions dropped. Throws {@link InputError}. @param what e.g. `disk size` */
+/**
+ * Returns the size in MiB, rounded down. Throws {@link InputError}.
+ * @param what The name of the value for error messages, such as `disk size`.
+ */
 export function parseSize(what: string, text: string): number {
   const match = /^\s*(-?\d+)\s*(.*)$/.exec(text);
   if (match === null) {

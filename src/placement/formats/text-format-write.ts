@@ -1,4 +1,4 @@
-/** A cluster as Ganeti's text format, byte for byte as the htools write it (`-S`, hscan). */
+/** Writes a cluster in Ganeti's text format, byte for byte as the htools do (option `-S`, and hscan). */
 
 import { oneLine } from '../../text/escape.ts';
 import type {
@@ -30,7 +30,10 @@ export function formatTextCluster(cluster: PlacementCluster): string {
   return sections.map((lines) => lines.map((line) => `${line}\n`).join('')).join('\n');
 }
 
-/** The format has no quoting, and a group that was stored long ago may have any name. */
+/**
+ * Replaces the characters that would break a line's fields. The format has no quoting, and groups from older
+ * versions may have any name.
+ */
 function field(name: string): string {
   return oneLine(name).replaceAll('|', '?');
 }
@@ -92,14 +95,14 @@ function specText(spec: Spec): string {
   );
 }
 
-/** Halves to even. */
+/** Rounds to an integer, with ties to the even number. */
 function rounded(value: number): string {
   const down = Math.floor(value);
   const half = value - down === 0.5;
   return String(half ? down + (down % 2) : Math.round(value));
 }
 
-/** `4.0`, `2.25`: a number that may have a fraction always shows one. */
+/** Formats a number with at least one digit after the decimal point, such as `4.0` or `2.25`. */
 function withFraction(value: number): string {
   return Number.isInteger(value) ? value.toFixed(1) : String(value);
 }

@@ -1,12 +1,11 @@
 /**
- * Ganeti's text format (htools(1), `-t`): lines of fields separated by `|`, in sections separated by single
- * empty lines: groups, nodes, instances, cluster tags, policies.
+ * Parses Ganeti's text format for clusters (htools(1), option `-t`). Each line has fields separated by `|`.
+ * Single empty lines separate the sections: groups, nodes, instances, cluster tags and policies.
  *
- * As tolerant as the original: every section's later columns may be missing (older releases did not write
- * them) or be followed by unknown ones, the policies may be missing altogether, and what follows them is
- * ignored. Not as tolerant where the original would go on with nonsense: sizes and counts must not be
- * negative. Every refusal is an {@link InputError} with the number of the line, the value, and what was
- * expected.
+ * The parser is as tolerant as Ganeti's. Trailing columns may be missing, because older releases did not
+ * write them, and unknown columns may follow. The policies may be missing, and anything after them is
+ * ignored. It is stricter where Ganeti would continue with nonsense: sizes and counts must not be negative.
+ * Invalid input causes an {@link InputError} with the line number, the value and what was expected.
  */
 import {
   type AllocPolicy,
@@ -43,7 +42,8 @@ export function parseTextCluster(text: string): PlacementCluster {
     );
   }
   const [group_rows = [], node_rows = [], instance_rows = [], tag_rows = [], policy_rows = []] = sections;
-  // Policies are let through: Ganeti's own samples have them here, and its tools read them as tags.
+  // A group, node or instance line among the cluster tags is an error. Policy lines are accepted, because
+  // Ganeti's own samples have them here and its tools read them as tags.
   const misplaced = tag_rows.find((row) => [0, 1, 2].includes(sectionByForm(row)));
   const bare_groups = group_rows.map(parseGroup);
   const group_at = indexBy(bare_groups, (group) => group.uuid);
@@ -66,7 +66,7 @@ export function parseTextCluster(text: string): PlacementCluster {
   };
 }
 
-/** Each empty line ends a section; the last one needs none. */
+/** Splits the text into sections at empty lines. The last section needs no empty line after it. */
 export function sectionsOf(text: string): readonly (readonly Row[])[] {
   const lines = text.split('\n').map((line) => line.trim());
   if (lines.at(-1) === '') lines.pop();
@@ -82,7 +82,7 @@ export function sectionsOf(text: string): readonly (readonly Row[])[] {
   return withoutExtraBreaks(sections);
 }
 
-/** The section that a row belongs in by its form; -1 if its form does not tell. */
+/** Guesses the index of a row's section from the row's fields. Returns -1 if they match no section. */
 function sectionByForm({ fields }: Row): number {
   if (fields.length === 1) return 3;
   if (known(alloc_policies, fields[2] ?? '') !== undefined) return 0;
@@ -92,7 +92,8 @@ function sectionByForm({ fields }: Row): number {
 }
 
 /**
- * One blank line too many would turn instances into cluster tags. It is dropped if the rows leave no doubt.
+ * Removes surplus empty lines, which would otherwise turn instances into cluster tags. This is done only if
+ * the section of every row is clear from its fields.
  */
 function withoutExtraBreaks(sections: readonly (readonly Row[])[]): readonly (readonly Row[])[] {
   const regrouped: Row[][] = [[], [], [], [], []];
@@ -110,7 +111,9 @@ function withoutExtraBreaks(sections: readonly (readonly Row[])[]): readonly (re
   return shifted ? regrouped : sections;
 }
 
-/** The last of several with one key wins, as in the original. */
+/**
+ * Maps each key to the index of its item. If a key occurs more than once, the last item wins, as in Ganeti.
+ */
 function indexBy<T>(items: readonly T[], key: (item: T) => string): ReadonlyMap<string, number> {
   return new Map(items.map((item, at) => [key(item), at]));
 }
@@ -186,7 +189,10 @@ function parseNode(row: Row, group_at: ReadonlyMap<string, number>): PlacementNo
 const node_fields =
   'name, total, own and free memory, total and free disk, CPUs, role and group uuid, perhaps more';
 
-/** One that could not be asked: its figures are `?`. */
+/**
+ * Returns an offline node without resources, for a node that could not be queried and has `?` for its
+ * figures.
+ */
 function unknownNode(name: string, group: number): PlacementNode {
   return {
     name,
@@ -301,7 +307,10 @@ function parseTemplate(row: Row, prefix: string, text: string): DiskTemplate {
   );
 }
 
-/** The policy of the cluster has no owner; the others name their group. The last one of an owner wins. */
+/**
+ * Parses the policies. The first field names the group, and is empty for the cluster's policy. If there are
+ * several policies for one owner, the last one wins.
+ */
 function parsePolicies(
   rows: readonly Row[],
   groups: readonly { readonly name: string; readonly uuid: string }[],
@@ -402,7 +411,7 @@ function wrong(row: Row, problem: string, expected: string): InputError {
   return new InputError(`line ${row.line}`, problem, expected);
 }
 
-/** Nothing is no item, not an empty one. */
+/** Splits at commas. An empty string gives an empty list, not a list with one empty item. */
 function commaSplit(text: string): readonly string[] {
   return text === '' ? [] : text.split(',').map((item) => item.trim());
 }
@@ -413,7 +422,7 @@ function yesOrNo(row: Row, text: string, problem: string): boolean {
   throw wrong(row, problem, 'Y or N');
 }
 
-/** A number that may have a fraction. */
+/** Parses a non-negative number that may have a fraction. */
 function size(row: Row, owner: string, text: string, what: string): number {
   if (!/^\s*\d+(\.\d+)?([eE][-+]?\d+)?\s*$/.test(text))
     throw noNumber(row, owner, text, `${what}, a number from 0`);
@@ -426,7 +435,7 @@ function count(row: Row, owner: string, text: string, what: string): number {
   return value;
 }
 
-/** May be negative: more may be in use than there is. */
+/** Parses an integer that may be negative, because more of a resource may be in use than the node has. */
 function whole(row: Row, owner: string, text: string, what: string): number {
   const value = /^\s*-?\d+\s*$/.test(text) ? Number(text) : Number.NaN;
   if (!Number.isSafeInteger(value)) throw noNumber(row, owner, text, `${what}, a whole number`);

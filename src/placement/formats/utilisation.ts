@@ -1,6 +1,6 @@
 /**
- * What instances were measured to use: lines `instance cpu memory disk net` (hbal's `-U`). Instances that are
- * not named keep what they have, names that no instance has are passed over.
+ * Reads the measured utilisation of instances from lines of the form `instance cpu memory disk net` (hbal's
+ * `-U`). Instances that are not listed keep their values, and unknown names are ignored.
  */
 
 import { filledLines } from '../../text/decode.ts';
@@ -40,7 +40,7 @@ function amount(where: string, name: string, text: string): number {
   throw new InputError(where, `${name}: cannot parse string ${quoted(text)}`, 'a number');
 }
 
-/** The cluster with these. */
+/** Returns the cluster with the measured utilisation applied to its instances. */
 export function withUtilisation(
   cluster: PlacementCluster,
   measured: ReadonlyMap<string, Utilisation>,
@@ -55,7 +55,7 @@ export function withUtilisation(
   };
 }
 
-/** The cluster as if nothing was known of what instances use: all 0. */
+/** Returns the cluster with the utilisation of every instance set to 0. */
 export function withoutUtilisation(cluster: PlacementCluster): PlacementCluster {
   const utilisation: Utilisation = { cpu: 0, memory: 0, disk: 0, net: 0 };
   return { ...cluster, instances: cluster.instances.map((instance) => ({ ...instance, utilisation })) };

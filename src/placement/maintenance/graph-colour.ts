@@ -1,10 +1,9 @@
 /**
- * Colouring of small undirected graphs: which vertices may be treated alike because no edge joins two of
- * them.
+ * Colours small undirected graphs, so that no edge joins two vertices of the same colour.
  *
- * Three greedy orders that Ganeti's hroller tries, with its rule for ties, so that equal input gives equal
- * groups; and one of our own that starts from a colouring and often needs fewer colours, never more.
- * Deterministic; input is never changed.
+ * It has the three greedy algorithms that Ganeti's hroller tries. They break ties as hroller does, so that
+ * the same input gives the same groups. A fourth algorithm of Skein's own improves an existing colouring: it
+ * often needs fewer colours, and never more. All are deterministic, and none changes its input.
  */
 
 /**
@@ -19,10 +18,10 @@ export interface Graph {
   readonly neighbours: Int32Array;
 }
 
-/** The colour of each vertex, from 0 on without gaps. */
+/** The colour of each vertex. Colours are numbered from 0 without gaps. */
 export type Colouring = Int32Array;
 
-/** @param edges from, to, from, to, …; both directions of each */
+/** @param edges A flat list of pairs (from, to, from, to, …). Each edge must be listed in both directions. */
 export function graphOf(size: number, edges: readonly number[]): Graph {
   const start = new Int32Array(size + 1);
   for (let at = 0; at < edges.length; at += 2) start[edges[at]! + 1]! += 1;
@@ -60,7 +59,7 @@ export function colourInOrder(graph: Graph, order: readonly number[]): Colouring
   return colours;
 }
 
-/** Largest degree first, of equal ones the last vertex first. */
+/** Colours the vertices in descending order of degree. On a tie, the higher vertex number comes first. */
 export function colourLargestFirst(graph: Graph): Colouring {
   return colourInOrder(
     graph,
@@ -69,21 +68,26 @@ export function colourLargestFirst(graph: Graph): Colouring {
 }
 
 /**
- * Next comes the vertex whose neighbours have most colours between them, then by degree, then the last one.
+ * The DSATUR algorithm: it always colours the vertex whose neighbours have the most distinct colours. Ties go
+ * to the higher degree, then to the higher vertex number.
  */
 export function colourDsatur(graph: Graph): Colouring {
   return colourDynamically(graph, true);
 }
 
-/** Next comes the vertex with most coloured neighbours, then by degree, then the last one. */
+/**
+ * Always colours the vertex with the most coloured neighbours next. Ties go to the higher degree, then to the
+ * higher vertex number.
+ */
 export function colourDcolor(graph: Graph): Colouring {
   return colourDynamically(graph, false);
 }
 
 /**
- * Reduces the colours of a proper colouring: colours the graph anew, class by class in changing orders.
- * Vertices of one class are not adjacent, so no pass needs more colours than the one before, and some need
- * fewer. Ends after `passes`, or at once when a clique shows that it cannot be done with fewer.
+ * Tries to reduce the number of colours of a proper colouring. Each pass recolours the graph one colour class
+ * at a time, in a different order. Vertices of one class are not adjacent, so no pass needs more colours than
+ * the previous one, and some need fewer. It stops after `passes` passes, or as soon as a clique proves that
+ * fewer colours are impossible.
  */
 export function reduceColours(graph: Graph, colours: Colouring, passes: number): Colouring {
   let best = colours;
@@ -132,7 +136,11 @@ function verticesOf(graph: Graph): number[] {
   return Array.from({ length: graph.size }, (_, v) => v);
 }
 
-/** @param taken_by scratch: which vertex found a colour taken last */
+/**
+ * Returns the lowest colour that no neighbour of the vertex has.
+ * @param taken_by A reusable buffer. For each colour, it holds the last vertex that found the colour on a
+ * neighbour.
+ */
 function firstFree(graph: Graph, colours: Int32Array, vertex: number, taken_by: Int32Array): number {
   for (let at = graph.start[vertex]!; at < graph.start[vertex + 1]!; at++) {
     const colour = colours[graph.neighbours[at]!]!;
@@ -147,7 +155,10 @@ function colourDynamically(graph: Graph, by_saturation: boolean): Colouring {
   const { size, start, neighbours } = graph;
   const colours = new Int32Array(size).fill(-1);
   const taken_by = new Int32Array(size + 1).fill(-1);
-  /** How urgent each vertex is: coloured edges, or distinct colours at their ends. */
+  /**
+   * The priority of each vertex: its number of edges to coloured vertices or, with `by_saturation`, of
+   * distinct colours among its neighbours.
+   */
   const urgency = new Int32Array(size);
   const seen = by_saturation ? new Uint8Array(size * size) : null;
   for (let round = 0; round < size; round++) {
@@ -175,8 +186,9 @@ function colourDynamically(graph: Graph, by_saturation: boolean): Colouring {
 }
 
 /**
- * The classes in another order: reversed, smallest first and largest first in turn, which lets a few vertices
- * slip into other classes each time; every fourth pass rotated, so that passes do not repeat.
+ * Reorders the colour classes for a pass. The passes cycle through reversed, largest first, smallest first
+ * and rotated. Each new order lets a few vertices move to other classes, and the rotation keeps the passes
+ * from repeating.
  */
 export function reordered(
   classes: readonly (readonly number[])[],

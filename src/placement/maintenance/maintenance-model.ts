@@ -1,6 +1,7 @@
 /**
- * A cluster in the course of a maintenance: who is where by now, what that does to its balance, and where an
- * instance would best go next. Changes only its own copy of the table; the rules given to it become its own.
+ * Simulates a cluster during a maintenance: where each instance currently is, how that affects the balance,
+ * and where an instance should best go next. The model works on its own copy of the table, but changes the
+ * placement rules that it is given in place.
  */
 
 import { failureName } from '../model/cluster.ts';
@@ -34,23 +35,23 @@ import { allBreaches, type Breaches, breaksMore } from '../rules/rule-breaches.t
 import { ruleFailures } from '../rules/rule-failures.ts';
 import { type PlacementRules, penalty, placed, removed } from '../rules/rules.ts';
 
-/** What a maintenance does to the rest of the cluster. */
+/** The predicted effect of a maintenance step on the rest of the cluster. */
 export interface PredictedLoad {
-  /** As hbal has it, of the nodes that are there; lower is better. null: none is. */
+  /** hbal's cluster score, where lower is better. Null if no node is online. */
   readonly score: number | null;
-  /** Nodes that could not take over from some other one. */
+  /** The number of nodes that could not take over the instances of some other node. */
   readonly n1_failures: number;
 }
 
 export interface MaintenanceModel {
   readonly table: Table;
   readonly rules: PlacementRules | null;
-  /** Hard rules that were broken at first. */
+  /** The hard rules that were already broken before the maintenance. */
   readonly broken_before: Breaches;
   readonly nodes: readonly number[];
 }
 
-/** What an instance finds at a node: null, or why it cannot be there. */
+/** The reason why an instance cannot be on a node, or null if it can. */
 export type Refusal = string | null;
 
 export function maintenanceModel(table: Table, rules: PlacementRules | null): MaintenanceModel {
@@ -69,7 +70,10 @@ export function predictedLoad({ table, nodes }: MaintenanceModel): PredictedLoad
   return { score: online.length === 0 ? null : clusterScore(table, nodes), n1_failures };
 }
 
-/** What loss of one more node could not be made up for, as things are now; null: none. */
+/**
+ * Describes a failure of one more node that the cluster could not survive in its current state. Returns null
+ * if there is none.
+ */
 export function furtherLoss({ table, nodes }: MaintenanceModel): string | null {
   const redundancy = openRedundancy(table, readResidents(table), nodes, {
     only_online: true,
@@ -78,22 +82,28 @@ export function furtherLoss({ table, nodes }: MaintenanceModel): string | null {
   return isRedundant(redundancy) ? null : firstUnsurvivableLoss(redundancy);
 }
 
-/** The nodes are there no more, or again. */
+/** Marks the nodes as offline, or as online again. */
 export function setAway({ table }: MaintenanceModel, nodes: readonly number[], away: boolean): void {
   for (const node of nodes) table.offline[node] = away ? 1 : 0;
 }
 
-/** They are on their way: none of them is in another's way. */
+/**
+ * Removes instances that are about to move from the placement rules, so that their old positions do not block
+ * each other's moves.
+ */
 export function takeOff({ rules }: MaintenanceModel, instances: readonly number[]): void {
   if (rules !== null) for (const instance of instances) removed(rules, instance);
 }
 
-/** The instance is where the table has it, after all. */
+/** Undoes `takeOff` for an instance that stays on its current nodes after all. */
 export function putBack({ rules, table }: MaintenanceModel, instance: number): void {
   if (rules !== null) placed(rules, instance, table.primary[instance]!, table.secondary[instance]!);
 }
 
-/** The instance is there from now on; there was room, or it was there before. */
+/**
+ * Moves an instance to the given nodes without any checks. The caller has checked the capacity, or is moving
+ * the instance back.
+ */
 export function relocate(
   { table, rules }: MaintenanceModel,
   instance: number,
@@ -110,8 +120,9 @@ export function relocate(
 }
 
 /**
- * Why the primary and the secondary of an instance cannot change roles. Soft limits do not count.
- * @param live whether it goes on running meanwhile
+ * Returns why an instance's primary and secondary cannot swap roles, or null if they can. Soft limits are
+ * ignored.
+ * @param live Whether the instance is migrated while it runs.
  */
 export function swapRefusal(model: MaintenanceModel, instance: number, live: boolean): Refusal {
   const { table } = model;
@@ -127,7 +138,10 @@ export function swapRefusal(model: MaintenanceModel, instance: number, live: boo
   return startRefusal(table, instance, secondary) ?? ruleRefusal(model, instance, secondary, primary);
 }
 
-/** Why an instance without a secondary cannot go to a node. Soft limits do not count. */
+/**
+ * Returns why an instance without a secondary cannot move to a node, or null if it can. Soft limits are
+ * ignored.
+ */
 export function moveRefusal(model: MaintenanceModel, instance: number, node: number, live: boolean): Refusal {
   const { table } = model;
   if (live && !mayMigrate(table, table.primary[instance]!, node)) return refused(table, node, NO_MIGRATION);
@@ -142,9 +156,9 @@ function startRefusal(table: Table, instance: number, node: number): Refusal {
 }
 
 /**
- * The node where an instance without a secondary adds least to the score, among those of its own group that
- * have room; one that keeps all soft limits, too, if there is any.
- * @param away nodes that will not do
+ * Returns the node of the same group on which an instance without a secondary fits and adds least to the
+ * score. Nodes that stay within their soft limits are preferred.
+ * @param away The nodes to exclude.
  */
 export function bestNode(
   model: MaintenanceModel,
@@ -166,7 +180,7 @@ export function bestNode(
   );
 }
 
-/** The node where the second copy of an instance adds least to the score. */
+/** Returns the node on which the instance's secondary replica adds least to the score. */
 export function bestSecondary(
   model: MaintenanceModel,
   instance: number,
@@ -242,7 +256,7 @@ function best(
   };
 }
 
-/** The score with an instance there that is nowhere now. */
+/** Returns the score that results if a currently unplaced instance is put on the given nodes. */
 function scoreWith(
   table: Table,
   score: RunningScore,

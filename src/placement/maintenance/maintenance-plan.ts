@@ -1,12 +1,12 @@
 /**
- * A rolling maintenance as a list of steps, group after group: what each instance does while its node is
- * rebooted, how long each step takes, and how the rest of the cluster fares meanwhile. Plain data, to be
- * printed or to be carried out step by step; nothing in it refers to the run that made it.
+ * Plans a rolling maintenance as a list of steps, one reboot group after another. The plan says what happens
+ * to each instance while its node reboots, how long each step takes, and how the rest of the cluster is
+ * affected. It is self-contained plain data, which can be printed or executed step by step.
  *
- * What an instance does depends on what its disks allow: one with a second copy, or with disks that every
- * node reaches, goes elsewhere, running where that is possible and stopped for a moment where it is not; one
- * whose disks are on its node only is stopped, or copied if that was asked for. Instances that are down stay
- * where they are. Each step that is less than one would wish for says why.
+ * An instance with a secondary replica or on shared storage moves to another node: by live migration if
+ * possible, and otherwise by a short restart. An instance whose disks are only on its node is stopped, or
+ * copied on request. Stopped instances stay where they are. Each step that falls back to a worse option gives
+ * the reason.
  */
 
 import { type DiskTemplate, mirrorKind } from '../model/cluster.ts';
@@ -35,37 +35,37 @@ import type { RebootGroup } from './reboot-groups.ts';
 export interface MaintenanceOptions {
   /** Templates whose instances can be moved while they run, if their hypervisor can do it. */
   readonly live_migration: ReadonlySet<DiskTemplate>;
-  /** What becomes of a running instance whose disks are on its node only. */
+  /** Whether to stop or to copy a running instance whose disks are only on its node. */
   readonly local_disks: 'stop' | 'copy';
-  /** Whatever runs on a node is stopped while that is rebooted, and nothing is moved. */
+  /** If true, nothing is moved, and the instances of a node are stopped while it reboots. */
   readonly offline?: boolean;
-  /** Second copies leave, too, so that none is without while a node is down. */
+  /** If true, secondary replicas move too, so that no instance is without one while a node is down. */
   readonly full_evacuation: boolean;
-  /** Between any two nodes, for memory and disks. */
+  /** The assumed bandwidth between any two nodes, for copying memory and disks. */
   readonly bandwidth_mib_s: number;
   readonly reboot_s: number;
-  /** From the node's return until it is known to be well. */
+  /** The time from a node's return until it is confirmed to be healthy. */
   readonly check_s: number;
-  /** Of one instance. */
+  /** The time to stop one instance, and the time to start one. */
   readonly stop_s: number;
   readonly start_s: number;
   readonly rules: PlacementRules | null;
 }
 
-/** By name for people, by uuid for what carries it out. */
+/** A reference to an object, with its name for display and its UUID for executing the plan. */
 export interface Named {
   readonly name: string;
   readonly uuid: string;
 }
 
 export type MaintenanceAction =
-  /** No new instance comes there; or may come again. */
+  /** `drain` stops new instances from being placed on the node, and `undrain` allows them again. */
   | { readonly kind: 'drain' | 'undrain'; readonly node: Named }
-  /** The node acts as master: another one is to. */
+  /** The node is the leader, and hands leadership over to another node. */
   | { readonly kind: 'hand-over'; readonly node: Named }
   /**
-   * migrate: it goes on running. failover: it is stopped, and started there. copy: its disks are copied in
-   * between.
+   * `migrate` moves the instance while it runs. `failover` stops it and starts it on the target. `copy` also
+   * copies its disks in between.
    */
   | {
       readonly kind: 'migrate' | 'failover' | 'copy';
@@ -73,31 +73,33 @@ export type MaintenanceAction =
       readonly from: Named;
       readonly to: Named;
     }
-  /** A new second copy. */
+  /** Re-creates the instance's secondary replica on another node. */
   | { readonly kind: 'replace-secondary'; readonly instance: Named; readonly from: Named; readonly to: Named }
   | { readonly kind: 'stop' | 'start'; readonly instance: Named; readonly node: Named }
-  /** check: it is there, and well. */
+  /** `check` confirms that the node is back and healthy. */
   | { readonly kind: 'reboot' | 'check'; readonly node: Named };
 
 export interface MaintenanceStep {
   readonly action: MaintenanceAction;
-  /** What goes over the network. */
+  /** The amount of data that the step sends over the network. */
   readonly mib: number;
   readonly seconds: number;
-  /** How long its instance does not run for it. */
+  /** The downtime that the step causes for its instance. */
   readonly down_s: number;
-  /** Why it is this and nothing better, or what to know of it; null: nothing. */
+  /** Why no better action was possible, or a warning about the step. Null if there is nothing to report. */
   readonly why: string | null;
-  /** Once it is done. */
+  /** The predicted load of the cluster after the step. */
   readonly load: PredictedLoad;
 }
 
 export interface MaintenanceGroup {
   readonly nodes: readonly Named[];
   readonly steps: readonly MaintenanceStep[];
-  /** With nodes at work at the same time, each on one step at a time. */
+  /** The estimated duration. Nodes work in parallel, but each node does one step at a time. */
   readonly seconds: number;
-  /** Why no other node may be lost while these are down; null: any one may. */
+  /**
+   * Why the cluster could not survive another node failure while these nodes are down, or null if it could.
+   */
   readonly risk: string | null;
 }
 
@@ -106,11 +108,14 @@ export interface MaintenancePlan {
   readonly before: PredictedLoad;
   readonly mib: number;
   readonly seconds: number;
-  /** Sums over all instances. */
+  /** The total downtime of all instances. */
   readonly down_s: number;
 }
 
-/** @param groups in this order; after each one everything is where it was before */
+/**
+ * @param groups The groups in the order in which they reboot. After each group, all instances return to their
+ * original nodes.
+ */
 export function maintenancePlan(
   table: Table,
   groups: readonly RebootGroup[],
@@ -120,7 +125,8 @@ export function maintenancePlan(
   const planned: MaintenanceGroup[] = groups.map((group) => {
     const best = planGroup(maintenanceModel(table, rules), group, options, null);
     if (best.stranded === 0 || group.moves.length === 0) return best.group;
-    // Instance by instance there was no room for some; the moves that made this a group may have it.
+    // Some instances did not fit when placed one at a time. Try the moves that were found when the group was
+    // formed.
     const by_moves = planGroup(maintenanceModel(table, rules), group, options, group.moves);
     return by_moves.stranded < best.stranded ? by_moves.group : best.group;
   });
@@ -134,19 +140,19 @@ export function maintenancePlan(
   };
 }
 
-/** A group in the making. */
-interface Making {
+/** The working state while the steps of one group are planned. */
+interface GroupDraft {
   readonly model: MaintenanceModel;
   readonly options: MaintenanceOptions;
   readonly away: ReadonlySet<number>;
   readonly steps: MaintenanceStep[];
-  /** Seconds that each node has been at work in this phase. */
+  /** The seconds for which each node has been busy in the current phase. */
   busy_s: Float64Array;
-  /** Of the phases that are over. */
+  /** The total duration of the completed phases. */
   seconds: number;
-  /** How to undo what was done, the last thing first. */
+  /** The functions that plan the way back after the reboot. They are called in reverse order. */
   readonly back: (() => void)[];
-  /** Instances that have to be stopped for want of room. */
+  /** The number of instances that must be stopped because no other node can take them. */
   stranded: number;
 }
 
@@ -157,7 +163,7 @@ function planGroup(
   moves: RebootGroup['moves'] | null,
 ): { readonly group: MaintenanceGroup; readonly stranded: number } {
   const { table } = model;
-  const making: Making = {
+  const draft: GroupDraft = {
     model,
     options,
     away: new Set(nodes),
@@ -168,20 +174,20 @@ function planGroup(
     stranded: 0,
   };
   const targets = new Map(moves?.map(({ instance, primary }) => [instance, primary]));
-  for (const node of nodes) add(making, { kind: 'drain', node: nodeAt(table, node) }, {});
+  for (const node of nodes) add(draft, { kind: 'drain', node: nodeAt(table, node) }, {});
   for (const node of nodes) {
     if (!table.cluster.nodes[node]!.master) continue;
-    add(making, { kind: 'hand-over', node: nodeAt(table, node) }, { why: 'it is the leader' });
+    add(draft, { kind: 'hand-over', node: nodeAt(table, node) }, { why: 'it is the leader' });
   }
   const running = instancesOn(table, table.primary, nodes).filter((i) => table.demands[i]!.uses_memory);
   takeOff(model, running);
-  // Those first that have one place to go to only.
+  // Move instances with a secondary first, because they have only one possible target.
   const with_choice = (instance: number): number => (table.secondary[instance]! < 0 ? 1 : 0);
   for (const instance of running.toSorted((a, b) => with_choice(a) - with_choice(b)))
-    leaveNode(making, instance, targets.get(instance) ?? null);
+    leaveNode(draft, instance, targets.get(instance) ?? null);
   if (options.full_evacuation)
-    for (const instance of instancesOn(table, table.secondary, nodes)) leaveSecondary(making, instance);
-  endPhase(making);
+    for (const instance of instancesOn(table, table.secondary, nodes)) leaveSecondary(draft, instance);
+  endPhase(draft);
 
   setAway(model, nodes, true);
   const risk = furtherLoss(model);
@@ -196,41 +202,37 @@ function planGroup(
       ...(risk === null || node !== nodes[0] ? [] : [`no redundancy during the reboot: ${risk}`]),
     ];
     const why = notes.length === 0 ? null : notes.join('; ');
-    add(
-      making,
-      { kind: 'reboot', node: nodeAt(table, node) },
-      { seconds: options.reboot_s, why, at: [node] },
-    );
+    add(draft, { kind: 'reboot', node: nodeAt(table, node) }, { seconds: options.reboot_s, why, at: [node] });
   }
   setAway(model, nodes, false);
   for (const node of nodes)
-    add(making, { kind: 'check', node: nodeAt(table, node) }, { seconds: options.check_s, at: [node] });
-  endPhase(making);
+    add(draft, { kind: 'check', node: nodeAt(table, node) }, { seconds: options.check_s, at: [node] });
+  endPhase(draft);
 
-  for (const undo of making.back.reverse()) undo();
-  for (const node of nodes) add(making, { kind: 'undrain', node: nodeAt(table, node) }, {});
-  endPhase(making);
+  for (const undo of draft.back.reverse()) undo();
+  for (const node of nodes) add(draft, { kind: 'undrain', node: nodeAt(table, node) }, {});
+  endPhase(draft);
   return {
     group: {
       nodes: nodes.map((node) => nodeAt(table, node)),
-      steps: making.steps,
-      seconds: making.seconds,
+      steps: draft.steps,
+      seconds: draft.seconds,
       risk,
     },
-    stranded: making.stranded,
+    stranded: draft.stranded,
   };
 }
 
 /**
- * What a running instance does while its node is rebooted.
- * @param wanted the node to go to; null: the best one
+ * Plans what happens to a running instance while its node reboots.
+ * @param wanted The preferred target node, or null to choose the best one.
  */
-function leaveNode(making: Making, instance: number, wanted: number | null): void {
-  const { model, options, away } = making;
+function leaveNode(draft: GroupDraft, instance: number, wanted: number | null): void {
+  const { model, options, away } = draft;
   const { table } = model;
   const { template, migratable } = table.cluster.instances[instance]!;
   if (options.offline) {
-    stopMeanwhile(making, instance, 'nothing is moved in an offline maintenance', false);
+    stopMeanwhile(draft, instance, 'nothing is moved in an offline maintenance', false);
     return;
   }
   const live = migratable !== false && options.live_migration.has(template);
@@ -242,14 +244,14 @@ function leaveNode(making: Making, instance: number, wanted: number | null): voi
     const refusal = away.has(secondary)
       ? `its secondary ${nodeAt(table, secondary).name} is rebooted at the same time`
       : swapRefusal(model, instance, live);
-    if (refusal !== null) stopMeanwhile(making, instance, refusal);
-    else hop(making, instance, live ? 'migrate' : 'failover', secondary, primary, not_live);
+    if (refusal !== null) stopMeanwhile(draft, instance, refusal);
+    else hop(draft, instance, live ? 'migrate' : 'failover', secondary, primary, not_live);
     return;
   }
   const kind = mirrorKind[template] === 'external' ? (live ? 'migrate' : 'failover') : 'copy';
   if (kind === 'copy' && options.local_disks === 'stop') {
     const why = `the disks of template ${template} are on this node only`;
-    stopMeanwhile(making, instance, why, false);
+    stopMeanwhile(draft, instance, why, false);
     return;
   }
   const unlike = withOtherCpu(table.cluster, instance, primary).union(
@@ -264,20 +266,20 @@ function leaveNode(making: Making, instance: number, wanted: number | null): voi
   const preferred = unlike.size === 0 ? null : choose(away.union(unlike));
   const found = typeof preferred === 'number' ? preferred : choose(away);
   const why = kind === 'copy' ? `the disks of template ${template} are on this node only` : not_live;
-  if (typeof found === 'number') hop(making, instance, kind, found, -1, why);
-  else stopMeanwhile(making, instance, found.refused);
+  if (typeof found === 'number') hop(draft, instance, kind, found, -1, why);
+  else stopMeanwhile(draft, instance, found.refused);
 }
 
-/** There, and back when all is done. */
+/** Plans the move of an instance to another node, and its return after the reboot. */
 function hop(
-  making: Making,
+  draft: GroupDraft,
   instance: number,
   kind: 'migrate' | 'failover' | 'copy',
   to: number,
   secondary: number,
   why: string | null,
 ): void {
-  const { model, options } = making;
+  const { model, options } = draft;
   const { table } = model;
   const { memory_mib, disk_mib } = table.cluster.instances[instance]!;
   const from = table.primary[instance]!;
@@ -294,35 +296,38 @@ function hop(
       from: nodeAt(table, a),
       to: nodeAt(table, b),
     };
-    add(making, action, { mib, seconds, down_s, why, at: [a, b] });
+    add(draft, action, { mib, seconds, down_s, why, at: [a, b] });
   };
   go(from, to, secondary);
-  making.back.push(() => go(to, from, old_secondary));
+  draft.back.push(() => go(to, from, old_secondary));
 }
 
-/** @param stranded whether it is for want of room */
-function stopMeanwhile(making: Making, instance: number, why: Refusal, stranded = true): void {
-  const { model, options } = making;
+/**
+ * Plans to stop an instance during the reboot of its node.
+ * @param stranded Whether it is stopped because no other node can take it.
+ */
+function stopMeanwhile(draft: GroupDraft, instance: number, why: Refusal, stranded = true): void {
+  const { model, options } = draft;
   const { table } = model;
-  if (stranded) making.stranded += 1;
+  if (stranded) draft.stranded += 1;
   putBack(model, instance);
   const node = table.primary[instance]!;
   const named = { instance: instanceAt(table, instance), node: nodeAt(table, node) };
-  // Until it is started again, which is when the node is well again.
+  // The instance is down until its node has been confirmed healthy and the instance has started again.
   const down_s = options.stop_s + options.reboot_s + options.check_s + options.start_s;
-  add(making, { kind: 'stop', ...named }, { seconds: options.stop_s, down_s, why, at: [node] });
-  making.back.push(() => {
-    add(making, { kind: 'start', ...named }, { seconds: options.start_s, at: [node] });
+  add(draft, { kind: 'stop', ...named }, { seconds: options.stop_s, down_s, why, at: [node] });
+  draft.back.push(() => {
+    add(draft, { kind: 'start', ...named }, { seconds: options.start_s, at: [node] });
   });
 }
 
-/** A second copy goes elsewhere, and comes back when all is done. */
-function leaveSecondary(making: Making, instance: number): void {
-  const { model, options, away } = making;
+/** Plans the move of a secondary replica to another node, and its return after the reboot. */
+function leaveSecondary(draft: GroupDraft, instance: number): void {
+  const { model, options, away } = draft;
   const { table } = model;
   const found = bestSecondary(model, instance, away);
   const from = table.secondary[instance]!;
-  // The reboot says of how many there is one copy only.
+  // No node can take the replica. The reboot step reports how many instances are left without a secondary.
   if (typeof found !== 'number') return;
   const primary = table.primary[instance]!;
   const mib = table.cluster.instances[instance]!.disk_mib;
@@ -330,10 +335,10 @@ function leaveSecondary(making: Making, instance: number): void {
     relocate(model, instance, primary, b);
     const named = { instance: instanceAt(table, instance), from: nodeAt(table, a), to: nodeAt(table, b) };
     const seconds = mib / options.bandwidth_mib_s;
-    add(making, { kind: 'replace-secondary', ...named }, { mib, seconds, at: [primary, b] });
+    add(draft, { kind: 'replace-secondary', ...named }, { mib, seconds, at: [primary, b] });
   };
   go(from, found);
-  making.back.push(() => go(found, from));
+  draft.back.push(() => go(found, from));
 }
 
 interface Details {
@@ -341,22 +346,25 @@ interface Details {
   readonly seconds?: number;
   readonly down_s?: number;
   readonly why?: string | null;
-  /** Nodes that are at work on it. */
+  /** The nodes that the step keeps busy. */
   readonly at?: readonly number[];
 }
 
-function add(making: Making, action: MaintenanceAction, details: Details): void {
+function add(draft: GroupDraft, action: MaintenanceAction, details: Details): void {
   const { mib = 0, seconds = 0, down_s = 0, why = null, at = [] } = details;
-  making.steps.push({ action, mib, seconds, down_s, why, load: predictedLoad(making.model) });
-  for (const node of at) making.busy_s[node]! += seconds;
+  draft.steps.push({ action, mib, seconds, down_s, why, load: predictedLoad(draft.model) });
+  for (const node of at) draft.busy_s[node]! += seconds;
 }
 
-function endPhase(making: Making): void {
-  making.seconds += making.busy_s.reduce((most, busy_s) => Math.max(most, busy_s), 0);
-  making.busy_s.fill(0);
+function endPhase(draft: GroupDraft): void {
+  draft.seconds += draft.busy_s.reduce((most, busy_s) => Math.max(most, busy_s), 0);
+  draft.busy_s.fill(0);
 }
 
-/** Of the real ones, in the order of the nodes. */
+/**
+ * Returns the instances that `where` puts on the given nodes, in the order of the nodes. Forthcoming
+ * instances are left out.
+ */
 function instancesOn(table: Table, where: Int32Array, nodes: readonly number[]): readonly number[] {
   return nodes.flatMap((node) =>
     [...where.keys()].filter((i) => where[i] === node && !table.demands[i]!.forthcoming),

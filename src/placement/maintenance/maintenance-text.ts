@@ -1,8 +1,8 @@
-/** A maintenance plan for people: a line for each step. */
+/** Formats a maintenance plan as text, with one line for each step. */
 import { counted } from '../../text/quantities.ts';
 import type { MaintenanceAction, MaintenancePlan } from './maintenance-plan.ts';
 
-/** Lines without line ends. */
+/** Returns the lines without newline characters. */
 export function maintenanceLines(plan: MaintenancePlan): readonly string[] {
   const lines = [`before: ${load(plan.before)}`];
   plan.groups.forEach(({ nodes, steps, seconds }, at) => {

@@ -1,6 +1,6 @@
 /**
- * Groups of nodes by the room that there is elsewhere for what has to leave them: found by moving it there on
- * trial.
+ * Forms groups of nodes that can reboot together, limited by the capacity that other nodes have for their
+ * instances. The capacity is tested by simulating the moves.
  */
 import {
   clearNonRedundant,
@@ -15,41 +15,44 @@ import type { Table } from '../model/table.ts';
 import type { PlacementRules } from '../rules/rules.ts';
 import type { Graph } from './graph-colour.ts';
 
-/** What has to leave a node before it is rebooted. */
+/** The options that say what must leave a node before it is rebooted. */
 export interface ClearingOptions {
-  /** Secondaries leave, too. */
+  /** Whether secondary replicas must leave too. */
   readonly full_evacuation: boolean;
   /**
-   * What to do with instances that have no secondary: find room for them, leave out their nodes, or let them
-   * be.
+   * What to do with instances that have no secondary: `move` them to other nodes, `skip` their nodes, or
+   * `ignore` them.
    */
   readonly non_redundant: 'move' | 'skip' | 'ignore';
-  /** Skein's own rules, for where instances may go; null: none. */
+  /** Skein's placement rules, or null if there are none. */
   readonly rules: PlacementRules | null;
 }
 
-/** Where an instance is while its group is rebooted, if it is not merely the two nodes' roles that change. */
+/**
+ * The nodes that an instance uses while a group reboots. A mere swap of primary and secondary is not recorded
+ * as a move.
+ */
 export interface EvacuationMove {
   readonly instance: number;
   readonly primary: number;
-  /** -1: none. */
+  /** The secondary node, or -1 if there is none. */
   readonly secondary: number;
 }
 
 export interface RebootGroup {
-  /** By index, ascending; but a master comes last. */
+  /** The node indexes in ascending order, except that the master comes last. */
   readonly nodes: readonly number[];
   readonly moves: readonly EvacuationMove[];
 }
 
 export type RebootFailure =
-  /** Nothing is selected. */
+  /** No node is selected. */
   | 'no-nodes'
-  /** No room for instances without a secondary. */
+  /** The other nodes lack the capacity for the instances without a secondary. */
   | 'non-redundant'
-  /** No room for instances on their secondaries. */
+  /** Some instances do not fit on their secondary nodes. */
   | 'migrate'
-  /** No room for secondaries. */
+  /** The other nodes lack the capacity for the secondary replicas. */
   | 'secondaries';
 
 export type FoundGroups = { readonly groups: readonly RebootGroup[] } | { readonly failure: RebootFailure };
@@ -57,7 +60,7 @@ export type FoundGroups = { readonly groups: readonly RebootGroup[] } | { readon
 export interface Clearing {
   readonly trial: Trial;
   readonly options: ClearingOptions;
-  /** By group of nodes: those that are there. */
+  /** The online nodes of each node group. */
   readonly targets: readonly (readonly number[])[];
 }
 
@@ -77,8 +80,8 @@ function onlineByGroup(table: Table): readonly (readonly number[])[] {
 type Clear = (trial: Trial, node: number, targets: Targets) => boolean;
 
 /**
- * Clears what can be cleared at the same time, the first first.
- * @returns which nodes; the trial is left as it is then
+ * Empties as many of the nodes as can be empty at the same time, trying them in order.
+ * @returns The emptied nodes. Their moves remain applied in the trial.
  */
 function clearGreedily(
   { trial, targets }: Clearing,
@@ -95,8 +98,9 @@ function clearGreedily(
 }
 
 /**
- * As hroller does it: each class is split by the room there is for one kind of instance, then for the next.
- * The order of failures is hroller's too: first of all classes the one kind, then the next.
+ * Splits each colour class into groups whose instances fit on other nodes, as hroller does. It splits first
+ * for the instances without a secondary, and then for the secondary replicas. If several kinds of failure
+ * occur, it reports the one that hroller would find first.
  */
 export function splitByRoom(clearing: Clearing, classes: readonly (readonly number[])[]): FoundGroups {
   const { trial, options } = clearing;
@@ -125,7 +129,10 @@ export function splitByRoom(clearing: Clearing, classes: readonly (readonly numb
 
 const failure_order: readonly RebootFailure[] = ['no-nodes', 'non-redundant', 'migrate', 'secondaries'];
 
-/** Calls `each` with parts of the nodes while they are cleared; all are put back in the end. */
+/**
+ * Splits the nodes into parts that can be emptied together, and calls `each` for every part while it is
+ * empty. The moves are undone after each call.
+ */
 function split(
   clearing: Clearing,
   nodes: readonly number[],
@@ -148,7 +155,7 @@ function split(
   }
 }
 
-/** Fills one group after the other with all that fits, in the order given. */
+/** Builds one group after another, adding every node that still fits, in the given order. */
 export function packGroups(clearing: Clearing, joined: Joined, order: readonly number[]): FoundGroups {
   const { trial, options } = clearing;
   const groups: RebootGroup[] = [];
@@ -187,7 +194,7 @@ function clearWholly(
   return clearSecondaries(trial, node, targets) ? null : 'secondaries';
 }
 
-/** Whether two nodes cannot be away at the same time. */
+/** Returns whether two nodes must not be down at the same time. */
 export type Joined = (a: number, b: number) => boolean;
 
 export function adjacency({ size, start, neighbours }: Graph, first: number): Joined {
@@ -198,8 +205,9 @@ export function adjacency({ size, start, neighbours }: Graph, first: number): Jo
 }
 
 /**
- * What is elsewhere now, but for roles that have changed. Where a group was split for want of room for
- * secondaries, that is also what was on the others of that group: the room that it left may be taken by now.
+ * Returns the instances that the trial has moved, except those whose nodes only swapped roles. If a group was
+ * split because its secondaries did not fit, this includes the moves off the other nodes of the original
+ * group. They are needed because the capacity that they freed may now be in use.
  */
 function movesOf({ table }: Trial): readonly EvacuationMove[] {
   const moves: EvacuationMove[] = [];

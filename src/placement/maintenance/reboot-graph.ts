@@ -1,7 +1,7 @@
 /**
- * Which nodes cannot be down at the same time: a graph with an edge between any two of them. Two nodes are
- * joined that hold the two copies of an instance; and, while instances are to go on running, two whose
- * instances would meet on a third node when they are moved to their secondaries.
+ * Builds the graph of nodes that must not be down at the same time. An edge joins two nodes that hold the two
+ * replicas of an instance. If instances must keep running, an edge also joins two nodes whose instances would
+ * fail over to the same secondary node.
  */
 
 import type { Table } from '../model/table.ts';
@@ -10,15 +10,15 @@ import { type Graph, graphOf } from './graph-colour.ts';
 export interface RebootGraph {
   readonly graph: Graph;
   /**
-   * The node that vertex 0 stands for; the others follow by index, those that were not asked for without
-   * edges.
+   * The index of the node that vertex 0 represents. Vertex v is node `first + v`. Nodes that are not selected
+   * have no edges.
    */
   readonly first: number;
 }
 
 /**
- * @param selected the nodes that are to be rebooted, ascending; at least one
- * @param online whether instances are moved away before, and not shut down
+ * @param selected The indexes of the nodes to reboot, in ascending order. There must be at least one.
+ * @param online Whether instances are moved away before the reboot, instead of being shut down.
  */
 export function rebootGraph(table: Table, selected: readonly number[], online: boolean): RebootGraph {
   const first = selected[0]!;
@@ -29,8 +29,8 @@ export function rebootGraph(table: Table, selected: readonly number[], online: b
   const add = (a: number, b: number): void => {
     if (is_selected[a] === 1 && is_selected[b] === 1) edges.push(a - first, b - first);
   };
-  // Copies of one instance: every pair as often as it occurs. The degree of a node, which the colouring goes
-  // by, counts them all, as hroller's does.
+  // Add an edge for the two nodes of every mirrored instance, even if it repeats. The colouring order depends
+  // on a node's degree, which counts repeated edges, as in hroller.
   const seen = new Uint8Array(table.node_count * table.node_count);
   for (let i = 0; i < table.primary.length; i++) {
     const [primary, secondary] = [table.primary[i]!, table.secondary[i]!];
@@ -55,8 +55,8 @@ export function rebootGraph(table: Table, selected: readonly number[], online: b
 }
 
 /**
- * For each node the primaries of those whose secondary it is, the last instance first. Reservations have
- * none.
+ * Returns, for each node, the primary nodes of the instances whose secondary it is, with the last instance
+ * first. Forthcoming instances are left out.
  */
 function primariesBySecondary(table: Table): readonly (readonly number[])[] {
   const primaries: number[][] = Array.from({ length: table.node_count }, () => []);

@@ -1,10 +1,10 @@
 /**
- * Groups of nodes that can be rebooted together, in as few groups as can be found, with where their instances
- * go meanwhile. After each group everything is taken to be back where it was.
+ * Divides nodes into as few groups as possible that can each be rebooted together, and says where their
+ * instances go meanwhile. All instances are assumed to return to their nodes after each group.
  *
- * What hroller does is done first, with its ties, so that where it is as good as anything its groups come
- * out; only where fewer groups are found in another way are these taken. No group holds two nodes that the
- * graph joins, and for each group there is room elsewhere for all that has to leave it.
+ * The algorithm of Ganeti's hroller runs first, with the same tie-breaking, and its result is used unless
+ * another method finds fewer groups. No group contains two nodes that conflict (reboot-graph.ts), and the
+ * other nodes have enough capacity for everything that must leave a group.
  */
 
 import type { Table } from '../model/table.ts';
@@ -33,13 +33,13 @@ import { type RebootGraph, rebootGraph } from './reboot-graph.ts';
 export type { EvacuationMove, RebootFailure, RebootGroup } from './reboot-capacity.ts';
 
 export interface RebootOptions extends ClearingOptions {
-  /** Index of the only group to look at; null: all. */
+  /** The index of the only node group to include, or null for all. */
   readonly group: number | null;
-  /** Only nodes with one of these; null: all. */
+  /** Includes only nodes that have one of these tags. Null includes all nodes. */
   readonly node_tags: readonly string[] | null;
-  /** Only these, by index; absent: all. */
+  /** The indexes of the only nodes to include. By default, all are included. */
   readonly only?: ReadonlySet<number>;
-  /** Instances are shut down before, not moved away. */
+  /** Whether instances are shut down before the reboot, instead of being moved away. */
   readonly offline_maintenance: boolean;
 }
 
@@ -49,10 +49,11 @@ export interface NamedColouring {
 }
 
 /**
- * With the graph, and hroller's colourings of it, for whoever wants to see them; null: there are no nodes.
+ * The groups or the failure. The conflict graph and hroller's colourings are included for display. The graph
+ * is null if no node is selected.
  */
 export type RebootResult =
-  /** The largest group first; but the one with the master comes last. */
+  /** The groups are ordered with the largest first, except that the master's group comes last. */
   | {
       readonly groups: readonly RebootGroup[];
       readonly graph: RebootGraph;
@@ -60,7 +61,7 @@ export type RebootResult =
     }
   | { readonly failure: RebootFailure; readonly graph: RebootGraph | null };
 
-/** Passes of the search for fewer groups: beyond these hardly anything is found. */
+/** The number of passes in the search for fewer groups. More passes rarely find an improvement. */
 const colouring_passes = 80;
 const packing_passes = 8;
 
@@ -96,7 +97,7 @@ function selectedNodes(table: Table, options: RebootOptions): readonly number[] 
   );
 }
 
-/** The first of those with fewest colours. */
+/** Returns the colouring with the fewest colours, and the first one on a tie. */
 function smallest(colourings: readonly NamedColouring[]): Colouring {
   return colourings.map(({ colours }) => colours).reduce((a, b) => (colourCount(b) < colourCount(a) ? b : a));
 }
@@ -119,7 +120,8 @@ function fewestGroups(
   const least = colourCount(fewer);
   if (fewer !== theirs) best = fewest(best, splitByRoom(clearing, classesOf(fewer)));
   if (options.non_redundant !== 'move' && !options.full_evacuation) return best;
-  // Groups that were split for want of room leave gaps that nodes of other colours fit into.
+  // Groups that were split for lack of capacity may be able to take nodes of other colours, so try to repack
+  // them.
   const joined = adjacency(graph, first);
   let order = 'groups' in best ? best.groups.map(({ nodes }) => nodes) : classesOf(fewer);
   for (let pass = 0; pass < packing_passes; pass++) {
@@ -135,15 +137,15 @@ function fewestGroups(
   return best;
 }
 
-/** The first, unless the second has fewer groups. */
+/** Returns the result with fewer groups, and `first` on a tie. A success beats a failure. */
 function fewest(first: FoundGroups, second: FoundGroups): FoundGroups {
   if ('failure' in second) return first;
   return 'failure' in first || second.groups.length < first.groups.length ? second : first;
 }
 
 /**
- * The largest first, of equal ones those found first; the master last of its group, and its group last of
- * all.
+ * Sorts the groups by descending size, keeping their order on a tie. The master's group comes last, and the
+ * master is last within it.
  */
 function inOrder(table: Table, groups: readonly RebootGroup[]): readonly RebootGroup[] {
   const isMaster = (node: number): boolean => table.cluster.nodes[node]!.master;

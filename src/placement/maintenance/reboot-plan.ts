@@ -1,6 +1,6 @@
 /**
- * A rolling maintenance of a cluster that lives: which nodes go together, and what each group does, as far as
- * this version can carry it out. Pure; the input is not changed.
+ * Plans a rolling reboot of a live cluster: which nodes reboot together, and the steps for each group. It
+ * uses only the steps that this version of Skein can execute. The input is not changed.
  */
 import { isLocal, templatesWhere } from '../../config/disk-templates.ts';
 import { mirrorKind, type PlacementCluster } from '../model/cluster.ts';
@@ -13,22 +13,23 @@ import { type RebootGroup, rebootGroups } from './reboot-groups.ts';
 export interface RebootPlanRequest {
   /** uuids of the nodes to be rebooted. */
   readonly nodes: readonly string[];
-  /** They are one group as they are. Otherwise groups are found. */
+  /** If true, all the nodes form one group. Otherwise the planner divides them into groups. */
   readonly together: boolean;
-  /** At most so many nodes in a group; null: a tenth of the cluster, or one. */
+  /** The maximum number of nodes in a group. Null means a tenth of the cluster, but at least one. */
   readonly at_once: number | null;
-  /** What runs on them is stopped, and nothing is moved. */
+  /** If true, the instances on the nodes are stopped, and nothing is moved. */
   readonly offline: boolean;
 }
 
 export type RebootPlanAnswer = MaintenancePlan | { readonly problem: string };
 
-/** What is assumed of a machine of our days; a plan's times are for the order of magnitude. */
+/** The assumed figures for a typical current server. A plan's times give only the order of magnitude. */
 const assumed: Omit<MaintenanceOptions, 'rules' | 'offline'> = {
   live_migration: new Set(templatesWhere((template) => !isLocal(template))),
   local_disks: 'stop',
   full_evacuation: false,
-  // As the hypervisor's migration_bandwidth is if nobody sets it; no disk is copied.
+  // This is the default of the hypervisor parameter migration_bandwidth. It is the only rate needed, because
+  // no disks are copied.
   bandwidth_mib_s: 32,
   reboot_s: 300,
   check_s: 30,
@@ -38,12 +39,12 @@ const assumed: Omit<MaintenanceOptions, 'rules' | 'offline'> = {
 
 export function rebootPlan(view: PlacementView, request: RebootPlanRequest): RebootPlanAnswer {
   const wanted = new Set(request.nodes);
-  const unwell = view.cluster.nodes.flatMap(({ uuid, name }, at) => {
+  const problems = view.cluster.nodes.flatMap(({ uuid, name }, at) => {
     const refusal = view.refusals[at] ?? null;
     if (!wanted.has(uuid) || refusal === null || may_reboot.has(refusal.code)) return [];
     return [`node ${name} ${refusal.text}`];
   });
-  if (unwell.length > 0) return { problem: unwell.join(', ') };
+  if (problems.length > 0) return { problem: problems.join(', ') };
   const cluster = withNodesThere(view.cluster, wanted);
   const only = new Set(cluster.nodes.flatMap(({ uuid }, at) => (wanted.has(uuid) ? [at] : [])));
   if (only.size === 0) return { problem: 'there is no node to reboot' };
@@ -55,7 +56,10 @@ export function rebootPlan(view: PlacementView, request: RebootPlanRequest): Reb
   return may_split ? carefulPlan(table, groups, options) : maintenancePlan(table, groups, options);
 }
 
-/** Where no other node may be lost while a group is down, half of it goes at a time, and so on. */
+/**
+ * Halves each group during whose reboot the cluster could not survive another node failure, and repeats that
+ * until no such group can be split.
+ */
 function carefulPlan(
   table: Table,
   groups: readonly RebootGroup[],
@@ -68,10 +72,13 @@ function carefulPlan(
   return smaller.length === groups.length ? plan : carefulPlan(table, smaller, options);
 }
 
-/** What speaks against new instances and not against a reboot. */
+/** The reasons that keep new instances off a node, but do not prevent its reboot. */
 const may_reboot: ReadonlySet<string> = new Set(['drained', 'not-vm-capable']);
 
-/** A view has as offline what takes no instances; a node that is to be rebooted is there all the same. */
+/**
+ * Marks the nodes to reboot as online. A placement view marks every node that accepts no instances as
+ * offline, even if it is running.
+ */
 function withNodesThere(cluster: PlacementCluster, uuids: ReadonlySet<string>): PlacementCluster {
   return {
     ...cluster,
@@ -84,7 +91,7 @@ function groupsOf(
   only: ReadonlySet<number>,
   { offline, at_once }: RebootPlanRequest,
 ): readonly RebootGroup[] | { readonly problem: string } {
-  // What has its disks on its node is stopped with it, wherever there may be room.
+  // Instances with only local disks are stopped with their node, so they need no capacity elsewhere.
   const movable = cluster.instances.filter(({ template }) => mirrorKind[template] !== 'none');
   const some = { ...cluster, instances: movable };
   const found = rebootGroups(buildTable(some), {
@@ -96,7 +103,8 @@ function groupsOf(
     non_redundant: offline ? 'ignore' : 'move',
     rules: soundRules(some),
   });
-  // What could go down together is not all to go at once: another host may be lost meanwhile.
+  // Limit the size of a group even if more nodes could reboot together, because another host may fail
+  // meanwhile.
   const most = at_once ?? Math.max(1, Math.floor(cluster.nodes.length / 10));
   if (!('failure' in found)) return found.groups.flatMap((group) => inParts(group, most));
   switch (found.failure) {

@@ -1,6 +1,6 @@
 /**
- * What a start takes on its node besides memory and CPUs: huge pages, and devices and ports that guests
- * cannot share. Pure.
+ * Checks the resources other than memory and CPUs that a guest needs to start on a node: huge pages, and
+ * devices and ports that guests cannot share.
  */
 import type { HugePool, PlacementInstance, PlacementNode } from './cluster.ts';
 import type { Table } from './table.ts';
@@ -14,8 +14,8 @@ export const hasClaims = ({ claims, mem_path, status }: PlacementInstance): bool
   status === 'running' && (claims !== undefined || mem_path !== undefined);
 
 /**
- * Why a node cannot give the guest what it claims, beside the guests that the table has there. The text
- * follows the name of the node. Null if it can.
+ * Returns why a node cannot provide these resources alongside the guests that the table has on it, or null if
+ * it can. The text is worded to follow the node's name.
  */
 export function whyNoClaim(table: Table, index: number, node: number): string | null {
   const { instances, nodes } = table.cluster;

@@ -1,10 +1,10 @@
 /**
- * A cluster as placement sees it: plain data, whatever it was read from (a live state, Ganeti's text format,
- * a RAPI, an IAllocator request). All sizes in MiB. Nothing here refers to a running cluster; nothing of it
- * is ever changed.
+ * The types that describe a cluster for placement. They are plain, immutable data, whatever their source: the
+ * live state, Ganeti's text format, the remote API or an IAllocator request. They hold no references to a
+ * running cluster. All sizes are in MiB.
  *
- * Nodes, groups and instances are known by their place in these arrays, so that the engine can work on typed
- * arrays.
+ * Nodes, groups and instances are identified by their index in the cluster's arrays, so that the algorithms
+ * can use typed arrays. Fields marked "Skein only" do not exist in Ganeti's htools.
  */
 
 /** Ganeti's disk templates, by name. */
@@ -20,13 +20,16 @@ export type DiskTemplate =
   | 'gluster'
   | 'mirror';
 
-/** How an instance of a template can leave its node. */
+/**
+ * How a disk template makes an instance's data available on other nodes, which determines how the instance
+ * can move.
+ */
 export type MirrorKind =
-  /** Its disks are on one node only, or it has none: it cannot be moved by roles alone. */
+  /** The disks are on one node only, so the instance cannot move without copying them. */
   | 'none'
-  /** A copy on a secondary node. */
+  /** The disks have a replica on a secondary node. */
   | 'internal'
-  /** Reachable from every node of the group. */
+  /** Every node of the group can access the disks, or there are none. */
   | 'external';
 
 export interface Spec {
@@ -46,12 +49,15 @@ export interface MinMaxSpec {
 /** Ganeti's instance policy. */
 export interface InstancePolicy {
   readonly std: Spec;
-  /** At least one pair; an instance has to fit one of them. */
+  /** The allowed size ranges. There is at least one, and an instance must fit into one of them. */
   readonly minmax: readonly MinMaxSpec[];
   readonly disk_templates: readonly DiskTemplate[];
   readonly vcpu_ratio: number;
   readonly spindle_ratio: number;
-  /** Memory that guests may be given for each MiB a node has; 1: none is promised twice. Skein's own. */
+  /**
+   * The MiB of memory that guests may be given for each MiB that a node has. 1 means no overcommitment. Skein
+   * only.
+   */
   readonly memory_ratio: number;
 }
 
@@ -62,55 +68,60 @@ export interface PlacementGroup {
   readonly uuid: string;
   readonly alloc_policy: AllocPolicy;
   readonly tags: readonly string[];
-  /** uuids of the networks that its nodes reach. */
+  /** The UUIDs of the networks to which the group is connected. */
   readonly networks: readonly string[];
   readonly policy: InstancePolicy;
 }
 
 export interface PlacementNode {
   readonly name: string;
-  /** Its name where the source knows none. */
+  /** The UUID, or the node's name if the source has no UUIDs. */
   readonly uuid: string;
   /** Index in {@link PlacementCluster.groups}. */
   readonly group: number;
   readonly total_memory_mib: number;
-  /** What the node itself takes. */
+  /** The memory that the node uses itself. */
   readonly node_memory_mib: number;
   readonly free_memory_mib: number;
   readonly total_disk_mib: number;
   readonly free_disk_mib: number;
-  /** Why it has no disk space at all, for messages. Skein's own. */
+  /** The reason why the node has no disk space at all, for messages. Skein only. */
   readonly disk_problem?: string;
   readonly total_cpus: number;
   readonly node_cpus: number;
-  /** What its CPUs are made of, as it says itself. Absent: as its tags say, or 1. Skein's own. */
+  /**
+   * The CPU topology that the node reports. If a field is undefined, the node's tags supply it, or else it is
+   * 1. Skein only.
+   */
   readonly threads_per_core?: number;
   readonly numa_nodes?: number;
-  /** Absent if it has only one NUMA node or does not report them. Skein's own. */
+  /** The host's NUMA nodes. Undefined if it has only one or does not report them. Skein only. */
   readonly numa?: readonly PlacementNuma[];
-  /** With `numa`: the mount points of its huge pages. */
+  /** The mount points of the node's huge pages. It is set only together with `numa`. */
   readonly hugetlbfs?: readonly string[];
-  /** Absent if it has mounted none, or does not report them. Skein's own. */
+  /** The node's pools of huge pages. Undefined if it has mounted none or does not report them. Skein only. */
   readonly huge_pages?: readonly HugePool[];
   readonly cpu_speed: number;
-  /** Equal for nodes with identical CPUs; absent if it is not known. Skein's own. */
+  /** An identifier that is equal for nodes with identical CPUs. Undefined if it is unknown. Skein only. */
   readonly cpu_kind?: string;
-  /** A probe has found a problem, so moves prefer other nodes. */
+  /** A health check has found a problem, so moves prefer other nodes. */
   readonly has_problem?: true;
   readonly offline: boolean;
   readonly drained: boolean;
   readonly vm_capable: boolean;
   readonly master: boolean;
   readonly exclusive_storage: boolean;
-  /** All of them, and the free ones; they count where storage is exclusive. */
+  /**
+   * The total and the free number of spindles. With exclusive storage, they are the measure of disk capacity.
+   */
   readonly spindles: number;
   readonly free_spindles: number;
   readonly tags: readonly string[];
-  /** The CPU load that was measured of the whole node; absent: the sum of its instances'. */
+  /** The measured CPU load of the whole node. If it is undefined, the sum of its instances' loads is used. */
   readonly cpu_load?: number;
   /**
-   * Where it is, beside what its tags say: `rack:r7`, `room:a`; a level and a domain. Skein's own; empty: not
-   * known.
+   * The node's failure domains in addition to those in its tags, each as `level:name`, such as `rack:r7`.
+   * Empty if they are unknown. Skein only.
    */
   readonly failure_domains: readonly string[];
 }
@@ -124,9 +135,12 @@ export interface HugePool {
 export interface PlacementNuma {
   readonly cpus: number;
   readonly total_mib: number;
-  /** What guests with bound memory can have: the free memory, and what they hold already. */
+  /**
+   * The memory available to guests that are bound to this NUMA node: the free memory plus what such guests
+   * already use.
+   */
   readonly memory_mib: number;
-  /** The same for huge pages. */
+  /** Like `memory_mib`, for huge pages. */
   readonly huge_mib: number;
   /** The uuids of the guests that run on its exclusive cores. */
   readonly guests: readonly string[];
@@ -134,11 +148,11 @@ export interface PlacementNuma {
 
 export interface PlacementDisk {
   readonly size_mib: number;
-  /** null: not given. */
+  /** Null if the disk does not specify its number of spindles. */
   readonly spindles: number | null;
 }
 
-/** Ganeti's names. */
+/** The status of an instance, with Ganeti's names. */
 export type RunStatus =
   | 'running'
   | 'ADMIN_down'
@@ -155,7 +169,7 @@ export function isRunning(status: RunStatus): boolean {
   return status === 'running' || status === 'ERROR_up';
 }
 
-/** What an instance uses of its nodes, for each; 1 where nothing was measured. */
+/** The load that an instance puts on its nodes, for each resource. A value that was not measured is 1. */
 export interface Utilisation {
   readonly cpu: number;
   readonly memory: number;
@@ -167,55 +181,59 @@ export interface PlacementInstance {
   readonly name: string;
   readonly uuid: string;
   readonly memory_mib: number;
-  /** Of all its disks together. */
+  /** The total size of all disks. */
   readonly disk_mib: number;
-  /** Each one, where the source says; otherwise one that is the sum. */
+  /** The individual disks. If the source gives only the total, this is one disk of that size. */
   readonly disks: readonly PlacementDisk[];
   readonly vcpus: number;
   readonly status: RunStatus;
   readonly auto_balance: boolean;
-  /** Index in {@link PlacementCluster.nodes}. */
+  /** The index of the primary node in {@link PlacementCluster.nodes}. */
   readonly primary: number;
-  /** -1: none. */
+  /** The index of the secondary node, or -1 if there is none. */
   readonly secondary: number;
   readonly template: DiskTemplate;
   readonly tags: readonly string[];
   readonly spindle_use: number;
-  /** A reservation for one that does not exist yet. */
+  /** Whether this only reserves capacity for an instance that does not exist yet. */
   readonly forthcoming: boolean;
   readonly nic_count: number;
   /** uuids of the networks that its NICs are in. */
   readonly networks: readonly string[];
   readonly utilisation: Utilisation;
   /**
-   * Its disks are on its node although its template does not say so (files, in Skein); absent: as the
-   * template says.
+   * True if the disks use the node's disk space although the htools do not count their template, as with
+   * files in Skein. If undefined, the template decides.
    */
   readonly local_disk?: boolean;
-  /** Its hypervisor can send it to another node while it runs; absent: as far as is known. */
+  /** Whether the hypervisor can migrate the instance while it runs. Undefined counts as true. */
   readonly migratable?: boolean;
-  /** Its guest gets the CPU of the host on which it starts. Skein's own. */
+  /** The guest gets the CPU model of the host on which it starts. Skein only. */
   readonly uses_host_cpu?: true;
-  /** It is meant to run, and to fail over by itself. */
+  /** The instance is meant to run, and to fail over automatically. */
   readonly is_ha_managed?: true;
   readonly obstacles?: Obstacles;
-  /** The directory that backs its memory. Skein's own. */
+  /** The directory whose files back the guest's memory, such as a huge page mount. Skein only. */
   readonly mem_path?: string;
-  /** With `mem_path`: its guest runs on its primary node, whose figures therefore count its memory. */
+  /**
+   * Set with `mem_path` if the guest is running, so that its primary node's figures already include its
+   * memory.
+   */
   readonly has_memory?: true;
-  /** What only one guest on a node can have, such as `TCP port 5901`. Skein's own. */
+  /** The resources that only one guest on a node can have, such as `TCP port 5901`. Skein only. */
   readonly claims?: readonly string[];
 }
 
 /**
- * What a move does to an instance: it goes on running, is stopped and started there, or does not run anyway.
+ * What a move does to an instance: it keeps running, it is stopped and restarted on the target, or it was not
+ * running anyway.
  */
 export type HowItMoves = 'migrates' | 'restarts' | 'stays-down';
 
-/** Of one whose disks are reached from every node. */
+/** Returns what a move does to an instance whose disks are accessible on the target node. */
 export function howItMoves({ status, migratable }: PlacementInstance): HowItMoves {
   if (!isRunning(status)) return 'stays-down';
-  // What runs and is not to is stopped.
+  // A guest that runs although it should be down (`ERROR_up`) is stopped instead of migrated.
   return status === 'running' && migratable !== false ? 'migrates' : 'restarts';
 }
 
@@ -237,11 +255,11 @@ export type PlacementFailure =
   | 'migration'
   | 'disk-count'
   | 'spindles'
-  /** One of Skein's own. */
+  /** One of Skein's placement rules forbids the node. */
   | 'rules'
   | 'internal';
 
-/** As the htools print them. */
+/** The name of each failure as the htools print it. */
 export const failureName: { readonly [failure in PlacementFailure]: string } = {
   memory: 'FailMem',
   disk: 'FailDisk',
@@ -272,8 +290,8 @@ export const mirrorKind: { readonly [template in DiskTemplate]: MirrorKind } = {
 export const assumed_template = { one_node: 'plain', two_nodes: 'drbd' } as const;
 
 /**
- * Whether the htools give it a secondary node. They do not know `mirror`, so this differs from
- * {@link mirrorKind}.
+ * Whether the htools give instances of this template a secondary node. They do not know `mirror`, so this
+ * differs from {@link mirrorKind}.
  */
 export const hasSecondaryInHtools = (template: DiskTemplate): boolean => template === 'drbd';
 
@@ -281,20 +299,25 @@ export const hasSecondaryInHtools = (template: DiskTemplate): boolean => templat
 export const htoolsTemplate = (template: DiskTemplate): DiskTemplate =>
   template === 'mirror' ? 'drbd' : template;
 
-/** Whether its disks count against the space of their nodes. The htools do not count files. */
+/**
+ * Whether disks of this template count against the disk space of their nodes. The htools do not count files.
+ */
 export const takesNodeDisk = (template: DiskTemplate): boolean =>
   template === 'plain' || mirrorKind[template] === 'internal';
 
-/** The htools do not count on an adopted block device being there on other nodes. */
+/**
+ * Whether an instance of this template can start on any node. The htools do not assume that an adopted block
+ * device exists on other nodes.
+ */
 export const startsAnywhere = (template: DiskTemplate): boolean =>
   mirrorKind[template] === 'external' && template !== 'blockdev';
 
 /** Why a guest would not work on a node, according to that node's last checks. */
 export interface Obstacle {
   readonly reason: string;
-  /** Otherwise the guest would start, but be cut off from its network. */
+  /** True if the guest could not start. If false, it would start but be cut off from its network. */
   readonly prevents_start: boolean;
 }
 
-/** By the UUID of the node. */
+/** The obstacles for one instance, by the UUID of the node. */
 export type Obstacles = Readonly<Record<string, Obstacle>>;

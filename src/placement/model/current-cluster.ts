@@ -1,11 +1,14 @@
-/** A table's state as a cluster again, for whoever saves or shows it. */
+/**
+ * Converts the current state of a placement table back to a cluster description, so that it can be saved or
+ * displayed.
+ */
 import type { PlacementCluster } from './cluster.ts';
 import { FREE_DISK, FREE_SPINDLES, STRIDE, type Table } from './table.ts';
 
 /**
- * What a set of nodes and the instances on them are like now. Free memory stays as reported, as in the
- * htools: what an instance takes away when it leaves is known only once it has left.
- * @param nodes ascending
+ * Returns the given nodes and instances in their current state. As in the htools, free memory stays as it was
+ * reported, because the memory that an instance frees is known only after it has really left.
+ * @param nodes The node indexes, in ascending order.
  */
 export function currentCluster(
   table: Table,

@@ -1,13 +1,16 @@
-/** What does not add up in a cluster's figures: memory and disk that are neither free nor anybody's. */
+/**
+ * Finds nodes whose figures do not add up: they have memory or disk space that is neither free nor used by a
+ * known instance.
+ */
 
 import type { PlacementCluster } from './cluster.ts';
 import { demandOf } from './table.ts';
 
-/** More than that is worth a word. */
+/** Only discrepancies above these amounts are reported. */
 const missing_memory_mib = 512;
 const missing_disk_mib = 1024;
 
-/** One text for each such node; the last node first, as the htools have it. */
+/** Returns one message for each inconsistent node, in reverse order of the nodes, as the htools do. */
 export function inconsistencies(cluster: PlacementCluster): readonly string[] {
   const memory = new Float64Array(cluster.nodes.length);
   const disk = new Float64Array(cluster.nodes.length);

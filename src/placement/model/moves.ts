@@ -1,6 +1,8 @@
 /**
- * The ways in which an instance can change its nodes, applied to a {@link Table} step by step: each step is
- * checked against the state that the steps before it left, as it will be when the move is carried out.
+ * Defines the kinds of move by which an instance changes its nodes, and applies them to a {@link Table}. Each
+ * step of a move is checked against the state after the previous steps, as it would be in the real cluster.
+ *
+ * The comment on each kind starts with its notation in Ganeti's hbal, in which T is the target node.
  */
 
 import { refuses } from '../rules/table-rules.ts';
@@ -22,26 +24,26 @@ import {
   undoTo,
 } from './table.ts';
 
-/** f: primary and secondary change roles. */
+/** `f`: the primary and the secondary swap roles. */
 export const FAILOVER = 0;
-/** fa:T: another node takes over the disks, which every node reaches. */
+/** `fa:T`: an instance on shared storage fails over to T. */
 export const FAILOVER_TO_ANY = 1;
-/** f r:T f: over to the secondary, a new copy on T, over to T. */
+/** `f r:T f`: fail over to the secondary, create a replica on T, and fail over to T. */
 export const REPLACE_PRIMARY = 2;
-/** r:T: a new copy on T in place of the secondary's. */
+/** `r:T`: replace the secondary replica with a new one on T. */
 export const REPLACE_SECONDARY = 3;
-/** r:T f: a new copy on T, and over to T; the old primary has the other copy. */
+/** `r:T f`: create a replica on T and fail over to T. The old primary becomes the secondary. */
 export const REPLACE_AND_FAILOVER = 4;
-/** f r:T: over to the secondary, and a new copy on T. */
+/** `f r:T`: fail over to the secondary, and create the new secondary replica on T. */
 export const FAILOVER_AND_REPLACE = 5;
 
-/** One of the six above. */
+/** One of the six kinds of move above. */
 export type MoveKind = 0 | 1 | 2 | 3 | 4 | 5;
 
 export interface Move {
   readonly instance: number;
   readonly kind: MoveKind;
-  /** The node that it did not have before; -1 for a failover. */
+  /** The node that is new to the instance, or -1 for a plain failover. */
   readonly target: number;
 }
 
@@ -68,8 +70,10 @@ export function nodesAfter(
 }
 
 /**
- * Moves an instance. {@link FITS}: done; otherwise why not, and nothing has changed.
- * @param force soft limits do not count. They never do for what leaves an offline node.
+ * Applies a move and returns {@link FITS}. If the move is not possible, it returns the failure code and
+ * changes nothing.
+ * @param force Whether to ignore soft limits. They are always ignored for a primary or replica that leaves an
+ * offline node.
  */
 export function tryMove(
   table: Table,
@@ -90,7 +94,10 @@ export function tryMove(
   return FITS;
 }
 
-/** Whether a hard rule forbids where the move leads to, or where the instance runs on the way there. */
+/**
+ * Returns whether a hard rule forbids the instance's nodes after the move, or the node on which it runs in
+ * between.
+ */
 function breaksRule(table: Table, instance: number, kind: MoveKind, target: number): boolean {
   const { rules } = table;
   if (rules === null) return false;
@@ -136,7 +143,7 @@ function steps(table: Table, instance: number, kind: MoveKind, target: number, f
       const new_common = commonLocations(table, target, secondary);
       removePrimary(table, primary, demand, common);
       removeSecondary(table, secondary, demand, primary);
-      // The secondary runs it while the new copy is made.
+      // The instance runs on the secondary while the new replica is created, so it must fit there.
       failure = primaryFailure(table, secondary, demand, force_primary);
       if (failure !== FITS) return failure;
       addPrimary(table, secondary, demand, new_common);

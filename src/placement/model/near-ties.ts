@@ -1,20 +1,23 @@
 /**
- * Choosing the least of many scores that were worked out in a hurry.
+ * Orders candidates by scores that were computed with a fast, approximate method.
  *
- * Scores nearer to each other than rounding can tell are compared by values worked out the long way, as the
- * htools work them out, so that where nodes are equally good the same one is chosen as there: of equal ones
- * the last. Those that are equal to the last bit stand for nodes that are alike, and one of them may answer
- * for all.
+ * Scores that differ by less than the rounding error are recomputed exactly as Ganeti's htools compute them,
+ * so that the same node is chosen among equally good ones. On an exact tie, the last candidate wins.
+ * Approximate scores that are equal to the last bit come from identical nodes, so one exact computation can
+ * serve for all of them.
  */
 
 const tolerance = 1e-10;
-/** Of more near ties than this, only the last ones are looked at. */
-const most_exact = 500;
+/**
+ * The maximum number of near ties that are recomputed exactly. If there are more, only the last ones are
+ * considered.
+ */
+const max_exact = 500;
 
 /**
- * Indexes from the least score on, the last of equal ones first.
- * @param exactAt the score at an index, the long way
- * @param one_for_all of those that are equal to the last bit only one is worked out
+ * Yields the indexes in ascending order of score. Among equal scores, the last index comes first.
+ * @param exactAt Computes the exact score for an index.
+ * @param one_for_all Whether candidates with identical approximate scores share one exact computation.
  */
 export function* ascending(
   scores: ArrayLike<number>,
@@ -38,7 +41,7 @@ export function* ascending(
   }
 }
 
-/** The index of the least score, the last of equal ones; -1 if there are none. */
+/** Returns the index of the lowest score, and the last one on a tie. Returns -1 if there are no scores. */
 export function leastIndex(scores: ArrayLike<number>, exactAt: (index: number) => number): number {
   return ascending(scores, exactAt).next().value ?? -1;
 }
@@ -47,7 +50,10 @@ function isNear(least: number, score: number): boolean {
   return score - least <= tolerance * (1 + Math.abs(least));
 }
 
-/** In ascending order of the indexes. All of them if no score is a number. */
+/**
+ * Returns the indexes of the scores that are close to the lowest one, in ascending order. If every score is
+ * NaN, it returns all indexes.
+ */
 function nearestToLeast(scores: ArrayLike<number>): readonly number[] {
   let least = Number.NaN;
   for (let index = 0; index < scores.length; index++) if (!(least <= scores[index]!)) least = scores[index]!;
@@ -58,7 +64,10 @@ function nearestToLeast(scores: ArrayLike<number>): readonly number[] {
   return near;
 }
 
-/** @param run indexes of scores that are near each other, ascending */
+/**
+ * Sorts near ties by their exact scores.
+ * @param run The indexes of scores that are close to each other, in ascending order.
+ */
 function inExactOrder(
   scores: ArrayLike<number>,
   run: readonly number[],
@@ -72,7 +81,7 @@ function inExactOrder(
   for (const index of run) last_of.set(keyOf(index), index);
   if (last_of.size === 1) return descending;
   const exact = new Map<number, number>();
-  for (const [key, index] of [...last_of].slice(-most_exact)) exact.set(key, exactAt(index));
+  for (const [key, index] of [...last_of].slice(-max_exact)) exact.set(key, exactAt(index));
   const exactOf = (index: number): number => exact.get(keyOf(index)) ?? Number.POSITIVE_INFINITY;
   return descending.sort((a, b) => exactOf(a) - exactOf(b) || b - a);
 }

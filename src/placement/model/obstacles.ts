@@ -1,17 +1,21 @@
-/** Questions about the obstacles that nodes have found for a guest. Pure. */
+/**
+ * Looks up obstacles, which are the reasons why a guest would not work on a node according to that node's
+ * health checks.
+ */
 import type { Obstacle, PlacementCluster } from './cluster.ts';
 
 export function obstacleOn(cluster: PlacementCluster, instance: number, node: number): Obstacle | undefined {
   return cluster.instances[instance]?.obstacles?.[cluster.nodes[node]!.uuid];
 }
 
-/** It follows the name of the node. */
+/** Describes an obstacle. The text is worded to follow the node's name. */
 export function obstacleText({ prevents_start, reason }: Obstacle): string {
   return `${prevents_start ? 'cannot start it' : 'would cut it off from its network'}: ${reason}`;
 }
 
 /**
- * Why the guest would not start on the node, after the node's name; null if nothing is known against that.
+ * Returns why the guest would not start on the node, or null if no such obstacle is known. The text is worded
+ * to follow the node's name.
  */
 export function whyNoStart(cluster: PlacementCluster, instance: number, node: number): string | null {
   const obstacle = obstacleOn(cluster, instance, node);
@@ -19,9 +23,9 @@ export function whyNoStart(cluster: PlacementCluster, instance: number, node: nu
 }
 
 /**
- * The nodes that a move avoids while another will do. Each set includes the next, which has the worse
- * problems.
- * @param isTaken whether other guests have what this one claims on a node
+ * Returns the sets of nodes that a move avoids if it has an alternative. `with_problem` includes
+ * `with_obstacle`, which includes `unable`. The smaller the set, the worse the problem.
+ * @param isTaken Returns whether other guests on a node hold a resource that this instance needs for itself.
  */
 export function troubledNodes(
   cluster: PlacementCluster,

@@ -1,9 +1,9 @@
 /**
- * Does an instance, or what a node carries, keep to an instance policy? If not: which limit, and by how much.
+ * Checks an instance against an instance policy, and reports which limit it violates.
  *
- * The order in which limits are looked at is Ganeti's, so that the failure named for an instance is the one
- * that its tools name: memory, each disk, virtual CPUs, spindles, number of disks; least values before
- * greatest ones; and of several min-max pairs, none of which fits, the first.
+ * The limits are checked in Ganeti's order, so that the same failure is reported: memory, each disk, virtual
+ * CPUs, spindles, and the number of disks. Minimums are checked before maximums. If the instance fits none of
+ * several min-max pairs, the violation of the first pair is reported.
  */
 import { hasDisks } from '../../config/disk-templates.ts';
 import type {
@@ -28,14 +28,14 @@ export type PolicySubject = Pick<
 
 export interface PolicyBreach {
   readonly failure: PlacementFailure;
-  /** E.g. `memory of 64 MiB is 64 MiB less than the least, 128 MiB`. */
+  /** A message such as `memory of 64 MiB is below the minimum of 128 MiB`. */
   readonly text: string;
 }
 
 /**
- * The first breach, or null.
- * @param exclusive storage is exclusive where it is to go: the spindles of its disks count, not its spindle
- * use
+ * Returns the first violation of the policy, or null.
+ * @param exclusive Whether the target node has exclusive storage. If so, the spindles of the disks are
+ * checked instead of `spindle_use`.
  */
 export function instanceBreach(
   subject: PolicySubject,
@@ -111,7 +111,7 @@ export interface BrokenLimit {
   readonly limit: number;
 }
 
-/** Which end of a range a value is beyond; null: neither. */
+/** Returns the limit of the range that the value violates, or null if the value is within the range. */
 export function limitBroken(value: number, min: number, max: number): BrokenLimit | null {
   if (value < min) return { side: 'below', limit: min };
   return value > max ? { side: 'above', limit: max } : null;

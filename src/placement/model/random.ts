@@ -1,9 +1,9 @@
 /**
- * Numbers that look drawn and are not: the same for one seed everywhere, so that what is found with them is
- * too.
+ * A seeded pseudo-random number generator. A seed gives the same sequence on every machine, so that searches
+ * are reproducible.
  */
 
-/** mulberry32: numbers in 0 … 1. */
+/** Returns a generator of numbers from 0 up to 1, with the algorithm mulberry32. */
 export function randomFrom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

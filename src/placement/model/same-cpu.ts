@@ -1,9 +1,15 @@
-/** A guest that uses its host's CPU can migrate safely, and come back, only between identical CPUs. Pure. */
+/**
+ * Finds the nodes whose CPU differs from that of a guest's current host. A guest that uses its host's CPU
+ * model can safely migrate, and migrate back, only between identical CPUs.
+ */
 import { howItMoves, type PlacementCluster } from './cluster.ts';
 
 const none: ReadonlySet<number> = new Set();
 
-/** The nodes that an automatic move of this instance away from `source` avoids while another node will do. */
+/**
+ * Returns the nodes with a different CPU than `source`, which an automatic migration avoids if it has an
+ * alternative. The set is empty if the CPU does not matter for this instance.
+ */
 export function withOtherCpu(
   { nodes, instances }: PlacementCluster,
   index: number,

@@ -1,11 +1,11 @@
 /**
- * How well a set of nodes is balanced: one number, lower is better, the weighted sum of 20 metrics
- * (Ganeti's).
+ * Computes the cluster score, which says how well a set of nodes is balanced. It is the weighted sum of
+ * Ganeti's 20 metrics, and lower is better.
  *
- * Two ways to the same number. {@link metricValues} computes all from the table, in the order in which the
- * htools do, so that ties are broken the same way. {@link RunningScore} keeps for each metric the sum and the
- * sum of squares over the nodes and is told which nodes change: its cost does not depend on how many nodes
- * there are.
+ * There are two ways to compute it. {@link metricValues} computes everything from the table, in the same
+ * order as Ganeti's htools, so that ties are broken in the same way. {@link RunningScore} keeps the sum and
+ * the sum of squares of each metric, and is updated for each node that changes. Its cost does not depend on
+ * the number of nodes.
  */
 import {
   CPU_LOAD,
@@ -36,15 +36,15 @@ export interface Metric {
   readonly name: string;
   readonly weight: number;
   /**
-   * cv: the population standard deviation; sum: the sum; pairs: of location and exclusion tag, beyond one of
-   * each.
+   * How the nodes' values are combined. `cv` is their population standard deviation, and `sum` is their sum.
+   * `pairs` counts the instances that repeat an exclusion tag within a location.
    */
   readonly kind: 'cv' | 'sum' | 'pairs';
-  /** Of which nodes. */
+  /** The nodes over which the metric is computed. */
   readonly of: 'online' | 'offline';
 }
 
-/** In the order in which they are added up and printed. */
+/** The metrics, in the order in which they are summed and printed. */
 export const metrics: readonly Metric[] = [
   { name: 'free_mem_cv', weight: 0.5, kind: 'cv', of: 'online' },
   { name: 'free_disk_cv', weight: 0.5, kind: 'cv', of: 'online' },
@@ -68,7 +68,7 @@ export const metrics: readonly Metric[] = [
   { name: 'reserved_mem_rtotal', weight: 0.25, kind: 'sum', of: 'online' },
 ];
 
-/** A node's own value of a metric; 0 for the one that has none of its own. */
+/** Returns the value of a metric for one node. The `pairs` metric has no value per node, and gives 0. */
 export function nodeValue(table: Table, metric: number, node: number): number {
   const { state } = table;
   const at = node * STRIDE;
@@ -115,7 +115,10 @@ export function nodeValue(table: Table, metric: number, node: number): number {
   }
 }
 
-/** A node without local storage counts as empty. */
+/**
+ * Returns the fraction of a node's storage that is free. A node without local storage counts as completely
+ * free.
+ */
 function diskShare(table: Table, node: number, free_disk: number, free_spindles: number): number {
   const exclusive = table.exclusive[node] === 1;
   const total = exclusive ? table.total_spindles[node]! : table.total_disk[node]!;
@@ -123,8 +126,8 @@ function diskShare(table: Table, node: number, free_disk: number, free_spindles:
 }
 
 /**
- * All metrics of a set of nodes, unweighted, in the order of {@link metrics}; none at all if no node is
- * online.
+ * Returns the unweighted metrics of a set of nodes, in the order of {@link metrics}. The result is empty if
+ * no node is online.
  */
 export function metricValues(table: Table, nodes: readonly number[]): Float64Array {
   const online = nodes.filter((node) => table.offline[node] === 0);
@@ -137,14 +140,17 @@ export function metricValues(table: Table, nodes: readonly number[]): Float64Arr
   });
 }
 
-/** The sum of a metric. */
+/** Returns the sum of a metric over the given nodes. */
 export function total(table: Table, metric: number, nodes: readonly number[]): number {
   let sum = 0;
   for (const node of nodes) sum += nodeValue(table, metric, node);
   return sum;
 }
 
-/** The population standard deviation of a metric, in two passes: the mean, then what is off it. */
+/**
+ * Returns the population standard deviation of a metric. The first pass computes the mean, and the second the
+ * differences from it.
+ */
 export function deviation(table: Table, metric: number, nodes: readonly number[]): number {
   const mean = total(table, metric, nodes) / nodes.length;
   let squares = 0;
@@ -156,8 +162,8 @@ export function deviation(table: Table, metric: number, nodes: readonly number[]
 }
 
 /**
- * [location × tags + tag]: real primaries with an exclusion tag in a location. Empty if there are no such
- * tags.
+ * Counts the primary instances with each exclusion tag in each location, at index `location × tags + tag`.
+ * Forthcoming instances are not counted. The result is empty if there are no such tags.
  */
 export function countPairs(table: Table, nodes: readonly number[]): Int32Array {
   const { location_count, exclusion_names } = table.tags;
@@ -176,7 +182,7 @@ function addPairs(table: Table, pairs: Int32Array, node: number, by: number): vo
   }
 }
 
-/** The value of the metric `pairs`. */
+/** Returns the value of the `pairs` metric: the sum of the amounts by which the counts exceed 1. */
 export function pairsBeyondOne(pairs: Int32Array): number {
   let beyond = 0;
   for (const count of pairs) if (count > 1) beyond += count - 1;
@@ -190,22 +196,22 @@ export function weightedSum(values: ArrayLike<number>): number {
   return score;
 }
 
-/** What the score has for broken rules of Skein's own, of the whole cluster. */
+/** Returns the penalty for all of Skein's placement rules that are broken anywhere in the cluster. */
 export function rulePenalty({ rules }: Table): number {
   return rules === null ? 0 : rules.penalty;
 }
 
 /**
- * The score of a set of nodes (by index, in ascending order); of the nodes themselves 0 if none of them is
- * online.
+ * Returns the score of a set of nodes, which are given by index in ascending order. If none of them is
+ * online, only the rule penalty remains.
  */
 export function clusterScore(table: Table, nodes: readonly number[]): number {
   return weightedSum(metricValues(table, nodes)) + rulePenalty(table);
 }
 
 /**
- * The least score that any placement of these instances could have: what is reserved for N+1 is never
- * nothing. 0 for fewer than two nodes.
+ * Returns the lowest score that any placement of these instances could have. It can be above 0, because
+ * memory must be reserved for N+1. It is 0 for fewer than two nodes.
  */
 export function leastScore(table: Table, nodes: readonly number[]): number {
   if (nodes.length < 2) return 0;
@@ -224,11 +230,12 @@ export function leastScore(table: Table, nodes: readonly number[]): number {
 }
 
 /**
- * A score that follows a table: {@link leave} a node, change it, {@link enter} it again.
+ * A score that is updated incrementally. Call {@link leave} for a node, change the node in the table, and
+ * then call {@link enter}.
  *
- * Values are kept relative to the mean that they had when it was opened, so that squares of small differences
- * are not lost in squares of large values. It agrees with {@link clusterScore} to about 1e-12; of two scores
- * nearer to each other than that it cannot tell which is less.
+ * Values are stored relative to their mean at the time of `openScore`, so that small differences are not lost
+ * in the squares of large values. The result agrees with {@link clusterScore} to about 1e-12, so it cannot
+ * order scores that are closer than that.
  */
 export interface RunningScore {
   readonly nodes: readonly number[];
@@ -237,11 +244,11 @@ export interface RunningScore {
   readonly sums: Float64Array;
   readonly squares: Float64Array;
   readonly pairs: Int32Array;
-  /** The table's, which follow by themselves. */
+  /** The table's placement rules. The table keeps their penalty up to date. */
   readonly rules: Table['rules'];
 }
 
-/** @param nodes by index, in ascending order */
+/** @param nodes The node indexes, in ascending order. */
 export function openScore(table: Table, nodes: readonly number[]): RunningScore {
   const online = nodes.filter((node) => table.offline[node] === 0);
   const centre = Float64Array.from(metrics, ({ kind }, metric) =>

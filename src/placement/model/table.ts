@@ -1,15 +1,15 @@
 /**
- * A cluster in typed arrays: what each node has, what its instances take, and the four ways to change that (a
- * primary or a secondary is added or removed), each of which can be undone.
+ * Stores a cluster in typed arrays: the resources of each node, and what its instances use. Four operations
+ * change it: adding or removing a primary or a secondary. Each can be undone.
  *
- * The rules are Ganeti's. Hard limits (memory, disk, spindles) always hold; soft ones (N+1, ratios, exclusion
- * tags, low disk) are waived with `force`. Forthcoming instances, reservations, count in figures of their own
- * (`FORTH_…`) and not in the real ones.
+ * The limits are Ganeti's. Hard limits (memory, disk, spindles) always apply. Soft limits (N+1, ratios,
+ * exclusion tags, low disk space) are ignored with `force`. Forthcoming instances, which are only
+ * reservations, count in the `FORTH_…` figures but not in the real ones.
  *
- * A check never changes anything, and a change never checks: {@link primaryFailure} then {@link addPrimary}.
- * Every change is noted in a journal: {@link mark}, {@link undoTo}, {@link forget}. Nothing here allocates
- * once the journal has grown to the longest sequence. The {@link PlacementCluster} that a table was made of
- * is never changed.
+ * Checks never change the table, and changes never check limits, so call {@link primaryFailure} before
+ * {@link addPrimary}. Every change is recorded in an undo journal: see {@link mark}, {@link undoTo} and
+ * {@link forget}. No memory is allocated once the journal has reached its largest size. The
+ * {@link PlacementCluster} from which a table was built is never changed.
  */
 
 import type { PlacementRules } from '../rules/rules.ts';
@@ -31,7 +31,10 @@ import {
 } from './cluster.ts';
 import { type ClusterTags, readTags } from './tags.ts';
 
-/** Figures of a node that change, at `state[node * STRIDE + …]`. Memory and disk in MiB. */
+/**
+ * The offsets of a node's changing figures, which are stored at `state[node * STRIDE + offset]`. Memory and
+ * disk space are in MiB.
+ */
 export const INSTANCE_MEMORY = 0;
 export const FREE_DISK = 1;
 export const USED_CPUS = 2;
@@ -42,15 +45,18 @@ export const PRIMARIES = 5;
 export const SECONDARIES = 6;
 /** The most memory that instances of any one other node would need here if that node died. */
 export const RESERVED_MEMORY = 7;
-/** 1: it could not take over the instances of some other node. */
+/** 1 if the node could not take over the instances of some other node. */
 export const FAILS_N1 = 8;
 export const CPU_LOAD = 9;
 export const MEMORY_LOAD = 10;
 export const DISK_LOAD = 11;
 export const NET_LOAD = 12;
-/** Locations that pairs of nodes share, and desired ones that primaries here have not got. */
+/**
+ * Summed over the node's primary instances: the locations that an instance's two nodes share, plus its
+ * desired locations that this node lacks.
+ */
 export const LOCATION_SCORE = 13;
-/** Exclusion tags of primaries beyond one of each. */
+/** The number of times that an exclusion tag is repeated among the node's primary instances. */
 export const TAG_CONFLICTS = 14;
 export const FORTH_FREE_MEMORY = 15;
 export const FORTH_FREE_DISK = 16;
@@ -59,7 +65,7 @@ export const FORTH_FREE_SPINDLES = 18;
 export const FORTH_INSTANCE_SPINDLES = 19;
 export const STRIDE = 20;
 
-/** Results of the checks; 0 means that it fits. {@link failureOf} names the others. */
+/** The result codes of the checks. `FITS` means success, and {@link failureOf} names the others. */
 export const FITS = 0;
 export const NO_MEMORY = 1;
 export const NO_DISK = 2;
@@ -85,30 +91,30 @@ export function failureOf(code: number): PlacementFailure {
   return failure_names[code] ?? 'internal';
 }
 
-/** What an instance takes from its nodes. */
+/** The resources that an instance needs on its nodes. */
 export interface Demand {
   readonly memory: number;
-  /** On each of its nodes, if `local`. */
+  /** The disk space that it needs on each of its nodes, if `local` is true. */
   readonly disk: number;
   readonly vcpus: number;
   readonly spindle_use: number;
-  /** Of its disks; -1: not known. */
+  /** The total spindles of its disks, or -1 if they are unknown. */
   readonly spindles: number;
-  /** It runs, or should: its memory is taken. */
+  /** Whether the instance is running or presumed to be, so that its memory is in use. */
   readonly uses_memory: boolean;
-  /** Its secondary keeps memory for it. */
+  /** Whether its secondary node reserves memory for a failover. */
   readonly reserves_memory: boolean;
   readonly uses_cpus: boolean;
-  /** Its disks are on its nodes: plain and mirrored ones. */
+  /** Whether its disks use space on its own nodes, as plain and mirrored disks do. */
   readonly local: boolean;
-  /** It can have a secondary: drbd and mirror. */
+  /** Whether its template has a secondary node, as drbd and mirror do. */
   readonly mirrored: boolean;
   readonly forthcoming: boolean;
   readonly cpu_load: number;
   readonly memory_load: number;
   readonly disk_load: number;
   readonly net_load: number;
-  /** See {@link ClusterTags}. */
+  /** The numbers of its exclusion tags and of its desired locations. See {@link ClusterTags}. */
   readonly exclusion: readonly number[];
   readonly desired: readonly number[];
 }
@@ -117,11 +123,17 @@ export interface Table {
   readonly cluster: PlacementCluster;
   readonly tags: ClusterTags;
   readonly node_count: number;
-  // What does not change.
+  // The fields from here to `demands` do not change when instances move.
   readonly total_memory: Float64Array;
-  /** Memory for instances: total without the node's own and what is missing. */
+  /**
+   * The memory for instances: the total, minus the node's own and the missing memory, plus any overcommitment
+   * that the policy allows.
+   */
   readonly usable_memory: Float64Array;
-  /** In use, but by nobody known; negative: promised but not in use. */
+  /**
+   * The memory that is in use, but not by a known instance or the node itself. It is negative if instances
+   * use less than they were given.
+   */
   readonly missing_memory: Float64Array;
   readonly total_disk: Float64Array;
   readonly low_disk: Float64Array;
@@ -130,37 +142,56 @@ export interface Table {
   readonly vcpu_ratio: Float64Array;
   readonly total_spindles: Float64Array;
   readonly high_spindles: Float64Array;
-  /** 1: offline, drained or not vm_capable: takes no instance, and its figures do not count in the score. */
+  /**
+   * 1 if the node is offline, drained or not vm_capable. Such a node takes no instances, and its resources do
+   * not count towards the score.
+   */
   readonly offline: Uint8Array;
   readonly exclusive: Uint8Array;
   readonly demands: readonly Demand[];
-  // What does.
+  // The figures of each node that change when instances move, at `node * STRIDE + offset`.
   readonly state: Float64Array;
-  /** [node × nodes + other]: memory kept on `node` for primaries of `other`. */
+  /**
+   * The memory that `node` reserves for the primary instances of `other`, at index `node × nodes + other`.
+   */
   readonly peers: Float64Array;
-  /** [node × tags + tag]: primaries with an exclusion tag; the second without forthcoming ones. */
+  /**
+   * The number of primary instances with each exclusion tag, at index `node × tags + tag`. `real_tag_counts`
+   * excludes forthcoming instances.
+   */
   readonly tag_counts: Int32Array;
   readonly real_tag_counts: Int32Array;
-  /** Of each instance, -1 while it waits; changed by {@link place}. */
+  /** The nodes of each instance, or -1 while it is not placed. {@link place} changes them. */
   readonly primary: Int32Array;
   readonly secondary: Int32Array;
-  /** null: nobody asks for anything. Changed by {@link place}, {@link lift} and {@link addSized}. */
+  /**
+   * Skein's placement rules, or null if there are none. {@link place}, {@link lift} and {@link addSized}
+   * update them.
+   */
   readonly rules: TableRules | null;
   readonly journal: Journal;
 }
 
 export interface TableOptions {
-  /** Prefixes of exclusion tags beyond those that the cluster's tags name, each with its colon. */
+  /**
+   * Prefixes of exclusion tags in addition to those that the cluster's tags define. Each includes its colon.
+   */
   readonly exclusion_tags?: readonly string[];
   /** Instances that are on no node yet; in the table they come after the cluster's own. */
   readonly waiting?: readonly PlacementInstance[];
-  /** Nodes to take for offline, by index. */
+  /** The indexes of nodes to treat as offline. */
   readonly offline?: ReadonlySet<number>;
-  /** Virtual CPUs for each CPU, in place of the policies' ratio. */
+  /**
+   * The maximum number of virtual CPUs for each physical CPU. It overrides the ratio in the instance
+   * policies.
+   */
   readonly max_cpu?: number | null;
-  /** Share of each node's disk that is to stay free. */
+  /** The fraction of each node's disk space that must stay free. */
   readonly min_disk?: number;
-  /** Skein's rules, with the cluster's instances where they are, and the waiting ones. Not changed. */
+  /**
+   * Skein's placement rules, which must cover the cluster's instances on their current nodes and the
+   * `waiting` ones. The table works on a copy.
+   */
   readonly rules?: PlacementRules | null;
 }
 
@@ -209,10 +240,7 @@ export function buildTable(cluster: PlacementCluster, options: TableOptions = {}
   return table;
 }
 
-/**
- * A table of its own: changes of either are not seen in the other. What was done before cannot be undone in
- * it.
- */
+/** Returns an independent copy of the table. Changes from before the copy cannot be undone in it. */
 export function cloneTable(table: Table): Table {
   return {
     ...table,
@@ -228,7 +256,8 @@ export function cloneTable(table: Table): Table {
 }
 
 /**
- * Makes the one like the other, which was cloned from it or the other way round. Marks of the first are void.
+ * Overwrites the state of `to` with that of `from`. One must be a clone of the other. Existing undo marks of
+ * `to` become invalid.
  */
 export function copyTable(from: Table, to: Table): void {
   to.state.set(from.state);
@@ -246,12 +275,12 @@ export function copyTable(from: Table, to: Table): void {
 const none: readonly number[] = [];
 
 /**
- * Of instances without such tags. Whoever asks again and again about a cluster that lives has mostly the same
- * objects.
+ * Caches the demand of instances without exclusion tags or desired locations. Repeated requests about a live
+ * cluster mostly pass the same instance objects.
  */
 const known_demands = new WeakMap<PlacementInstance, Demand>();
 
-/** What an instance takes, with the numbers of its tags as {@link readTags} gave them. */
+/** Returns the demand of an instance. `exclusion` and `desired` are its tag numbers from {@link readTags}. */
 export function demandOf(
   instance: PlacementInstance,
   exclusion: readonly number[] = none,
@@ -298,7 +327,9 @@ function newDemand(
   };
 }
 
-/** The figures as they were reported, each instance on its nodes. */
+/**
+ * Initialises the table from the figures that the nodes reported, with each instance on its current nodes.
+ */
 function fill(table: Table, policyOf: (group: number) => InstancePolicy): void {
   const { cluster, state, demands } = table;
   for (const [node, figures] of cluster.nodes.entries()) {
@@ -326,19 +357,22 @@ function fill(table: Table, policyOf: (group: number) => InstancePolicy): void {
     const recorded = Math.trunc(figures.total_memory_mib) - figures.node_memory_mib;
     if (figures.cpu_load !== undefined) state[at + CPU_LOAD] = figures.cpu_load;
     const missing = recorded - state[at + INSTANCE_MEMORY]! - figures.free_memory_mib;
-    // Promised beyond what there is, where the policy says so.
+    // The additional memory that the policy's `memory_ratio` allows by overcommitment.
     const over = Math.max(0, policyOf(figures.group).memory_ratio - 1) * recorded;
     table.missing_memory[node] = missing;
     table.usable_memory[node] = recorded - Math.max(0, missing) + over;
     state[at + FORTH_FREE_MEMORY]! += over;
     state[at + RESERVED_MEMORY] = mostReserved(table, node);
-    // As reported, and only if less is free: every later change asks whether as much is free, and of what is
-    // recorded.
+    // The initial N+1 check uses the reported free memory and `<`. Later changes use the computed unallocated
+    // memory and `<=`.
     state[at + FAILS_N1] = figures.free_memory_mib + over < state[at + RESERVED_MEMORY]! ? 1 : 0;
   }
 }
 
-/** A primary that the reported free figures account for already. */
+/**
+ * Counts an existing primary instance, whose use of resources is already reflected in the node's reported
+ * free figures.
+ */
 function foundPrimary(table: Table, node: number, demand: Demand, common: number): void {
   const { state } = table;
   const at = node * STRIDE;
@@ -375,12 +409,12 @@ function foundSecondary(table: Table, node: number, demand: Demand, primary: num
   }
 }
 
-/** Memory that no instance has: neither taken by one, nor missing. */
+/** Returns the node's memory that is neither allocated to an instance nor counted as missing. */
 export function unallocatedMemory(table: Table, node: number): number {
   return table.usable_memory[node]! - table.state[node * STRIDE + INSTANCE_MEMORY]!;
 }
 
-/** Locations that two nodes share; 0 if there is no second one. */
+/** Returns the number of locations that two nodes share, or 0 if there is no secondary. */
 export function commonLocations(table: Table, primary: number, secondary: number): number {
   const { locations, location_count } = table.tags;
   if (location_count === 0 || secondary < 0) return 0;
@@ -390,7 +424,7 @@ export function commonLocations(table: Table, primary: number, secondary: number
   return common;
 }
 
-/** Desired locations of an instance that a node does not have. */
+/** Returns how many of an instance's desired locations a node does not have. */
 export function missedLocations(table: Table, node: number, demand: Demand): number {
   const { desired } = demand;
   if (desired.length === 0) return 0;
@@ -400,13 +434,16 @@ export function missedLocations(table: Table, node: number, demand: Demand): num
   return missed;
 }
 
-/** May an instance be migrated from one node to the other, by their tags? */
+/** Returns whether the nodes' migration tags allow a migration from `source` to `target`. */
 export function mayMigrate(table: Table, source: number, target: number): boolean {
   const { migration } = table.tags;
   return migration === null || migration[source * table.node_count + target] === 1;
 }
 
-/** Why an instance cannot have its primary on a node; {@link FITS} if it can. */
+/**
+ * Returns the failure code that says why the node cannot be the instance's primary, or {@link FITS} if it
+ * can.
+ */
 export function primaryFailure(table: Table, node: number, demand: Demand, force: boolean): number {
   if (demand.forthcoming) return force ? FITS : forthPrimaryFailure(table, node, demand);
   const { state } = table;
@@ -456,8 +493,10 @@ function meetsTag(table: Table, node: number, demand: Demand): boolean {
 }
 
 /**
- * Why a node cannot hold the secondary of an instance whose primary is on `primary`.
- * @param ignore_disks the disks are there already: the roles are swapped because the old primary is offline.
+ * Returns the failure code that says why the node cannot be the secondary of an instance on `primary`, or
+ * {@link FITS} if it can.
+ * @param ignore_disks Skips the hard limit for disk space. Use it when the roles are swapped because the old
+ * primary is offline, so that the disks already exist there.
  */
 export function secondaryFailure(
   table: Table,
@@ -502,14 +541,17 @@ function forthSecondaryFailure(table: Table, node: number, demand: Demand): numb
   return needed >= state[at + FORTH_FREE_MEMORY]! ? NO_MEMORY : FITS;
 }
 
-/** Negative where there are not enough, or nobody knows how many the disks need. */
+/**
+ * Returns the free spindles after adding the instance. The result is negative if there are too few, or if the
+ * instance's number is unknown.
+ */
 function spindlesAfterAdding(free: number, demand: Demand): number {
   return demand.spindles < 0 ? -1 : free - demand.spindles;
 }
 
 /**
- * Puts an instance's primary on a node, whatever the limits.
- * @param common {@link commonLocations} of its nodes, as they are to be
+ * Adds an instance to a node as its primary, without checking any limits.
+ * @param common The {@link commonLocations} of the instance's new nodes.
  */
 export function addPrimary(table: Table, node: number, demand: Demand, common: number): void {
   note(table, ADDED_PRIMARY, node, demand, -1);
@@ -529,7 +571,7 @@ export function addPrimary(table: Table, node: number, demand: Demand, common: n
   if (demand.uses_cpus) state[at + FORTH_USED_CPUS]! += demand.vcpus;
 }
 
-/** @param common as it was added with */
+/** @param common The same value with which the primary was added. */
 export function removePrimary(table: Table, node: number, demand: Demand, common: number): void {
   note(table, REMOVED_PRIMARY, node, demand, -1);
   const { state } = table;
@@ -548,7 +590,7 @@ export function removePrimary(table: Table, node: number, demand: Demand, common
   if (demand.uses_cpus) state[at + FORTH_USED_CPUS]! -= demand.vcpus;
 }
 
-/** @param primary the node that its primary is on, or is about to be on */
+/** @param primary The instance's current or future primary node. */
 export function addSecondary(table: Table, node: number, demand: Demand, primary: number): void {
   note(table, ADDED_SECONDARY, node, demand, primary);
   const { state } = table;
@@ -567,7 +609,7 @@ export function addSecondary(table: Table, node: number, demand: Demand, primary
   addSpindles(table, node, demand, FORTH_FREE_SPINDLES, FORTH_INSTANCE_SPINDLES);
 }
 
-/** @param primary as it was added with */
+/** @param primary The same node with which the secondary was added. */
 export function removeSecondary(table: Table, node: number, demand: Demand, primary: number): void {
   note(table, REMOVED_SECONDARY, node, demand, primary);
   const { state } = table;
@@ -625,7 +667,10 @@ function removeSpindles(table: Table, node: number, demand: Demand, free: number
   }
 }
 
-/** What every real primary changes beyond memory and disk. @param by 1 or -1 */
+/**
+ * Updates the figures other than memory and disk for a primary instance that is not forthcoming.
+ * @param by 1 to add the instance, or -1 to remove it.
+ */
 function countPrimary(table: Table, node: number, demand: Demand, common: number, by: number): void {
   const { state } = table;
   const at = node * STRIDE;
@@ -649,7 +694,10 @@ function countTags(table: Table, node: number, demand: Demand, by: number): void
   }
 }
 
-/** Writes down where an instance is now; the nodes' figures are another matter. */
+/**
+ * Records an instance's new nodes. It does not update the nodes' figures, which {@link addPrimary} and its
+ * siblings do.
+ */
 export function place(table: Table, instance: number, primary: number, secondary: number): void {
   const { journal } = table;
   const entry = nextEntry(journal);
@@ -663,8 +711,8 @@ export function place(table: Table, instance: number, primary: number, secondary
 }
 
 /**
- * The rules take an instance for being nowhere until it is placed: one of several that can only leave
- * together.
+ * Makes the placement rules treat an instance as being on no node until it is placed again. This lets
+ * instances that must stay together move one after another.
  */
 export function lift(table: Table, instance: number): void {
   if (table.rules === null) return;
@@ -675,8 +723,8 @@ export function lift(table: Table, instance: number): void {
 }
 
 /**
- * What an instance that is not among the table's takes in the eyes of the rules; the figures are another
- * matter.
+ * Counts a hypothetical instance, which has no index in the table, in the capacity sums of the placement
+ * rules. It does not update the node's figures.
  */
 export function addSized(table: Table, node: number, size: PlacementInstance): void {
   if (table.rules === null) return;
@@ -705,17 +753,17 @@ const PLACED = 5;
 const LIFTED = 6;
 const SIZED = 7;
 
-/** The changes since the last {@link forget}, with what it takes to undo them. */
+/** The changes since the last {@link forget}, with the data that is needed to undo them. */
 interface Journal {
   length: number;
   readonly kinds: number[];
-  /** Or instances, where one was placed. */
+  /** The node that each entry changed, or the instance if the entry is `PLACED` or `LIFTED`. */
   readonly nodes: number[];
   readonly primaries: number[];
   readonly demands: Demand[];
   /**
-   * Of each change: the node's figures before it, then what it kept for the primary; or where an instance
-   * was.
+   * For each entry: the node's previous figures, followed by the memory that it reserved for the primary. For
+   * `PLACED` and `LIFTED`, it holds the instance's previous nodes.
    */
   figures: Float64Array;
 }
@@ -757,12 +805,12 @@ function nextEntry(journal: Journal): number {
   return entry;
 }
 
-/** Where the journal stands now, for {@link undoTo}. */
+/** Returns the current position in the journal, to pass to {@link undoTo}. */
 export function mark(table: Table): number {
   return table.journal.length;
 }
 
-/** Undoes every change since the mark, to the last bit. */
+/** Undoes every change since the mark. The previous values are restored exactly, without rounding errors. */
 export function undoTo(table: Table, to: number): void {
   const { journal, state } = table;
   while (journal.length > to) {
@@ -793,7 +841,7 @@ export function undoTo(table: Table, to: number): void {
   }
 }
 
-/** Lets go of what it takes to undo: what was done stays done. Marks from before are void. */
+/** Clears the journal, which makes all changes so far permanent. Earlier marks become invalid. */
 export function forget(table: Table): void {
   table.journal.length = 0;
 }

@@ -1,28 +1,32 @@
 /**
- * What the tags of a cluster mean to placement (`htools:…`), with names replaced by numbers.
+ * Interprets Ganeti's `htools:…` cluster tags for placement, and replaces tag names with numbers.
  *
- * Exclusion: of two instances with one such tag, only one may be primary on a node. Locations: domains that
- * fail together; two copies, or two instances with one exclusion tag, should not share one. Desired
- * locations: where an instance would like its primary. Migration: a node's tags that the target of a live
- * migration must accept.
+ * - Exclusion tags: two instances with the same exclusion tag must not have the same primary node.
+ * - Locations: sets of nodes that fail together. The two replicas of an instance, or two instances with the
+ *   same exclusion tag, should not share a location.
+ * - Desired locations: where an instance's primary node should be.
+ * - Migration tags: tags of a node that the target of a live migration must accept.
  */
 import type { PlacementCluster, PlacementInstance } from './cluster.ts';
 
 export interface ClusterTags {
   /**
-   * Of each instance, then of each that waits: its exclusion tags, as numbers below `exclusion_names.length`.
+   * The exclusion tags of each instance, as indexes into `exclusion_names`. Instances that are not placed yet
+   * come after the cluster's own.
    */
   readonly exclusion: readonly (readonly number[])[];
   readonly exclusion_names: readonly string[];
-  /** Of each node: its locations, as numbers below `location_count`. */
+  /** The locations of each node, as numbers below `location_count`. */
   readonly locations: readonly (readonly number[])[];
   /**
-   * Of each instance: the locations that it desires; those that no node has are numbers from `location_count`
-   * on.
+   * The desired locations of each instance. A location that no node has gets a number from `location_count`
+   * upwards.
    */
   readonly desired: readonly (readonly number[])[];
   readonly location_count: number;
-  /** [source × nodes + target]: 1 where a live migration may go; null where it may go everywhere. */
+  /**
+   * 1 at index `source × nodes + target` if a live migration is allowed. Null if all migrations are allowed.
+   */
   readonly migration: Uint8Array | null;
 }
 
@@ -33,8 +37,8 @@ const migration_prefix = 'htools:migration:';
 const allow_prefix = 'htools:allowmigration:';
 
 /**
- * @param exclusion further prefixes of exclusion tags; with their colon.
- * @param waiting instances that are on no node yet
+ * @param exclusion Additional prefixes of exclusion tags, each including its colon.
+ * @param waiting The instances that are on no node yet.
  */
 export function readTags(
   cluster: PlacementCluster,
@@ -67,7 +71,7 @@ export function readTags(
   };
 }
 
-/** Counts up as new names come. */
+/** Assigns consecutive numbers to names, in the order in which they first appear. */
 class Numbers {
   readonly names: string[] = [];
   readonly #of = new Map<string, number>();
@@ -101,12 +105,15 @@ function migrationTable(cluster: PlacementCluster): Uint8Array | null {
   return table;
 }
 
-/** What follows `prefix`, of the tags that begin with it. */
+/** Returns the tags that begin with `prefix`, with the prefix removed. */
 function after(tags: readonly string[], prefix: string): readonly string[] {
   return tags.filter((tag) => tag.startsWith(prefix)).map((tag) => tag.slice(prefix.length));
 }
 
-/** The tags `x:…` of an object for which the cluster has a tag `PREFIXx`. */
+/**
+ * Returns those of an object's `tags` that have the form `x:…`, where the cluster has a tag that consists of
+ * `prefix` and `x`.
+ */
 function domainTags(
   cluster_tags: readonly string[],
   prefix: string,

@@ -1,10 +1,11 @@
 /**
- * Sums that tell without placing anything that all instances of lost nodes find places, in whatever order
- * they are placed.
+ * A quick check that proves from sums alone that all instances of failed nodes fit on other nodes, in
+ * whatever order they are placed.
  *
- * A node refuses an instance only when it has not more left than that takes. So one that had `free` and
- * refuses what takes `largest` at most was given `free - largest` or more before. Where the others could not
- * have been given that much by all that has to be placed, one of them does not refuse.
+ * A node refuses an instance only if it has no more capacity left than the instance needs. Suppose that a
+ * node starts with `free`, and that no instance needs more than `largest`. Then the node has received at
+ * least `free - largest` before it refuses one. If these amounts add up to more than all instances need
+ * together, some node always accepts.
  */
 
 import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
@@ -13,8 +14,8 @@ import type { Redundancy } from './redundancy-model.ts';
 import { allowedOn, RECREATED, type Resident, TAKES_OVER } from './residents.ts';
 
 /**
- * Of the group of a node: those that may take what has to leave it.
- * @param gone nodes that are lost with it, itself among them
+ * Returns the nodes in the group of `node` that may take over its instances.
+ * @param gone All nodes that fail together, including `node`.
  */
 export function takersOf(redundancy: Redundancy, node: number, gone: readonly number[]): readonly number[] {
   const { table, group_nodes } = redundancy;
@@ -25,12 +26,17 @@ function takes({ table, only_online }: Redundancy, node: number, gone: readonly 
   return !gone.includes(node) && !(only_online && table.offline[node] === 1);
 }
 
-/** Where this is false, it has to be played through. @param gone nodes of one group */
+/**
+ * Returns true if the sums prove that all instances fit. False is inconclusive, and the failure must then be
+ * simulated.
+ * @param gone The failed nodes, which are all in one group.
+ */
 export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): boolean {
   const { table, residents, any_exclusive } = redundancy;
   const { rules } = table;
   if (any_exclusive || table.tags.migration !== null || rules?.rules.capacity.any === true) return false;
-  // Not all of them are looked at as a rule: a few have room enough.
+  // The group's nodes are filtered only as they are visited, because the first few usually have enough
+  // capacity.
   const group = redundancy.group_nodes[table.cluster.nodes[gone[0]!]!.group]!;
   const taken_over = copiesTakeOver(redundancy, gone);
   if (taken_over === null) return false;
@@ -61,7 +67,8 @@ export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): 
   }
   if (!any) return true;
 
-  // What a node was given when it refuses, as a share of all there is to give: of memory or of disk.
+  // `shareOf` returns how much a node must have received before it refuses, as a fraction of all the memory
+  // or disk space to place. These fractions must add up to more than 1 for each resource.
   const needed = disk === 0 ? 1 : 2;
   const shareOf = (node: number): number => {
     const free = unallocatedMemory(table, node) - (taken_over.get(node) ?? 0) - largest;
@@ -85,12 +92,15 @@ export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): 
   return ruled.every(
     ([{ index }, from]) =>
       !isInTheirWay(table, index, gone) &&
-      // Where rules leave it no node, they keep it down, not want of room.
+      // If the rules allow the instance no node at all, that does not count as a lack of capacity.
       enough((node) => mayRestart(rules!, index, from, node)) !== 'no',
   );
 }
 
-/** By node: the memory that its copies need when they take over; null: not all of them can. */
+/**
+ * Returns, by node, the memory that the mirrored instances need when they fail over to their secondaries.
+ * Returns null if not all of them can.
+ */
 function copiesTakeOver(redundancy: Redundancy, gone: readonly number[]): ReadonlyMap<number, number> | null {
   const { table, residents } = redundancy;
   const needed = new Map<number, number>();
@@ -104,16 +114,19 @@ function copiesTakeOver(redundancy: Redundancy, gone: readonly number[]): Readon
     if (copies && table.offline[node] === 0 && table.state[node * STRIDE + FREE_DISK]! <= 0) return null;
   }
   for (const [taker, memory] of needed) {
-    const has_room =
+    const has_capacity =
       takes(redundancy, taker, gone) &&
       unallocatedMemory(table, taker) - memory > 0 &&
       table.state[taker * STRIDE + FREE_DISK]! > 0;
-    if (!has_room) return null;
+    if (!has_capacity) return null;
   }
   return needed;
 }
 
-/** Whether a hard rule lets the place of one depend on where others go that are lost with it. */
+/**
+ * Returns whether a hard rule makes this instance's target depend on where other instances of the failed
+ * nodes go.
+ */
 function isInTheirWay({ rules: own }: Table, index: number, gone: readonly number[]): boolean {
   const { pairs, model } = own!.rules;
   for (let at = pairs.start[index]!; at < pairs.start[index + 1]!; at++) {
@@ -123,7 +136,7 @@ function isInTheirWay({ rules: own }: Table, index: number, gone: readonly numbe
     const carries = (concern & 1) === 1;
     const others = carries ? pairs.members : pairs.carriers;
     const domainOf = (node: number): number => model.domains.of[pairs.level[rule]! + node]!;
-    // It counts itself where it is one of those.
+    // An instance that carries the rule is also one of its members, so do not count the instance itself.
     let there = carries ? -1 : 0;
     for (const [nth, node] of gone.entries()) {
       const domain = domainOf(node);

@@ -1,6 +1,7 @@
 /**
- * What a cluster is to bear: the loss of any one node, of several nodes of a group at once, or of a whole
- * failure domain. Instances stay in their groups, so each group is judged by itself.
+ * Enumerates the failures ("losses") that a cluster must survive: of any one node, of several nodes of a
+ * group at once, or of a whole failure domain. Instances stay in their groups, so each group is checked
+ * separately.
  */
 
 import type { PlacementCluster } from '../model/cluster.ts';
@@ -11,44 +12,47 @@ import type { Loss, Redundancy } from './redundancy-model.ts';
 
 export const one_node: Loss = { nodes: 1 };
 
-/** More at once are not a loss that room can be kept for. */
+/** The largest number of simultaneous node failures for which capacity can be reserved. */
 export const most_lost_nodes = 3;
 
-/** As people write it: `2`, `rack`. */
+/**
+ * Parses a failure as users write it: a number of nodes such as `2`, or a level of failure domains such as
+ * `rack`.
+ */
 export function readLoss(text: string): Loss {
   return /^\d+$/.test(text) ? { nodes: Number(text) } : { level: text };
 }
 
-/** `any one node`, `any 2 nodes of a group`, `any rack` */
+/** Returns a description such as `any one node`, `any 2 nodes of a group` or `any rack`. */
 export function describeLoss(loss: Loss): string {
   if ('level' in loss) return `any ${loss.level}`;
   return loss.nodes === 1 ? 'any one node' : `any ${loss.nodes} nodes of a group`;
 }
 
 export interface LostTogether {
-  /** By index; all of one group. */
+  /** The indexes of the nodes that fail together. They are all in one group. */
   readonly nodes: readonly number[];
-  /** `node n1`, `nodes n1 and n2`, `rack r7 (n1, n2)` */
+  /** A description such as `node n1`, `nodes n1 and n2` or `rack r7 (n1, n2)`. */
   readonly name: string;
 }
 
 /**
- * The losses to be judged. Of several nodes at once not all there are, in a large group, but those among the
- * nodes whose loss weighs most. Left out is what would leave a group without any node: nothing could be kept
- * for that.
+ * Returns the failures to check. For several nodes at once in a large group, only combinations of the nodes
+ * whose failure matters most are included. Failures that leave a group without any node are omitted, because
+ * no reserve could cover them.
  */
 export function lossesOf(redundancy: Redundancy): readonly LostTogether[] {
   return everyLoss(redundancy).filter(({ nodes }) => takersOf(redundancy, nodes[0]!, nodes).length > 0);
 }
 
-/** {@link lossesOf} with those that would leave a group without any node. */
+/** Like {@link lossesOf}, but includes the failures that leave a group without any node. */
 export function everyLoss(redundancy: Redundancy): readonly LostTogether[] {
   const { loss, table } = redundancy;
   const all = 'level' in loss ? byDomain(redundancy, loss.level) : byNumber(redundancy, loss.nodes);
   return all.map(({ nodes, domain }) => lostTogether(table.cluster, nodes, domain));
 }
 
-/** @param domain what they have in common; null: nothing */
+/** @param domain The failure domain that the nodes share, or null if there is none. */
 export function lostTogether(
   { nodes: all }: PlacementCluster,
   nodes: readonly number[],
@@ -63,7 +67,7 @@ export function lostTogether(
 
 interface Together {
   readonly nodes: readonly number[];
-  /** null: they have nothing in common. */
+  /** The failure domain that the nodes share, or null if there is none. */
   readonly domain: string | null;
 }
 
@@ -82,7 +86,10 @@ function byDomain({ judged, table }: Redundancy, level: string): readonly Togeth
   return [...together.values()];
 }
 
-/** Of how many nodes every choice of 2 or 3 is looked at: 66 and 56 choices. */
+/**
+ * For failures of 2 or 3 nodes: the number of most important nodes whose combinations are all checked. That
+ * gives 66 and 56 combinations.
+ */
 const heaviest: Readonly<Record<number, number>> = { 2: 12, 3: 8 };
 
 function byNumber(redundancy: Redundancy, count: number): readonly Together[] {
@@ -98,8 +105,8 @@ function byNumber(redundancy: Redundancy, count: number): readonly Together[] {
 }
 
 /**
- * Of each node: what has to find a place if it is lost, and the room for others that is lost with it; as
- * shares of what all of them have, memory and disk together.
+ * Returns how much the failure of each node matters: the load that must move, plus the free capacity that is
+ * lost with the node. Memory and disk space are each taken as a fraction of the nodes' total, and then added.
  */
 function weightsOf({ table, residents }: Redundancy, nodes: readonly number[]): readonly number[] {
   const loads = nodes.map((node) => {

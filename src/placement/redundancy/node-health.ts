@@ -1,4 +1,4 @@
-/** Which nodes are not as they should be: N+1, and the limits of their group's policy. */
+/** Finds nodes that fail N+1 or exceed the limits of their group's instance policy. */
 import type { PlacementFailure } from '../model/cluster.ts';
 import { FAILS_N1, INSTANCE_SPINDLES, STRIDE, type Table, USED_CPUS } from '../model/table.ts';
 
@@ -7,7 +7,10 @@ export function nodesFailingN1(table: Table, nodes: readonly number[]): readonly
   return nodes.filter((node) => table.offline[node] === 0 && table.state[node * STRIDE + FAILS_N1] === 1);
 }
 
-/** Instances, not reservations, that have one of these as primary or secondary; ascending. */
+/**
+ * Returns the instances that have one of these nodes as their primary or secondary, in ascending order.
+ * Forthcoming instances are left out.
+ */
 export function instancesTouching(table: Table, nodes: readonly number[]): readonly number[] {
   const wanted = new Set(nodes);
   return table.cluster.instances.flatMap((instance, at) =>
@@ -15,7 +18,7 @@ export function instancesTouching(table: Table, nodes: readonly number[]): reado
   );
 }
 
-/** The limit of its policy that a node is beyond; null if it keeps them. */
+/** Returns the limit of its instance policy that a node exceeds, or null if it exceeds none. */
 export function policyBreach(table: Table, node: number): PlacementFailure | null {
   const at = node * STRIDE;
   if (table.state[at + INSTANCE_SPINDLES]! > table.high_spindles[node]!) return 'disk';

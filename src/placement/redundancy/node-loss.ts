@@ -1,6 +1,6 @@
 /**
- * What the loss of a node, or of several at once, would do: which of its instances would find no place, and
- * by how much.
+ * Reports the effect of the failure of one or more nodes: which of their instances would fit nowhere else,
+ * and how much capacity is missing.
  */
 import type { PlacementInstance } from '../model/cluster.ts';
 import { FREE_DISK, mayMigrate, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
@@ -11,10 +11,12 @@ import { type Resident, TAKES_OVER } from './residents.ts';
 
 export interface HomelessInstance {
   readonly instance: PlacementInstance;
-  /** 0 where memory is not what is missing. */
+  /** The missing memory, or 0 if memory is not the problem. */
   readonly short_memory_mib: number;
   readonly short_disk_mib: number;
-  /** `web1 needs 2048 MiB of memory, the most that is free is 512 MiB on n3 (1536 MiB short)` */
+  /**
+   * A message such as `web1 needs 2048 MiB of memory, but at most 512 MiB is free, on n3 (1536 MiB short)`.
+   */
   readonly text: string;
 }
 
@@ -24,8 +26,9 @@ export interface NodeLoss {
 }
 
 /**
- * Each instance is told with what was free when its turn came, after the others had been restarted.
- * @param gone nodes that are lost at once, by index
+ * Simulates the failure and lists the instances that fit nowhere. Each is reported with the capacity that was
+ * still free after the instances before it had been restarted.
+ * @param gone The indexes of the nodes that fail together.
  */
 export function lossOf(redundancy: Redundancy, gone: readonly number[]): NodeLoss {
   const homeless: HomelessInstance[] = [];
@@ -38,12 +41,13 @@ export function lossOf(redundancy: Redundancy, gone: readonly number[]): NodeLos
 }
 
 /**
- * The first loss of those judged, by name, that leaves an instance without a place, in words; null: none
- * does. `if node n1 were lost, web2 needs …`
+ * Describes the first failure, in order of name, after which an instance fits nowhere. An example is
+ * `if node n1 failed, web2 needs …`. Returns null if there is no such failure.
  */
 export function firstUnsurvivableLoss(redundancy: Redundancy): string | null {
   for (const { nodes, name } of lossesOf(redundancy).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
-    // Mostly sums tell; to play it through tries every node for every instance.
+    // Try the quick check first, which usually suffices. The full simulation tries every node for every
+    // instance.
     if (bears(redundancy, nodes)) continue;
     const { homeless } = lossOf(redundancy, nodes);
     const [first] = homeless;
@@ -93,7 +97,7 @@ function homelessInstance(
     };
   }
   const by_disk = place((node) => table.state[node * STRIDE + FREE_DISK]!);
-  // Its replica is there already, so it needs no space for a whole disk.
+  // The instance's replica already exists on the secondary, so it needs no space for a whole new disk.
   const full =
     rescue === TAKES_OVER
       ? [secondary, ...gone].find((node) => table.state[node * STRIDE + FREE_DISK]! <= demand.disk)
@@ -117,7 +121,10 @@ function homelessInstance(
   return { instance, short_memory_mib: 0, short_disk_mib: 0, text };
 }
 
-/** At least 1: a node that is given all it has keeps nothing for itself. */
+/**
+ * Returns the missing amount. It is at least 1, because an instance fits only if it leaves some of the
+ * resource free.
+ */
 function shortOf(need: number, free: number): number {
   return Math.max(1, Math.ceil(need - free));
 }

@@ -3,25 +3,25 @@ import type { Table } from '../model/table.ts';
 import type { Residents } from './residents.ts';
 
 /**
- * `level`: one of the failure domains (docs/reference/placement.md); a node in none that is known is alone in
- * its own.
+ * A failure to survive: of a number of nodes, or of one failure domain at `level`
+ * (docs/reference/placement.md). A node whose domain is unknown counts as a domain of its own.
  */
 export type Loss = { readonly nodes: number } | { readonly level: string };
 
 export interface Redundancy {
   readonly table: Table;
   readonly residents: Residents;
-  /** All that take part, by index, ascending. */
+  /** The indexes of all nodes that take part in the check, in ascending order. */
   readonly nodes: readonly number[];
-  /** Those that may die. */
+  /** The nodes whose failure is checked. */
   readonly judged: readonly number[];
-  /** Of each group: those of `nodes` that are in it. */
+  /** For each group, the entries of `nodes` that belong to it. */
   readonly group_nodes: readonly (readonly number[])[];
   readonly any_exclusive: boolean;
-  /** Nodes that are offline take nothing. */
+  /** If true, offline nodes do not take over instances. */
   readonly only_online: boolean;
   readonly by_group: boolean;
-  /** What is lost at once. */
+  /** The kind of failure to check. */
   readonly loss: Loss;
   readonly known_safe: boolean;
 }

@@ -1,13 +1,14 @@
 /**
- * Could every instance be restarted at once if any one node died? (Ganeti's global N+1, `FailN1`.)
+ * Checks whether every instance could be restarted at once if any one node failed. This is Ganeti's global
+ * N+1 check (`FailN1`).
  *
- * Those with a copy start on their secondary; those whose disks every node reaches start where the group's
- * score is then least, one after the other; the others are made anew, the largest first. Only hard limits
- * count. Nodes are judged one by one, each against the cluster as it is.
+ * Mirrored instances start on their secondary. Instances on shared storage start one after another, each
+ * where it gives the group the lowest score. All others are re-created on another node, the largest first.
+ * Only hard limits apply. The failure of each node is checked separately against the current cluster.
  *
- * {@link survives} plays this through. {@link staysRedundant} asks it only where simple sums cannot tell: as
- * long as there are at least as many places of the largest size as there are instances to restart, no order
- * of placing them can fail, whatever the scores are.
+ * {@link survives} simulates this. {@link staysRedundant} runs the simulation only if simple sums are
+ * inconclusive: if there are at least as many free slots of the largest size as instances to restart, every
+ * order of placement succeeds, whatever the scores are.
  */
 
 import { currentScore, enter, leave, openScore, type RunningScore } from '../model/score.ts';
@@ -47,22 +48,20 @@ import {
 } from './residents.ts';
 
 export interface RedundancyOptions {
-  /** Nodes that are offline already are not judged. */
+  /** If true, the failure of nodes that are already offline is not checked. */
   readonly skip_offline?: boolean;
-  /**
-   * Nodes that are offline (or drained) take nothing that has to go elsewhere. The htools have them take it.
-   */
+  /** If true, offline or drained nodes do not take over instances. The htools let them. */
   readonly only_online?: boolean;
   /**
-   * What is made anew goes by the score of its group, so that other groups have no say. The htools take that
-   * of all nodes.
+   * If true, a re-created instance is placed by the score of its own group, so that other groups have no
+   * effect. The htools use the score of all nodes.
    */
   readonly by_group?: boolean;
-  /** Groups that are not judged, by index. */
+  /** The indexes of the groups that are not checked. */
   readonly ignored_groups?: ReadonlySet<number>;
-  /** Absent: one node. */
+  /** The kind of failure to check. By default, it is the failure of one node. */
   readonly loss?: Loss;
-  /** Somebody has looked: what is judged is redundant as it is. */
+  /** True if the caller has already verified that the checked nodes are redundant in their current state. */
   readonly known_safe?: boolean;
 }
 
@@ -105,21 +104,28 @@ export function isRedundant(redundancy: Redundancy): boolean {
 }
 
 /**
- * Told of each instance that finds no place, with the nodes that were tried, as the cluster then is. Answers
- * whether to go on with the others.
+ * A callback for each instance that fits nowhere. It gets the nodes that were tried, while the table is in
+ * the state of that moment. It returns whether to continue with the other instances.
  */
 export type FoundHomeless = (resident: Resident, targets: readonly number[]) => boolean;
 
-/** Could all primaries of a node be restarted without it? Changes nothing. */
+/**
+ * Returns whether all primary instances of a node could be restarted on other nodes. The table is left
+ * unchanged.
+ */
 export function survives(redundancy: Redundancy, node: number): boolean {
   return playLoss(redundancy, [node], () => false);
 }
 
-/** The same of nodes that are lost at once, played through only where sums do not tell. */
+/**
+ * Like {@link survives}, for nodes that fail together. It runs the simulation only if the sums are
+ * inconclusive.
+ */
 export function bears(redundancy: Redundancy, gone: readonly number[]): boolean {
   const [node = -1] = gone;
   return (
-    // The sums of the second know of rules, too.
+    // `certainlySurvives` is skipped if there are placement rules, because the sums of `certainlyFits` take
+    // them into account.
     (gone.length === 1 && redundancy.table.rules === null && certainlySurvives(redundancy, node)) ||
     certainlyFits(redundancy, gone) ||
     playLoss(redundancy, gone, () => false)
@@ -127,28 +133,30 @@ export function bears(redundancy: Redundancy, gone: readonly number[]): boolean 
 }
 
 /**
- * Restarts all primaries of nodes that are lost at once elsewhere, as far as `homeless` says to go on.
- * Changes nothing. An instance that loses both of its copies is homeless where the loss is a failure
- * domain's; with any few nodes there is always some instance that has its copies on just those.
+ * Simulates restarting the primary instances of the failed nodes elsewhere, and returns whether all of them
+ * fit. It stops early if `homeless` returns false. The table is left unchanged.
+ *
+ * An instance that loses both replicas counts only in the failure of a whole domain. Among arbitrary sets of
+ * nodes, there is always one that holds both replicas of some instance.
  */
 export function playLoss(redundancy: Redundancy, gone: readonly number[], homeless: FoundHomeless): boolean {
   const start = mark(redundancy.table);
   let all = true;
-  const told: FoundHomeless = (resident, targets) => {
+  const onHomeless: FoundHomeless = (resident, targets) => {
     all = false;
     return homeless(resident, targets);
   };
   const { on } = redundancy.residents;
   for (const node of gone) liftHomeless(redundancy, on[node]!);
   const played =
-    gone.every((node) => takeOvers(redundancy, node, gone, on[node]!, told)) &&
-    gone.every((node) => restarts(redundancy, node, gone, on[node]!, told)) &&
-    gone.every((node) => newOnes(redundancy, node, gone, on[node]!, told));
+    gone.every((node) => takeOvers(redundancy, node, gone, on[node]!, onHomeless)) &&
+    gone.every((node) => restarts(redundancy, node, gone, on[node]!, onHomeless)) &&
+    gone.every((node) => recreations(redundancy, node, gone, on[node]!, onHomeless));
   undoTo(redundancy.table, start);
   return played && all;
 }
 
-/** Those with a copy, on their secondaries. */
+/** Fails the node's mirrored instances over to their secondaries. */
 function takeOvers(
   { table, loss }: Redundancy,
   node: number,
@@ -187,15 +195,18 @@ function takeOvers(
   return true;
 }
 
-/** The rules forget where those are that have to go elsewhere: they are in nobody's way. */
+/**
+ * Removes the instances that need a new node from the placement rules, so that their old positions do not
+ * block other instances.
+ */
 export function liftHomeless({ table }: Redundancy, here: readonly Resident[]): void {
   if (table.rules === null) return;
   for (const { rescue, index } of here) if (rescue !== TAKES_OVER && index >= 0) lift(table, index);
 }
 
 /**
- * The nodes that its rules allow and that have no obstacle for it. If there is none, capacity is not what it
- * lacks.
+ * Returns the targets that the instance's rules allow and that have no obstacle for it. If there is none, the
+ * problem is not a lack of capacity.
  */
 export function allowedTargets(
   { rules, cluster }: Table,
@@ -208,7 +219,10 @@ export function allowedTargets(
   return able.filter((target) => mayRestart(rules, index, node, target));
 }
 
-/** Those that start anywhere, the newest first, each where it leaves the group with the least score. */
+/**
+ * Restarts the node's instances that can start on any node, the newest first. Each goes where it gives the
+ * group the lowest score.
+ */
 function restarts(
   redundancy: Redundancy,
   node: number,
@@ -235,8 +249,11 @@ function restarts(
   return true;
 }
 
-/** Those that are made anew, the largest first. The old ones stay where they are. */
-function newOnes(
+/**
+ * Re-creates the node's instances whose disks are lost with it, the largest first. The originals stay counted
+ * on the failed node.
+ */
+function recreations(
   redundancy: Redundancy,
   node: number,
   gone: readonly number[],
@@ -260,7 +277,10 @@ function newOnes(
   return true;
 }
 
-/** Of equally good nodes the last. */
+/**
+ * Starts the instance on the target that gives the lowest score, and on the last one in a tie. Returns false
+ * if it fits on none.
+ */
 function startOnBest(
   table: Table,
   score: RunningScore,
@@ -280,7 +300,7 @@ function startOnBest(
     leave(score, table, target);
     undoTo(table, start);
     enter(score, table, target);
-    // Not a number where a node has none of something; the first one will do then.
+    // The score is NaN if a node has none of some resource. In that case, the first target is used.
     if (best === -1 || value <= least) {
       best = target;
       least = value;
@@ -290,11 +310,11 @@ function startOnBest(
   leave(score, table, best);
   addPrimary(table, best, demand, 0);
   enter(score, table, best);
-  tellRules(table, index, instance, best, -1);
+  updateRules(table, index, instance, best, -1);
   return true;
 }
 
-function tellRules(
+function updateRules(
   table: Table,
   index: number,
   instance: Resident['instance'],
@@ -306,17 +326,23 @@ function tellRules(
   else addSized(table, primary, instance);
 }
 
-/** Instances of a node that have to go elsewhere, other than to their secondaries. */
+/**
+ * A summary of the instances of a node that need a new node if it fails, because they cannot fail over to a
+ * secondary.
+ */
 interface Homeless {
   readonly count: number;
   readonly memory: number;
-  /** Of the largest that needs disk where it goes; -1: none does. */
+  /** The largest disk space that one of them needs on its new node, or -1 if none needs any. */
   readonly disk: number;
-  /** One of them is not allowed anywhere by the policy of the group. */
+  /** True if the group's instance policy forbids re-creating one of them. */
   readonly refused: boolean;
-  /** Tags say where those that start anywhere may go. */
+  /** True if migration tags restrict the targets of the instances that can start on any node. */
   readonly bound: boolean;
-  /** Skein's rules have a say: sums of places do not tell whether all can go. */
+  /**
+   * True if Skein's placement rules or obstacles apply, so that counting free slots cannot prove that all
+   * instances fit.
+   */
   readonly ruled: boolean;
 }
 
@@ -353,7 +379,10 @@ function isRuled({ rules }: Table, { index, instance }: Resident): boolean {
   return rules.rules.capacity.any || (index >= 0 && rules.rules.asks[index] === 1);
 }
 
-/** Places of the largest size on a node, once it has taken over what it has copies of. */
+/**
+ * Returns how many instances of the largest size fit on `node`, after it has taken over the instances for
+ * which it is the secondary.
+ */
 function placesOn(
   table: Table,
   homeless: Homeless,
@@ -367,13 +396,19 @@ function placesOn(
   return homeless.disk < 0 ? by_memory : Math.min(by_memory, places(free_disk, homeless.disk));
 }
 
-/** How many of a size fit so that something is left. More than enough if they take nothing. */
+/**
+ * Returns how many instances of a size fit while leaving some capacity free. For a size of 0, it returns a
+ * very large number.
+ */
 function places(free: number, size: number): number {
   if (free <= 0) return 0;
   return size === 0 ? 1e9 : Math.ceil(free / size) - 1;
 }
 
-/** Where this is false, {@link survives} has to tell. */
+/**
+ * Returns true if the sums prove that the cluster survives the node's failure. False is inconclusive, and
+ * {@link survives} must decide.
+ */
 function certainlySurvives(redundancy: Redundancy, node: number): boolean {
   const { table, residents, any_exclusive } = redundancy;
   if (any_exclusive) return false;
@@ -401,7 +436,10 @@ function placesNow(
   return placesOn(table, homeless, dead, node, unallocated, table.state[node * STRIDE + FREE_DISK]!);
 }
 
-/** All that have a copy can start on it. For nodes without exclusive storage. */
+/**
+ * Returns whether all mirrored instances of the node can start on their secondaries. It is valid only without
+ * exclusive storage.
+ */
 function copiesSurvive(table: Table, residents: Residents, node: number): boolean {
   const { node_count } = table;
   const row = node * node_count;
@@ -415,16 +453,20 @@ function copiesSurvive(table: Table, residents: Residents, node: number): boolea
   return !any || table.offline[node] === 1 || table.state[node * STRIDE + FREE_DISK]! > 0;
 }
 
-/** What is known of each judged node before anything is added. */
+/** The precomputed N+1 figures of the checked nodes, before a new instance is added. */
 export interface Outlook {
   readonly redundancy: Redundancy;
-  /** Some node is lost already; whatever is added cannot help. */
+  /** True if the cluster is already not redundant, so that it cannot be with one more instance either. */
   readonly hopeless: boolean;
   /**
-   * Of each node: the most memory that it may have to take over from one judged node; -1: it has no copies.
+   * For each node, the most memory that it must take over if one checked node fails. It is -1 if the node
+   * holds no secondary replicas for them.
    */
   readonly most_taken_over: Float64Array;
-  /** Judged nodes with homeless instances, and how many places the others have for those. */
+  /**
+   * The checked nodes with instances that would need a new node, and the number of free slots that the other
+   * nodes have for them.
+   */
   readonly homeless: readonly (Homeless & { readonly node: number; readonly places: number })[];
 }
 
@@ -455,7 +497,10 @@ export function openOutlook(redundancy: Redundancy): Outlook {
   };
 }
 
-/** Is the cluster redundant once `added` is on `primary` (and its copy on its secondary)? Changes nothing. */
+/**
+ * Returns whether the cluster is still redundant with `added` on `primary`, and its replica on its secondary.
+ * The table is left unchanged.
+ */
 export function staysRedundant(outlook: Outlook, added: Resident, primary: number): boolean {
   const { redundancy, hopeless } = outlook;
   if (hopeless) return false;
@@ -486,7 +531,7 @@ function copiesStaySafe(outlook: Outlook, added: Resident, primary: number): boo
   );
 }
 
-/** Nodes of which the sums do not say whether they still survive. */
+/** Returns the nodes for which the sums cannot prove that the cluster still survives their failure. */
 function doubtfulNodes(outlook: Outlook, added: Resident, primary: number): readonly number[] {
   const { table, residents, judged } = outlook.redundancy;
   const { demand, secondary } = added;
@@ -536,7 +581,7 @@ function playedThrough(
   const start = mark(table);
   addPrimary(table, primary, added.demand, commonLocations(table, primary, added.secondary));
   if (added.secondary >= 0) addSecondary(table, added.secondary, added.demand, primary);
-  tellRules(table, added.index, added.instance, primary, added.secondary);
+  updateRules(table, added.index, added.instance, primary, added.secondary);
   moveIn(residents, primary, added);
   const survived = isOneNode(redundancy.loss)
     ? nodes.every((node) => bears(redundancy, [node]))

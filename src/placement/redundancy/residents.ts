@@ -1,16 +1,17 @@
 /**
- * Who has its primary on which node, and what becomes of it when that node dies. Follows a {@link Table}
- * whose primaries and secondaries change; reservations are not in it, there is nothing of them to restart.
+ * Tracks the primary instances ("residents") of each node, and how each is recovered if that node fails.
+ * Callers keep it in step with a {@link Table}. Forthcoming instances are not included, because they have no
+ * guest to restart.
  */
 import { type DiskTemplate, mirrorKind, type PlacementInstance, startsAnywhere } from '../model/cluster.ts';
 import { instanceBreach, policyAt } from '../model/policy.ts';
 import type { Demand, Table } from '../model/table.ts';
 
-/** Its copy on the secondary takes over. */
+/** The instance fails over to its secondary replica. */
 export const TAKES_OVER = 0;
-/** It can be started on every node of its group. */
+/** The instance can be started on any node of its group. */
 export const STARTS_ANYWHERE = 1;
-/** It has to be made anew on some node of its group. */
+/** The instance must be re-created on another node of its group. */
 export const RECREATED = 2;
 
 function rescueOf(template: DiskTemplate): 0 | 1 | 2 {
@@ -21,22 +22,27 @@ function rescueOf(template: DiskTemplate): 0 | 1 | 2 {
 export interface Resident {
   readonly demand: Demand;
   readonly rescue: 0 | 1 | 2;
-  /** -1: none. */
+  /** The index of the secondary node, or -1 if there is none. */
   readonly secondary: number;
   readonly instance: PlacementInstance;
-  /** In the rules; -1: it is not in them, a mere size. */
+  /** The instance's index in the placement rules, or -1 for a hypothetical instance that is only a size. */
   readonly index: number;
 }
 
 export interface Residents {
-  /** Of each node, the oldest first. */
+  /** The residents of each node, in the order in which they were added. */
   readonly on: readonly Resident[][];
-  /** [primary × nodes + secondary]: how many take over there, and the memory that they need. */
+  /**
+   * At index `primary × nodes + secondary`: the number of instances that fail over to that secondary, and the
+   * memory that they need.
+   */
   readonly take_overs: Int32Array;
   readonly take_over_memory: Float64Array;
 }
 
-/** Those of the table's own instances that are on nodes now. */
+/**
+ * Builds the residents from the cluster's existing instances, on the nodes that the table has for them now.
+ */
 export function readResidents(table: Table): Residents {
   const { node_count, cluster } = table;
   const residents: Residents = {
@@ -52,7 +58,7 @@ export function readResidents(table: Table): Residents {
   return residents;
 }
 
-/** Whoever asks again and again about a cluster that lives finds most of them where they were. */
+/** A cache. In repeated requests about a live cluster, most instances are unchanged and on the same nodes. */
 const known_residents = new WeakMap<PlacementInstance, Resident>();
 
 export function residentOf(
@@ -70,21 +76,21 @@ export function residentOf(
   return resident;
 }
 
-/** A new primary on a node. Reservations are left out. */
+/** Adds a primary instance to a node. Forthcoming instances are ignored. */
 export function moveIn(residents: Residents, primary: number, resident: Resident): void {
   if (resident.demand.forthcoming) return;
   residents.on[primary]!.push(resident);
   countTakeOver(residents, primary, resident, 1);
 }
 
-/** Takes out the newest one of a node, which is `resident`. */
+/** Removes the most recently added resident of a node, which must be `resident`. */
 export function moveOutNewest(residents: Residents, primary: number, resident: Resident): void {
   if (resident.demand.forthcoming) return;
   residents.on[primary]!.pop();
   countTakeOver(residents, primary, resident, -1);
 }
 
-/** Takes out an instance, by its identity. */
+/** Removes an instance from a node. The instance is compared by object identity. */
 export function moveOut(residents: Residents, primary: number, instance: PlacementInstance): void {
   const here = residents.on[primary]!;
   const at = here.findIndex((resident) => resident.instance === instance);
@@ -100,7 +106,7 @@ function countTakeOver(residents: Residents, primary: number, resident: Resident
   if (resident.demand.uses_memory) residents.take_over_memory[at]! += by * resident.demand.memory;
 }
 
-/** Could an instance be made anew on a node, as far as policies go? */
+/** Returns whether the instance policy allows the instance to be re-created on a node. */
 export function allowedOn(table: Table, node: number, instance: PlacementInstance): boolean {
   return instanceBreach(instance, policyAt(table.cluster, node), table.exclusive[node] === 1) === null;
 }

@@ -1,6 +1,6 @@
 /**
- * N+1 as `cluster verify` asks it: which guests that run could not go on, with their data, if their node were
- * lost.
+ * The N+1 check of `cluster verify`. It finds the running guests that could not continue on another node,
+ * with their data, if their node failed.
  */
 
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
@@ -13,24 +13,29 @@ import { allowedTargets, bears, liftHomeless, openRedundancy } from './redundanc
 import type { Redundancy } from './redundancy-model.ts';
 import { moveOut, RECREATED, type Resident, readResidents, TAKES_OVER } from './residents.ts';
 
-/** A node whose loss could not be made up for. */
+/** A node whose failure would leave some of its guests without a working node. */
 export interface Stranded {
   readonly node_name: string;
-  /** One for each instance that would find no place. */
+  /** One message for each affected instance. */
   readonly reasons: readonly string[];
-  /** Absent if capacity is what they lack. `paths`: the leader could not reach their target. */
+  /**
+   * Undefined if the guests lack capacity. `paths` means that the leader could not reach their target node.
+   */
   readonly cause?: 'obstacles' | 'rules' | 'paths';
 }
 
 /** Why one guest would not work after the loss of its node. */
 export interface Shortfall {
   readonly instance: Pick<PlacementInstance, 'name' | 'uuid'>;
-  /** It names the instance. */
+  /** The message, which includes the instance's name. */
   readonly text: string;
   readonly cause: 'capacity' | 'storage' | 'obstacles' | 'rules' | 'paths';
 }
 
-/** Why a guest has no other node, however much capacity there is; null if it has one. */
+/**
+ * Returns why obstacles or rules leave a guest no other node, regardless of capacity. Returns null if they
+ * leave it one.
+ */
 function whyBarred(redundancy: Redundancy, node: number, resident: Resident): Shortfall | null {
   const { table } = redundancy;
   const { index, instance, rescue, secondary } = resident;
@@ -60,10 +65,10 @@ function barredOn(redundancy: Redundancy, node: number): readonly Shortfall[] {
 }
 
 /**
- * Instances without `auto_balance`, and those whose disks are on their node alone, take their room where they
- * are and need none elsewhere, as in Ganeti.
- * @param judged uuids of nodes
- * @returns by the uuid of each of them
+ * Finds the guests that would not work after the failure of each given node. As in Ganeti, instances without
+ * `auto_balance` and those with only local disks use capacity on their own node, but need none elsewhere.
+ * @param judged The UUIDs of the nodes to check.
+ * @returns The shortfalls, by the UUID of the node.
  */
 export function shortfallsOf(
   cluster: PlacementCluster,
@@ -95,7 +100,10 @@ export function shortfallsOf(
 
 const ranks = ['capacity', 'storage', 'obstacles', 'paths', 'rules'];
 
-/** Empty if nothing is short. The first reason is the one that the cause stands for. */
+/**
+ * Summarises a node's shortfalls as one entry, or as none if there are no shortfalls. `cause` is that of the
+ * first reason.
+ */
 export function toStranded(node_name: string, shortfalls: readonly Shortfall[]): readonly Stranded[] {
   const sorted = shortfalls.toSorted((a, b) => ranks.indexOf(a.cause) - ranks.indexOf(b.cause));
   const cause = sorted[0]?.cause;
@@ -104,7 +112,7 @@ export function toStranded(node_name: string, shortfalls: readonly Shortfall[]):
   return [{ node_name, reasons, ...(cause !== 'capacity' && cause !== 'storage' && { cause }) }];
 }
 
-/** {@link shortfallsOf} in words. */
+/** Returns the result of {@link shortfallsOf} as messages, with one entry for each affected node. */
 export function strandedBy(cluster: PlacementCluster, judged: readonly string[]): readonly Stranded[] {
   const found = shortfallsOf(cluster, judged);
   return cluster.nodes.flatMap(({ uuid, name }) => toStranded(name, found.get(uuid) ?? []));

@@ -1,44 +1,48 @@
 /**
- * Failure domains: what fails together. A node is in the domains that its tags name and in all those that
- * these are in, to any depth and by more than one way (a rack is in a room and on a power feed). At each
- * level a node is in one domain or in none that is known; the level `node`, each node alone, is always there
- * and is the first.
+ * Works out the failure domains, which are sets of nodes that fail together. A node is in the domains that
+ * its tags name, and in every domain that contains one of those. Domains nest to any depth and may have
+ * several parents: a rack is in a room and on a power feed. At each level, a node is in one domain, or its
+ * domain is unknown. The first level is always `node`, at which each node is a domain of its own.
  */
 import type { PlacementNode } from '../model/cluster.ts';
 import { type DomainName, domainName, readRuleTag } from './rule-tags.ts';
 
 export interface FailureDomains {
-  /** `node` first, then in the order in which they were met. */
+  /** The names of the levels: `node` first, and then the others in the order in which they were found. */
   readonly levels: readonly string[];
   /**
-   * At `level * nodes + node`: the domain's place in `names[level]`; -1: the node is in none that is known.
+   * At index `level * nodes + node`: the index of the node's domain in `names[level]`, or -1 if it is
+   * unknown.
    */
   readonly of: Int32Array;
   readonly names: readonly (readonly string[])[];
 }
 
-/** One of two or more things that cannot both be: the objects and the tags, and all of it in a sentence. */
+/** An invalid or contradictory placement rule: the objects and tags that are involved, and a message. */
 export interface RuleError {
-  /** E.g. `node n1`, `instance web1`, `the cluster`. */
+  /** The objects that are involved, such as `node n1`, `instance web1` or `the cluster`. */
   readonly objects: readonly string[];
   readonly tags: readonly string[];
   readonly text: string;
 }
 
-/** A way to a domain: by which tag. */
+/** A link to a domain: its `level:domain` key, and the tag that defines the link. */
 interface Step {
   readonly key: string;
   readonly tag: string;
 }
 
-/** What says where nodes are. */
+/** The data that defines failure domains: the cluster's tags and the nodes. */
 export interface Located {
   readonly tags: readonly string[];
   readonly nodes: readonly LocatedNode[];
 }
 type LocatedNode = Pick<PlacementNode, 'name' | 'tags' | 'failure_domains'>;
 
-/** Never throws: what is wrong is added to `errors`, and left out of the result. */
+/**
+ * Computes the failure domains. It never throws: invalid tags are reported in `errors` and left out of the
+ * result.
+ */
 export function failureDomains(cluster: Located, errors: RuleError[]): FailureDomains {
   const outer = nesting(cluster.tags, errors);
   const levels = ['node'];
@@ -100,7 +104,10 @@ export function impliesLevel(domains: FailureDomains, inner: number, outer: numb
   return true;
 }
 
-/** What each domain is in. Steps that close a circle are refused, all those of the circle by name. */
+/**
+ * Returns the parent domains of each domain. A link that would close a cycle is dropped, with an error that
+ * names all tags of the cycle.
+ */
 function nesting(tags: readonly string[], errors: RuleError[]): ReadonlyMap<string, readonly Step[]> {
   const outer = new Map<string, Step[]>();
   for (const tag of tags) {
@@ -158,7 +165,7 @@ function ownDomains(node: LocatedNode, errors: RuleError[]): readonly Step[] {
   return steps;
 }
 
-/** No part of it holds a colon: the tag was split at them. */
+/** The key is unambiguous. Neither part can contain a colon, because the tag was split at colons. */
 function toKey({ level, domain }: DomainName): string {
   return `${level}:${domain}`;
 }

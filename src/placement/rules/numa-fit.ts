@@ -1,14 +1,17 @@
 /**
- * Whether each instance with exclusive CPUs on a node finds its cores and memory on one NUMA node. The host
- * makes the real choice when the guest starts (`cpu-plan.ts` of the KVM driver), and this follows the same
- * steps. The answer does not depend on the order of the instances.
+ * Checks whether each instance with exclusive CPUs on a host can get its cores and memory from one NUMA node.
+ * The host makes the real choice when the guest starts (`cpu-plan.ts` of the KVM driver), and this module
+ * follows the same steps. The result does not depend on the order of the instances.
  */
 import { counted } from '../../text/quantities.ts';
 import type { PlacementInstance, PlacementNuma } from '../model/cluster.ts';
 
 export interface NumaGuest {
   readonly instance: PlacementInstance;
-  /** `nodes`: whole NUMA nodes. `bound`: cores and memory of one NUMA node. `cores`: only cores of one. */
+  /**
+   * `nodes` needs whole NUMA nodes. `bound` needs cores and memory from the same NUMA node. `cores` needs
+   * only its cores to be on one NUMA node.
+   */
   readonly needs: 'nodes' | 'bound' | 'cores';
   readonly huge_pages: boolean;
 }
@@ -27,7 +30,7 @@ export function usesHugePages(mem_path = '', hugetlbfs: readonly string[] = []):
   return hugetlbfs.some((mount) => `${mem_path}/`.startsWith(`${mount}/`));
 }
 
-/** Whether it would not fit on any of these NUMA nodes even if they were empty. */
+/** Returns whether the instance would fit on none of these NUMA nodes, even if they were empty. */
 export function isTooLarge(
   { vcpus, memory_mib }: Pick<PlacementInstance, 'vcpus' | 'memory_mib'>,
   is_bound: boolean,
@@ -36,7 +39,10 @@ export function isTooLarge(
   return numa.every(({ cpus, total_mib }) => cpus < vcpus || (is_bound && total_mib < memory_mib));
 }
 
-/** The first guest that does not fit; null if all do. @param threads per core */
+/**
+ * Returns the first guest that does not fit, or null if all fit.
+ * @param threads The number of threads per core.
+ */
 export function numaMisfit(
   numa: readonly PlacementNuma[],
   threads: number,
@@ -49,7 +55,7 @@ export function numaMisfit(
   );
   const take = (guest: NumaGuest, among: readonly Space[]): boolean =>
     guest.needs === 'nodes' ? takeNodes(guest, among) : takeCores(guest, threads, among);
-  /** Leaves running guests where they are, and returns the others. */
+  /** Assigns running guests to their current NUMA nodes, and returns the guests that still need one. */
   const homeless = (needs: NumaGuest['needs']): readonly NumaGuest[] =>
     largest_first.filter((guest) => {
       if (guest.needs !== needs) return false;
@@ -59,11 +65,12 @@ export function numaMisfit(
   const misfit = (waiting: readonly NumaGuest[]) => waiting.find((guest) => !take(guest, spaces));
 
   const [whole, bound] = [homeless('nodes'), homeless('bound')];
-  // Guests that have only cores give way to those that need a whole NUMA node.
+  // Guests that need whole NUMA nodes are placed first, even if that displaces running guests that need only
+  // cores.
   return misfit(whole) ?? misfit([...bound, ...homeless('cores')]) ?? null;
 }
 
-/** The NUMA nodes with the most free memory come first. */
+/** Assigns whole unused NUMA nodes to the guest, starting with those that have the most free memory. */
 function takeNodes(guest: NumaGuest, among: readonly Space[]): boolean {
   const pool = poolOf(guest);
   const taken: Space[] = [];
@@ -79,7 +86,10 @@ function takeNodes(guest: NumaGuest, among: readonly Space[]): boolean {
   return false;
 }
 
-/** It takes the NUMA node with the fewest free CPUs that has enough, and the last one among equals. */
+/**
+ * Assigns the guest to the NUMA node with the fewest free CPUs among those on which it fits. The last one
+ * wins a tie.
+ */
 function takeCores(guest: NumaGuest, threads: number, among: readonly Space[]): boolean {
   const pool = poolOf(guest);
   const { vcpus } = guest.instance;
@@ -95,7 +105,7 @@ function takeCores(guest: NumaGuest, threads: number, among: readonly Space[]): 
   return true;
 }
 
-/** Why the result of {@link numaMisfit} does not fit. */
+/** Explains why the guest that {@link numaMisfit} returned does not fit. */
 export function misfitText(
   { instance, needs, huge_pages }: NumaGuest,
   numa: readonly PlacementNuma[],

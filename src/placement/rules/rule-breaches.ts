@@ -1,12 +1,12 @@
 /**
- * Which hard rules are broken, one by one, so that a move can be judged by whether it breaks anything that
- * was not broken before. Where nothing is broken, which is nearly always, only counts are looked at.
+ * Lists the individual violations of hard placement rules, so that a move can be checked for violations that
+ * did not exist before. Usually nothing is violated, and then only the cheap counts are consulted.
  */
 import { capacityFailures } from './rule-capacity.ts';
 import { othersInTheWay } from './rule-failures.ts';
 import { nearEachOther, type PlacementRules, violations } from './rules.ts';
 
-/** By instance, what is broken where it is; none: nothing is. */
+/** The violations of each instance on its current nodes. Instances without any have no entry. */
 export type Breaches = ReadonlyMap<number, ReadonlySet<string>>;
 
 export function allBreaches(rules: PlacementRules): Breaches {
@@ -19,7 +19,7 @@ export function allBreaches(rules: PlacementRules): Breaches {
   return found;
 }
 
-/** Whether anything is broken with the instance there that was not broken `before`. */
+/** Returns whether the instance would have a violation on these nodes that is not in `before`. */
 export function breaksMore(
   rules: PlacementRules,
   before: Breaches,
@@ -35,8 +35,9 @@ export function breaksMore(
 }
 
 /**
- * Whether anything is broken with the instance there that is not broken where it is, or more of it.
- * @param from its nodes now; -1: none, and nothing may be broken
+ * Returns whether the instance would have a new violation on these nodes, or more violations than on its
+ * current nodes.
+ * @param from Its current nodes. If the primary is -1, every violation counts as new.
  */
 export function breaksNewRule(
   rules: PlacementRules,
@@ -53,7 +54,10 @@ export function breaksNewRule(
   return false;
 }
 
-/** Of pairs, who is in the way; of capacity, where; of all else, which rule it is. */
+/**
+ * Returns a key for each violation. The key names the rule, plus the conflicting instance for an affinity
+ * rule, or the node for a capacity rule.
+ */
 function breachesAt(
   rules: PlacementRules,
   instance: number,

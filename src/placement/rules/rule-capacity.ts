@@ -1,37 +1,37 @@
 /**
- * CPUs and memory that are given to one instance alone, in whole cores or whole NUMA nodes, and memory that
- * is promised more than once. This checks the sums of each node. For a node that reports several NUMA nodes,
- * `numa-fit.ts` also checks that each instance fits on one of them.
+ * Checks a node's capacity for dedicated CPUs and memory, which one instance gets in whole cores or whole
+ * NUMA nodes, and for overcommitted memory. This module checks the sums of each node. For a node that reports
+ * several NUMA nodes, `numa-fit.ts` also checks that each instance fits on one of them.
  */
 import { counted } from '../../text/quantities.ts';
 import type { PlacementInstance } from '../model/cluster.ts';
 import { isTooLarge, misfitText, type NumaGuest, numaMisfit, usesHugePages } from './numa-fit.ts';
 import type { RuleModel } from './rule-model.ts';
 
-/** What the functions here need of the rules. */
+/** The part of the placement rules that this module needs. */
 export interface CapacityRules {
   readonly model: RuleModel;
-  /** Where each instance is; -1: nowhere. */
+  /** The primary node of each instance, or -1 if it is not placed. */
   readonly primary: Int32Array;
   readonly capacity: CapacityTable;
 }
 
-/** CPUs and memory that are given to one instance, or promised to more than can have them at once. */
+/** The figures for checking dedicated CPUs and memory, and overcommitted memory. */
 export interface CapacityTable {
   readonly any: boolean;
   readonly exclusive: Uint8Array;
-  /** By node: what its group gives to every instance. */
+  /** For each node, a bit mask of the resources that its group dedicates to every instance. */
   readonly node_exclusive: Uint8Array;
-  /** By node: what there is beside the node's own needs. */
+  /** For each node, the CPUs and the memory that remain after the node's own needs. */
   readonly cpus: Float64Array;
   readonly memory_mib: Float64Array;
   readonly vcpu_ratio: Float64Array;
   readonly memory_ratio: Float64Array;
   readonly cpus_per_numa: Float64Array;
   readonly memory_per_numa_mib: Float64Array;
-  /** Its part of what the node itself needs. */
+  /** Each NUMA node's share of the memory that the host itself needs. */
   readonly own_per_numa_mib: Float64Array;
-  /** By node: what is given to one instance each, and what is shared. */
+  /** For each node, the sums of the dedicated and of the shared resources that its instances use. */
   readonly given: Grants;
 }
 
@@ -90,14 +90,17 @@ function bitsOf(kinds: Iterable<'cpu' | 'memory' | 'numa'>): number {
   return [...kinds].reduce((all, kind) => all | bits[kind], 0);
 }
 
-/** 0 to 3: CPUs, memory, NUMA nodes. @param instance -1: none in addition to those that are there */
+/**
+ * Returns how many of the three resources (CPUs, memory and NUMA nodes) would be exceeded on the node.
+ * @param instance The instance to add, or -1 to check only those that are already there.
+ */
 export function overCapacity(rules: CapacityRules, instance: number, node: number): number {
   if (givesNothing(rules, instance, node)) return 0;
   const over = overWith(rules, takenWith(rules, instance, node), node);
   return (over.numa ? 1 : 0) + (over.cpus ? 1 : 0) + (over.memory ? 1 : 0);
 }
 
-/** What there would be too little of. */
+/** The resources that a node would not have enough of. */
 export interface OverCapacity {
   readonly numa: boolean;
   readonly cpus: boolean;
@@ -106,7 +109,10 @@ export interface OverCapacity {
 
 const enough: OverCapacity = { numa: false, cpus: false, memory: false };
 
-/** @param instance -1: one of that size that asks for nothing */
+/**
+ * @param instance The instance's index, or -1 for a hypothetical instance of `size` that has no rules of its
+ * own.
+ */
 export function overCapacityOf(
   rules: CapacityRules,
   instance: number,
@@ -118,7 +124,10 @@ export function overCapacityOf(
   return overWith(rules, sum(rules, node, demandOf(rules, size, 0, node)), node);
 }
 
-/** Most nodes give nothing away, and most instances ask for nothing. */
+/**
+ * A shortcut for the common case: the node neither dedicates nor overcommits anything, and the instance needs
+ * nothing dedicated.
+ */
 function givesNothing({ capacity }: CapacityRules, instance: number, node: number): boolean {
   return (
     capacity.memory_ratio[node] === 1 &&
@@ -142,7 +151,7 @@ function overWith({ model, capacity }: CapacityRules, taken: Taken, node: number
   };
 }
 
-/** What {@link overCapacity} counts, in words. */
+/** Returns a message for each excess that {@link overCapacity} counts. */
 export function capacityFailures(
   rules: CapacityRules,
   instance: number,
@@ -180,7 +189,10 @@ export function capacityFailures(
   return found;
 }
 
-/** What is taken of a node with an instance in addition, if it is not there already. */
+/**
+ * Returns the node's used resources including the instance. An instance that is already on the node is not
+ * counted twice.
+ */
 function takenWith(rules: CapacityRules, instance: number, node: number): Taken {
   const there = instance < 0 || rules.primary[instance] === node;
   return sum(rules, node, there ? nothing : demand(rules, instance, node));
@@ -205,7 +217,9 @@ function sum(rules: CapacityRules, node: number, added: Demand): Taken {
   };
 }
 
-/** CPUs that shared ones stand for; a ratio below 0 is Ganeti's for no limit. */
+/**
+ * Returns the physical CPUs that the shared virtual CPUs need. In Ganeti, a negative ratio means no limit.
+ */
 function cpuShare(shared: number, ratio: number): number {
   return ratio > 0 ? shared / ratio : 0;
 }
@@ -214,10 +228,13 @@ function shown(value: number): string {
   return String(Math.round(value * 100) / 100);
 }
 
-/** Only shared memory: what is given to an instance stays its own while it is down. */
+/**
+ * The states in which an instance uses no shared memory. Dedicated memory stays reserved while the instance
+ * is down.
+ */
 const without_memory: ReadonlySet<string> = new Set(['ADMIN_down', 'USER_down', 'ERROR_down']);
 
-/** What adding up thirds may be off by. */
+/** The tolerance for rounding errors in sums of fractions. */
 const rounding = 1e-6;
 
 interface Demand {
@@ -235,7 +252,10 @@ interface Taken extends Demand {
 
 const nothing: Demand = { numa: 0, cpus: 0, memory_mib: 0, shared_cpus: 0, shared_memory_mib: 0 };
 
-/** What an instance takes of a node, by the node's NUMA nodes and threads. */
+/**
+ * Returns the resources that an instance uses on a node, rounded up to that node's NUMA nodes or cores if
+ * they are dedicated.
+ */
 function demand(rules: CapacityRules, instance: number, node: number): Demand {
   const { model, capacity } = rules;
   return demandOf(rules, model.cluster.instances[instance]!, capacity.exclusive[instance]!, node);
@@ -248,7 +268,8 @@ function demandOf(
   node: number,
 ): Demand {
   const { vcpus, memory_mib, status } = instance;
-  // One that is down keeps its CPUs and what is its own, as in Ganeti; one that is offline does not.
+  // As in Ganeti, a stopped instance keeps its CPUs and its dedicated resources. An offline instance uses
+  // nothing.
   if (status === 'ADMIN_offline') return nothing;
   const exclusive = own_exclusive | capacity.node_exclusive[node]!;
   const numa_guest = numaGuest(model, instance, exclusive, node);
@@ -272,7 +293,10 @@ function demandOf(
   };
 }
 
-/** Undefined if it makes no difference on which NUMA node the instance runs. */
+/**
+ * Returns what the instance needs from the host's NUMA nodes, or undefined if it does not matter on which one
+ * it runs.
+ */
 function numaGuest(
   { cluster }: RuleModel,
   instance: PlacementInstance,
@@ -284,7 +308,8 @@ function numaGuest(
   const huge_pages = usesHugePages(instance.mem_path, hugetlbfs);
   if ((exclusive & exclusive_numa) !== 0) return { instance, needs: 'nodes', huge_pages };
   const is_bound = (exclusive & exclusive_memory) !== 0 || huge_pages;
-  // An existing instance that is too large for the whole group spans NUMA nodes, or it could never fail over.
+  // An existing instance that is too large for every NUMA node in its group may span several. Otherwise it
+  // could never fail over.
   const spans =
     instance.primary >= 0 &&
     isTooLarge(instance, is_bound, numa) &&
@@ -292,12 +317,12 @@ function numaGuest(
   return spans ? undefined : { instance, needs: is_bound ? 'bound' : 'cores', huge_pages };
 }
 
-/** Adds what the instance takes of the node, or gives it back. */
+/** Adds the instance's resources to the node's sums (`by` 1), or subtracts them (`by` -1). */
 export function take(rules: CapacityRules, instance: number, node: number, by: 1 | -1): void {
   change(rules, demand(rules, instance, node), node, by);
 }
 
-/** The same for an instance that is not in the rules and asks for nothing. */
+/** Like {@link take}, for a hypothetical instance that has no index and no rules of its own. */
 export function takeSize(rules: CapacityRules, size: PlacementInstance, node: number, by: 1 | -1): void {
   change(rules, demandOf(rules, size, 0, node), node, by);
 }
@@ -322,7 +347,7 @@ function change(rules: CapacityRules, taken: Demand, node: number, by: 1 | -1): 
   given.misfit[node] = misfitAmong(rules, guests, node);
 }
 
-/** The sums again, not shared with those of `capacity`. */
+/** Returns a copy whose sums can change independently of `capacity`. */
 export function copyCapacity(capacity: CapacityTable): CapacityTable {
   const { given } = capacity;
   return {

@@ -1,7 +1,8 @@
 /**
- * Rules that no placement at all can keep: found before anything is placed, so that an operator is told of
- * the two tags and not of the node that refuses for the hundredth time. What only does not fit today (more
- * instances to keep apart than there are racks) is no contradiction: the cluster may grow.
+ * Finds placement rules that contradict each other, so that no placement can satisfy them. This runs before
+ * anything is placed, so that the operator learns which tags conflict instead of seeing every node refuse the
+ * instance. Rules that only do not fit today, such as more instances to keep apart than there are racks, are
+ * not a contradiction, because the cluster may grow.
  */
 import { mirrorKind } from '../model/cluster.ts';
 import { impliesLevel, type RuleError } from './failure-domains.ts';
@@ -26,15 +27,15 @@ export function ruleConflicts(model: RuleModel): readonly RuleError[] {
   ];
 }
 
-/** The rules that bring all their members into one domain of a level. */
+/** The hard affinity rules that force their members into one domain of a given level. */
 interface Together {
   readonly rules: readonly PairRule[];
-  /** For each instance a number that it shares with all that it must be with. */
+  /** A number for each instance. Instances that must be together have the same number. */
   readonly component: Int32Array;
 }
 type TogetherWithin = (level: number) => Together;
 
-/** Instances whose own tags leave them no node, or no second one where they need two. */
+/** Finds instances whose own tags allow no node, or no second node although they need a secondary. */
 function ownNodes(model: RuleModel): readonly RuleError[] {
   const errors: RuleError[] = [];
   const count = model.cluster.nodes.length;
@@ -71,9 +72,9 @@ function ownNodes(model: RuleModel): readonly RuleError[] {
 }
 
 /**
- * Two instances that must be together and must be apart: together within something that is wholly inside of
- * what they are to be apart in. Being together goes on from one to the next (a with b, b with c), being apart
- * does not.
+ * Finds two instances that must be both together and apart. That is the case if the domain that they must
+ * share lies wholly inside a domain that they must not share. Affinity is transitive (a with b and b with c
+ * puts a with c), but anti-affinity is not.
  */
 function apartAndTogether(model: RuleModel, togetherWithin: TogetherWithin): readonly RuleError[] {
   const errors: RuleError[] = [];
@@ -100,7 +101,10 @@ function apartAndTogether(model: RuleModel, togetherWithin: TogetherWithin): rea
   return errors;
 }
 
-/** One instance says both of a label that nobody else has yet. */
+/**
+ * Returns the error for one instance that has both an affinity and an anti-affinity tag for a label that no
+ * other instance uses yet.
+ */
 function ownContradiction(model: RuleModel, instance: number, apart: PairRule, own: PairRule): RuleError {
   const object = `instance ${nameOf(model, instance)}`;
   return {
@@ -128,7 +132,7 @@ function contradiction(
   };
 }
 
-/** Instances that must be together, while what each is limited to has no domain in common. */
+/** Finds instances that must be together, although their allowed nodes have no failure domain in common. */
 function nowhereTogether(model: RuleModel, togetherWithin: TogetherWithin): readonly RuleError[] {
   const errors: RuleError[] = [];
   const count = model.cluster.nodes.length;
@@ -174,7 +178,7 @@ function components(model: RuleModel, rules: readonly PairRule[]): Int32Array {
     }
     return at;
   };
-  // A carrier is with every member, and so every member with every other.
+  // An instance with the tag must be with every member of the rule, so all members must be with each other.
   for (const { members } of rules) for (const member of members) parent[root(member)] = root(members[0]!);
   return parent.map((_, at) => root(at));
 }

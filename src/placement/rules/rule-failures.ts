@@ -1,6 +1,7 @@
 /**
- * Why an instance may not be on a node, in words: the instance, the node, the rule, and who or what is in the
- * way. For people; the loops of the engine only count (`rules`).
+ * Explains which placement rules an instance would break on a node. Each message names the instance, the
+ * node, the rule and the cause. These messages are for users. The placement loops only count violations
+ * (`rules`).
  */
 import { capacityFailures } from './rule-capacity.ts';
 import type { PairRule } from './rule-model.ts';
@@ -11,13 +12,19 @@ export interface RuleFailure {
   readonly instance: string;
   readonly node: string;
   readonly strength: Strength;
-  /** The tag, or several alternatives that were all missed; e.g. `memory_ratio` where a policy says it. */
+  /**
+   * The rule's tag, or several alternative tags of which none matched. For a limit from the instance policy,
+   * it is a name such as `memory_ratio`.
+   */
   readonly rule: string;
-  /** All of it in one sentence. */
+  /** The complete message, as one sentence. */
   readonly text: string;
 }
 
-/** Everything that is broken with the instance there, hard rules first. @param secondary -1: none */
+/**
+ * Returns every rule that the instance would break on these nodes, with the hard rules first.
+ * @param secondary The secondary node, or -1 if there is none.
+ */
 export function ruleFailures(
   rules: PlacementRules,
   instance: number,
@@ -91,7 +98,10 @@ export function ruleFailures(
   ];
 }
 
-/** The placed instances that break a pair rule with this one there. */
+/**
+ * Returns the placed instances with which this instance would break an affinity or anti-affinity rule on the
+ * node.
+ */
 export function othersInTheWay(
   { primary, model }: PlacementRules,
   rule: PairRule,
@@ -110,7 +120,7 @@ export function othersInTheWay(
   });
 }
 
-/** Three names at most. */
+/** Lists the names of up to three instances, and counts the rest. */
 function listed({ model }: PlacementRules, instances: readonly number[]): string {
   const names = instances.slice(0, 3).map((at) => model.cluster.instances[at]!.name);
   const more = instances.length - names.length;

@@ -1,6 +1,7 @@
 /**
- * What Skein's rules say of the nodes that a new instance could go to: one of the table's, by its tags; or a
- * mere size, of which only the cluster's and the groups' rules speak, and what a node has to give.
+ * Applies Skein's placement rules to the candidate nodes of a new instance. An instance of the table is
+ * checked against its own tags too. A hypothetical instance, which is only a size, is checked only against
+ * the rules of the cluster and the groups, and against each node's capacity.
  */
 import type { PlacementFailure, PlacementInstance } from '../model/cluster.ts';
 import type { Table } from '../model/table.ts';
@@ -15,19 +16,22 @@ import {
 } from './table-rules.ts';
 
 export interface RuleGate {
-  /** Why a node cannot have the primary, whatever the secondary; null: it can. */
+  /** Returns why a node cannot be the primary with any secondary, or null if it can be the primary. */
   readonly primaryRefusal: (node: number) => PlacementFailure | null;
   readonly refusesPair: (primary: number, secondary: number) => boolean;
-  /** All that broken rules then add to the score. @param secondary -1: none */
+  /**
+   * Returns the total rule penalty of the cluster with the instance on these nodes.
+   * @param secondary The secondary node, or -1 if there is none.
+   */
   readonly penalty: (primary: number, secondary: number) => number;
-  /** Of what was refused for a rule, the first few in words. */
+  /** Returns the messages of the first few refusals that a rule has caused. */
   readonly reasons: () => readonly string[];
 }
 
-/** As many as a reader wants to see. */
-const most_reasons = 3;
+/** The maximum number of messages to collect. */
+const max_reasons = 3;
 
-/** null: there is nothing to ask. Holds for the table as it is now. */
+/** Returns a gate that is valid for the table's current state, or null if there are no placement rules. */
 export function openGate(
   table: Table,
   wanted: { readonly instance: PlacementInstance; readonly index: number },
@@ -53,7 +57,7 @@ export function openGate(
   const refusedAt = (primary: number, secondary: number): boolean => {
     if (!concerned || !refuses(rules, index, from, primary, secondary)) return false;
     for (const text of reasonsOf(rules, index, primary, secondary)) {
-      if (reasons.length < most_reasons && !reasons.includes(text)) reasons.push(text);
+      if (reasons.length < max_reasons && !reasons.includes(text)) reasons.push(text);
     }
     return true;
   };

@@ -1,30 +1,32 @@
 /**
- * What the tags of a cluster ask for, with every name in them looked up: instances, nodes, levels and domains
- * by their place. Tags that cannot be read or that name what is not there are errors; whether rules
- * contradict each other is looked at in `rule-conflicts`.
+ * Builds the model of a cluster's placement rules from its tags. The names of instances, nodes, levels and
+ * domains are resolved to indexes. A tag that is malformed or names something that does not exist is an
+ * error. `rule-conflicts.ts` checks whether rules contradict each other.
  */
 import type { PlacementCluster } from '../model/cluster.ts';
 import { type FailureDomains, failureDomains, type RuleError } from './failure-domains.ts';
 import { type RuleTag, readRuleTag, type Strength, type TaggedObject } from './rule-tags.ts';
 
-/** Between each carrier and each other member. */
+/**
+ * An affinity or anti-affinity rule. It applies between each of its `carriers` and every other one of its
+ * `members`.
+ */
 export interface PairRule {
   readonly kind: 'affinity' | 'anti-affinity';
   readonly strength: Strength;
   readonly label: string;
-  /** Index in {@link FailureDomains.levels}. */
+  /**
+   * The level of failure domains at which the rule applies, as an index into {@link FailureDomains.levels}.
+   */
   readonly level: number;
   readonly tag: string;
-  /** Instances that have the tag itself. */
+  /** The instances that have this rule's tag. */
   readonly carriers: readonly number[];
-  /** Instances that have the label in any tag: the carriers among them. */
+  /** The instances that have the rule's label in any tag. They include the carriers. */
   readonly members: readonly number[];
 }
 
-/**
- * Nodes that will do for an instance, or that it would rather have; several tags of one kind name
- * alternatives.
- */
+/** The nodes that an instance requires or prefers. Several tags of the same kind are alternatives. */
 export interface NodeRule {
   readonly instance: number;
   readonly strength: Strength;
@@ -32,7 +34,7 @@ export interface NodeRule {
   readonly nodes: ReadonlySet<number>;
 }
 
-/** The two copies of an instance are in two domains of a level. */
+/** A rule that the two replicas of an instance be in different failure domains of a level. */
 export interface SpreadRule {
   readonly strength: Strength;
   readonly level: number;
@@ -44,19 +46,21 @@ export interface RuleModel {
   readonly domains: FailureDomains;
   readonly pairs: readonly PairRule[];
   readonly nodes: readonly NodeRule[];
-  /** By instance; none: not in it. */
+  /** The spread rules by instance. An instance without any has no entry. */
   readonly spread: ReadonlyMap<number, readonly SpreadRule[]>;
-  /** By group, those of the cluster included. */
+  /** The spread rules of each group, including those of the cluster. */
   readonly group_spread: readonly (readonly SpreadRule[])[];
-  /** By instance. */
+  /** The dedicated resources that each instance requests, by instance index. */
   readonly exclusive: ReadonlyMap<number, ReadonlySet<'cpu' | 'memory' | 'numa'>>;
-  /** By group: what every instance on its nodes gets. */
+  /** For each group, the resources that are dedicated to every instance on its nodes. */
   readonly group_exclusive: readonly (readonly ('cpu' | 'memory' | 'numa')[])[];
-  /** By node; 1 where neither it nor a tag says. */
+  /** The CPU topology of each node. A value is 1 if the node does not report it and no tag sets it. */
   readonly threads_per_core: readonly number[];
   readonly numa_nodes: readonly number[];
   readonly errors: readonly RuleError[];
-  /** Tags that begin with `skein:` and that nothing here knows: a later version's, or misspelt. */
+  /**
+   * Messages about unknown tags that begin with `skein:`. They may be misspelt or come from a later version.
+   */
   readonly warnings: readonly string[];
 }
 
@@ -138,7 +142,7 @@ interface Known {
 interface Tagged {
   readonly tag: string;
   readonly rule: RuleTag;
-  /** Of those that name one; otherwise 0. */
+  /** The index of the failure domain level that the tag names, or 0 if it names none. */
   readonly level: number;
 }
 
@@ -180,7 +184,10 @@ function readTags(
   return found ?? no_tags;
 }
 
-/** What was expected in the place of a name that means nothing here, or null. */
+/**
+ * If the rule names an unknown node, level or domain, returns a text that says what was expected. Otherwise
+ * returns null.
+ */
 function unknownName(rule: RuleTag, known: Known): string | null {
   if (rule.kind === 'node') {
     return known.nodes.has(rule.node) ? null : `a node name, but there is no node ${rule.node}`;
@@ -209,7 +216,10 @@ function countOf(tagged: readonly Tagged[], kind: 'threads-per-core' | 'numa-nod
   return 1;
 }
 
-/** Nodes named one by one are alternatives; so are domains of one level. Different levels all count. */
+/**
+ * Builds the node rules of an instance. Tags that name single nodes are alternatives, as are tags that name
+ * domains of the same level. Rules for different levels must all be satisfied.
+ */
 function nodeRules(instance: number, own: readonly Tagged[], known: Known): readonly NodeRule[] {
   const found = new Map<string, { strength: Strength; tags: string[]; nodes: Set<number> }>();
   const count = known.domains.names[0]!.length;

@@ -1,7 +1,7 @@
 /**
- * The rules of a cluster as typed arrays, so that the loops of the engine can ask them: which pair rules
- * concern an instance, how many of each rule's instances are in each domain, and which nodes an instance is
- * limited to.
+ * Stores a cluster's placement rules in typed arrays, for fast lookups in the placement loops. The tables say
+ * which affinity and anti-affinity rules apply to an instance, how many of each rule's instances are in each
+ * domain, and which nodes an instance is limited to.
  */
 import type { PairRule, RuleModel } from './rule-model.ts';
 
@@ -9,17 +9,20 @@ export interface PairTable {
   readonly rules: readonly PairRule[];
   readonly anti: Uint8Array;
   readonly must: Uint8Array;
-  /** Where in `of` the domains of the nodes at the rule's level begin. */
+  /** For each rule, the offset in `FailureDomains.of` at which the nodes' domains for its level begin. */
   readonly level: Int32Array;
-  /** Where in the counters the rule's domains begin; the first is for nodes in none that is known. */
+  /**
+   * For each rule, the offset of its per-domain counters in `carriers` and `members`. The first counter is
+   * for nodes whose domain is unknown.
+   */
   readonly first: Int32Array;
   readonly carriers: Int32Array;
   readonly members: Int32Array;
   readonly placed_carriers: Int32Array;
   readonly placed_members: Int32Array;
   /**
-   * The rules of instance i are `concerns[start[i]]` to `concerns[start[i + 1] - 1]`: rule * 2, + 1 as a
-   * carrier.
+   * The rules of instance i are `concerns[start[i]]` to `concerns[start[i + 1] - 1]`. Each entry is the
+   * rule's index times 2, plus 1 if the instance has the rule's tag itself.
    */
   readonly start: Int32Array;
   readonly concerns: Int32Array;
@@ -28,7 +31,7 @@ export interface PairTable {
 export interface NodeTable {
   readonly words: number;
   readonly sets: Int32Array;
-  /** Index of a set; -1: any node will do. */
+  /** For each instance, the index of the set of nodes that it must be on, or -1 if any node is allowed. */
   readonly must: Int32Array;
   readonly start: Int32Array;
   readonly should: Int32Array;
@@ -99,7 +102,9 @@ function listOf(lists: number[][], instance: number): number[] {
 
 const none: readonly number[] = [];
 
-/** Lists by instance, end to end, with where each begins. */
+/**
+ * Concatenates the lists of all instances into one array. `start` gives the offset of each instance's list.
+ */
 function flattened<Name extends string>(
   lists: readonly (readonly number[] | undefined)[],
   instances: number,

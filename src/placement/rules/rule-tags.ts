@@ -1,12 +1,12 @@
 /**
- * The grammar of Skein's placement rules: tags that begin with `skein:`, in the style of Ganeti's `htools:`
- * ones. What they mean is in docs/reference/placement.md. A tag is read on its own here; whether the things
- * that it names exist, and whether tags contradict each other, is for `rule-model` and `rule-conflicts`.
+ * Parses the tags that define Skein's placement rules. They begin with `skein:`, in the style of Ganeti's
+ * `htools:` tags, and docs/reference/placement.md explains their meaning. Each tag is parsed on its own.
+ * `rule-model.ts` checks that the objects it names exist, and `rule-conflicts.ts` checks for contradictions.
  */
 
 export type TaggedObject = 'cluster' | 'group' | 'node' | 'instance';
 
-/** `must` is never broken by a placement; `should` costs. */
+/** Placement never breaks a `must` rule. Breaking a `should` rule adds a penalty to the score. */
 export type Strength = 'must' | 'should';
 
 export type RuleTag =
@@ -39,16 +39,21 @@ export interface DomainName {
 
 export type ReadTag =
   | { readonly rule: RuleTag }
-  /** One of ours, but not as it should be: what was expected. */
+  /**
+   * A known kind of tag that is malformed or on the wrong kind of object. The text says what was expected.
+   */
   | { readonly wrong: string }
-  /** Begins with `skein:`, and nobody here knows what it is for. */
+  /** A tag that begins with `skein:`, but is of a kind that this version does not know. */
   | { readonly unknown: true };
 
 interface Family {
   readonly on: readonly TaggedObject[];
-  /** As it is shown to people. */
+  /** The syntax of the tag, for error messages. */
   readonly grammar: string;
-  /** @param parts what follows the name of the family; null: not of this grammar */
+  /**
+   * Returns the rule, or null if the tag does not match the syntax.
+   * @param parts The colon-separated parts after the name of the family.
+   */
   read(parts: readonly string[], on: TaggedObject): RuleTag | null;
 }
 
@@ -168,7 +173,7 @@ const families: ReadonlyMap<string, Family> = new Map([
 
 export const rule_kinds: readonly string[] = [...families.keys()];
 
-/** null: not one of Skein's tags at all. */
+/** Parses a tag. Returns null if it does not begin with `skein:`. */
 export function readRuleTag(tag: string, on: TaggedObject): ReadTag | null {
   if (!tag.startsWith('skein:')) return null;
   const [, name = '', ...parts] = tag.split(':');
@@ -180,7 +185,10 @@ export function readRuleTag(tag: string, on: TaggedObject): ReadTag | null {
   return rule === null ? { wrong: family.grammar } : { rule };
 }
 
-/** Whether a rule between instances can concern it. */
+/**
+ * Returns whether the instance has a tag with a label, so that an affinity or anti-affinity rule can apply to
+ * it.
+ */
 export function hasLabel({ tags }: { readonly tags: readonly string[] }): boolean {
   return tags.some((tag) => {
     const read = readRuleTag(tag, 'instance');
@@ -188,20 +196,26 @@ export function hasLabel({ tags }: { readonly tags: readonly string[] }): boolea
   });
 }
 
-/** What an instance has to itself of its host's CPUs. @param tags its own, and those of its node's group */
+/**
+ * Returns whether the instance gets dedicated cores (`cpu`), whole NUMA nodes (`numa`), or neither (null).
+ * @param tags The tags of the instance and of its node's group.
+ */
 export function exclusiveCpus(tags: readonly string[]): 'cpu' | 'numa' | null {
   return (['numa', 'cpu'] as const).find((what) => tags.includes(`skein:${what}:exclusive`)) ?? null;
 }
 
 /**
  * Whether an instance's memory is never overcommitted or ballooned.
- * @param tags its own, and those of its node's group
+ * @param tags The tags of the instance and of its node's group.
  */
 export function hasExclusiveMemory(tags: readonly string[]): boolean {
   return tags.includes('skein:memory:exclusive') || tags.includes('skein:numa:exclusive');
 }
 
-/** `LEVEL:DOMAIN`, as tags and {@link PlacementNode.failure_domains} name a failure domain. */
+/**
+ * Parses the parts of `LEVEL:DOMAIN`, the form in which tags and {@link PlacementNode.failure_domains} name a
+ * failure domain.
+ */
 export function domainName(parts: readonly string[]): DomainName | null {
   const [level, domain] = parts;
   return parts.length === 2 && isWord(level) && level !== 'node' && isWord(domain) ? { level, domain } : null;

@@ -1,12 +1,11 @@
 /**
- * Skein's own placement rules, as the engine asks for them: may this instance be on this node, what would it
- * cost, and what may not be, in words. One engine for allocation, evacuation, repair, balancing and
- * maintenance.
+ * Evaluates Skein's placement rules: whether an instance may be on a node, and what penalty it would cause
+ * there. Allocation, evacuation, repair, balancing and maintenance all use this module.
  *
- * Built once from a cluster; then each question is answered in time that depends on the rules of the one
- * instance asked about, not on the size of the cluster. Whoever moves an instance says so with {@link placed}
- * and {@link removed}. A question about an instance that is placed is answered as if it were not there:
- * nobody is in its own way. docs/reference/placement.md says what each rule means.
+ * The rules are compiled once for a cluster. After that, the time for a query depends on the rules of that
+ * one instance, and not on the size of the cluster. Callers report every move with {@link placed} and
+ * {@link removed}. A query about a placed instance ignores its current position, so an instance never
+ * conflicts with itself. docs/reference/placement.md explains each rule.
  */
 import type { PlacementCluster } from '../model/cluster.ts';
 import type { RuleError } from './failure-domains.ts';
@@ -15,18 +14,26 @@ import { ruleConflicts } from './rule-conflicts.ts';
 import { type RuleModel, ruleModel, type SpreadRule } from './rule-model.ts';
 import { type NodeTable, nodeTable, type PairTable, pairTable } from './rule-tables.ts';
 
-/** What a broken rule adds to the score: a `should` as much as one of Ganeti's location conflicts. */
+/**
+ * What a broken rule adds to the score. A `should` rule weighs as much as one of Ganeti's location conflicts.
+ */
 export const rule_weights = { should: 1, must: 16 };
 
-/** Changed only by {@link placed} and {@link removed}. */
+/**
+ * The compiled rules and the instances' current positions. Only {@link placed} and {@link removed} change
+ * them.
+ */
 export interface PlacementRules {
   readonly model: RuleModel;
-  /** Nobody asks for anything: every answer is yes and 0, callers need not ask, and nobody keeps count. */
+  /**
+   * True if there are no rules. Every placement is then allowed with a penalty of 0, and positions are not
+   * tracked.
+   */
   readonly empty: boolean;
-  /** Where each instance is, as long as anybody asks for anything; -1: nowhere. */
+  /** The nodes of each instance, or -1 if it is not placed. They are not tracked if `empty` is true. */
   readonly primary: Int32Array;
   readonly secondary: Int32Array;
-  /** By instance: whether a tag of its own asks for anything. */
+  /** For each instance, 1 if its own tags subject it to an affinity, anti-affinity or node rule. */
   readonly asks: Uint8Array;
   readonly pairs: PairTable;
   readonly nodes: NodeTable;
@@ -42,11 +49,12 @@ interface SpreadTable {
 
 export type CompiledRules =
   | { readonly rules: PlacementRules; readonly warnings: readonly string[] }
-  /** Rules that cannot be read, or that contradict each other. */
+  /** The errors, if some rules are invalid or contradict each other. */
   | { readonly errors: readonly RuleError[] };
 
 /**
- * Every instance of the cluster is placed where the cluster has it; one whose primary is negative, nowhere.
+ * Compiles the cluster's rules, and records each instance on its current nodes. An instance with a negative
+ * primary counts as not placed.
  */
 export function compileRules(cluster: PlacementCluster): CompiledRules {
   const model = ruleModel(cluster);
@@ -85,7 +93,7 @@ export function compileRules(cluster: PlacementCluster): CompiledRules {
   return { rules, warnings: model.warnings };
 }
 
-/** A copy to try things on. */
+/** Returns an independent copy, on which moves can be simulated. */
 export function copyRules(rules: PlacementRules): PlacementRules {
   const { pairs } = rules;
   return {
@@ -103,7 +111,10 @@ export function copyRules(rules: PlacementRules): PlacementRules {
   };
 }
 
-/** The instance is there from now on, wherever it was before. @param secondary -1: none */
+/**
+ * Records that the instance is now on these nodes, replacing any earlier position.
+ * @param secondary The secondary node, or -1 if there is none.
+ */
 export function placed(rules: PlacementRules, instance: number, primary: number, secondary: number): void {
   if (rules.empty) return;
   removed(rules, instance);
@@ -112,7 +123,7 @@ export function placed(rules: PlacementRules, instance: number, primary: number,
   count(rules, instance, primary, 1);
 }
 
-/** The instance is nowhere from now on. */
+/** Records that the instance is no longer on any node. */
 export function removed(rules: PlacementRules, instance: number): void {
   const primary = rules.primary[instance]!;
   if (primary < 0) return;
@@ -121,14 +132,17 @@ export function removed(rules: PlacementRules, instance: number): void {
   rules.secondary[instance] = -1;
 }
 
-/** Whether no `must` rule is broken with the instance there. @param secondary -1: none, or not chosen yet */
+/**
+ * Returns whether the instance would break no `must` rule on these nodes.
+ * @param secondary The secondary node, or -1 if there is none or it is not chosen yet.
+ */
 export function allows(rules: PlacementRules, instance: number, primary: number, secondary: number): boolean {
   return rules.empty || broken(rules, instance, primary, secondary, 1, 0) === 0;
 }
 
 /**
- * Whether a placed instance may go there: nothing is broken there, or less than where it is. So a cluster
- * whose rules were broken when its tags were set can be mended step by step.
+ * Returns whether a placed instance may move to these nodes: it must have no violations there, or fewer than
+ * now. This lets a cluster whose new tags are already violated be repaired step by step.
  */
 export function allowsMove(
   rules: PlacementRules,
@@ -144,7 +158,8 @@ export function allowsMove(
 }
 
 /**
- * How many `must` rules are broken with the instance there; each other instance that is in the way counts.
+ * Counts the violations of `must` rules with the instance on these nodes. Each conflicting instance counts
+ * separately.
  */
 export function violations(
   rules: PlacementRules,
@@ -155,7 +170,7 @@ export function violations(
   return rules.empty ? 0 : broken(rules, instance, primary, secondary, 1, Number.POSITIVE_INFINITY);
 }
 
-/** {@link violations} without those of CPUs and memory. */
+/** Like {@link violations}, but without the capacity limits for CPUs and memory. */
 export function placeViolations(
   rules: PlacementRules,
   instance: number,
@@ -171,14 +186,17 @@ export function placeViolations(
   return rules.spread.any ? found + brokenSpread(rules, instance, primary, secondary, 1) : found;
 }
 
-/** What it adds to the score to have the instance there. The difference of two is what a move gains. */
+/**
+ * Returns the penalty that the instance adds to the score on these nodes. The gain of a move is the
+ * difference between two such penalties.
+ */
 export function penalty(rules: PlacementRules, instance: number, primary: number, secondary: number): number {
   if (rules.empty) return 0;
   const should = broken(rules, instance, primary, secondary, 0, Number.POSITIVE_INFINITY);
   return rule_weights.should * should + rule_weights.must * violations(rules, instance, primary, secondary);
 }
 
-/** What all instances together add to the score; two that are in each other's way count once. */
+/** Returns the penalty of all instances together. A conflict between two instances counts once. */
 export function totalPenalty(rules: PlacementRules): number {
   if (rules.empty) return 0;
   let total = 0;
@@ -199,8 +217,9 @@ export function totalPenalty(rules: PlacementRules): number {
 }
 
 /**
- * The instances that a `must` affinity binds to this one's node, itself among them, ascending: none of them
- * can leave alone. Remove them all, place the first, and the others are allowed where it is.
+ * Returns the instances that `must` affinity rules keep on the same node as this one, including itself, in
+ * ascending order. None of them can move alone. To move them, remove them all and place the first. The others
+ * are then allowed on its node.
  */
 export function boundTo(rules: PlacementRules, instance: number): readonly number[] {
   const bound = new Set([instance]);
@@ -214,7 +233,7 @@ export function boundTo(rules: PlacementRules, instance: number): readonly numbe
   return [...bound].sort((a, b) => a - b);
 }
 
-/** The hard rules between instances that concern this one, by index. */
+/** Returns the indexes of the hard affinity and anti-affinity rules that apply to the instance. */
 export function hardPairRules({ pairs }: PlacementRules, instance: number): readonly number[] {
   const found: number[] = [];
   for (let at = pairs.start[instance]!; at < pairs.start[instance + 1]!; at++) {
@@ -224,7 +243,10 @@ export function hardPairRules({ pairs }: PlacementRules, instance: number): read
   return found;
 }
 
-/** `must` 1: broken hard rules, 0: broken soft ones. Stops counting above `most`. */
+/**
+ * Counts the violations of hard rules if `must` is 1, or of soft rules if it is 0. It may stop once the count
+ * exceeds `most`.
+ */
 function broken(
   rules: PlacementRules,
   instance: number,
@@ -265,7 +287,7 @@ function brokenPairs(
     const level = pairs.level[rule]!;
     const domain = of[level + node]!;
     const others = carrier === 1 ? pairs.members : pairs.carriers;
-    // It counts itself, where it is and is one of those that it looks for.
+    // A placed carrier is included in the member counts, so subtract the instance itself.
     const itself = carrier === 1 && from >= 0 ? 1 : 0;
     const itself_there = itself === 1 && of[level + from] === domain ? 1 : 0;
     const there = others[pairs.first[rule]! + domain + 1]! - itself_there;
@@ -279,7 +301,10 @@ function brokenPairs(
   return found;
 }
 
-/** Where it is not known what domain a node is in, a hard rule cannot be known to be kept. */
+/**
+ * Counts the instance's hard rules at whose level the node's domain is unknown. They count as broken, because
+ * they cannot be verified.
+ */
 function brokenUnknown({ pairs, model }: PlacementRules, instance: number, node: number): number {
   let found = 0;
   for (let at = pairs.start[instance]!; at < pairs.start[instance + 1]!; at++) {
@@ -331,7 +356,10 @@ function brokenSpread(
   return found;
 }
 
-/** Whether a spread rule is broken by these two nodes. @param must 1: if it is a hard one; 0: if it is not */
+/**
+ * Returns whether the two nodes break a spread rule.
+ * @param must 1 to check only a hard rule, or 0 to check only a soft rule.
+ */
 export function nearEachOther(
   rules: PlacementRules,
   { strength, level }: SpreadRule,

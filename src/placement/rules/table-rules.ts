@@ -1,11 +1,10 @@
 /**
- * Skein's own rules beside a table: they follow where its instances are, and what is broken is part of its
- * score.
+ * Connects Skein's placement rules to a table. The rules track the positions of the table's instances, and
+ * the penalty for broken rules is part of the table's score.
  *
- * A table of a cluster without rules has none of this, and nothing is asked. What broken rules add is kept as
- * a running sum; it is made of whole numbers, so it is always that of {@link totalPenalty}, to the bit. It is
- * of the whole cluster, whichever group's score it is added to: a rule may hold between instances of two
- * groups.
+ * If the cluster has no rules, the table has no such object and skips these checks. The penalty is kept as a
+ * running sum of integers, so it always equals {@link totalPenalty} exactly. It covers the whole cluster even
+ * when it is added to the score of one group, because a rule may relate instances of two groups.
  */
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import type { RuleError } from './failure-domains.ts';
@@ -28,21 +27,30 @@ import {
 
 export interface TableRules {
   readonly rules: PlacementRules;
-  /** {@link totalPenalty} of the rules as they are. */
+  /** The current {@link totalPenalty} of the rules. */
   penalty: number;
-  /** Those that are leaving together just now: where one of them goes, nothing may be broken. */
+  /**
+   * The instances that are currently being moved together. They may not break any hard rule on their new
+   * node.
+   */
   readonly together: Set<number>;
-  /** Instances of mere sizes, which no rule names but which take of a node's capacity; the newest last. */
+  /**
+   * The hypothetical instances that were added, with the newest last. No rule names them, but they use a
+   * node's capacity.
+   */
   readonly sizes: { readonly size: PlacementInstance; readonly node: number }[];
 }
 
-/** @param rules are copied; null or empty: there is nothing to keep to */
+/** Copies the rules for use in a table. Returns null if `rules` is null or empty. */
 export function openTableRules(rules: PlacementRules | null): TableRules | null {
   if (rules === null || rules.empty) return null;
   return { rules: copyRules(rules), penalty: totalPenalty(rules), together: new Set(), sizes: [] };
 }
 
-/** A copy to try things on. Sizes stay taken in it, but cannot be given back. */
+/**
+ * Returns an independent copy. Hypothetical instances that were already added keep their capacity in it, but
+ * cannot be removed.
+ */
 export function copyTableRules(own: TableRules | null): TableRules | null {
   return own === null
     ? null
@@ -50,11 +58,11 @@ export function copyTableRules(own: TableRules | null): TableRules | null {
 }
 
 export type ReadRules =
-  /** null: nobody asks for anything. */
+  /** `rules` is null if the cluster has no placement rules. */
   | { readonly rules: PlacementRules | null; readonly warnings: readonly string[] }
   | { readonly errors: readonly RuleError[] };
 
-/** The rules of a cluster; whether there are any is seen without reading them. */
+/** Compiles the rules of a cluster. A quick check skips the work if the cluster has none. */
 export function readRules(cluster: PlacementCluster): ReadRules {
   if (!mentionsRules(cluster)) return { rules: null, warnings: [] };
   const compiled = compileRules(cluster);
@@ -63,13 +71,13 @@ export function readRules(cluster: PlacementCluster): ReadRules {
 }
 
 /**
- * The rules of a cluster that lives, without those tags that cannot be read or kept: one that names a node
- * which has left must not hold up the others. null: nobody asks for anything.
+ * Compiles the rules of a live cluster, ignoring invalid or contradictory tags. A tag that names a removed
+ * node, for example, must not disable the other rules. Returns null if there are no rules.
  */
 export function soundRules(cluster: PlacementCluster): PlacementRules | null {
   let sound = cluster;
-  // What is left out may have been what another one rests on.
-  for (let turn = 0; turn < most_turns; turn++) {
+  // Repeat, because removing one tag can invalidate another that depends on it.
+  for (let turn = 0; turn < max_passes; turn++) {
     const read = readRules(sound);
     if (!('errors' in read)) return read.rules;
     sound = withoutTags(sound, read.errors);
@@ -77,11 +85,11 @@ export function soundRules(cluster: PlacementCluster): PlacementRules | null {
   return null;
 }
 
-const most_turns = 10;
+const max_passes = 10;
 
 function withoutTags(cluster: PlacementCluster, errors: readonly RuleError[]): PlacementCluster {
   const wrong = new Map<string, Set<string>>();
-  // A node is also where the cluster's tags put it.
+  // Remove the tags from the cluster too, because the cluster's tags also put nodes into failure domains.
   for (const { objects, tags } of errors)
     for (const object of [...objects, 'the cluster']) {
       const found = wrong.get(object) ?? new Set();
@@ -116,14 +124,14 @@ function mentionsRules({ tags, groups, nodes, instances }: PlacementCluster): bo
   );
 }
 
-/** Whether anything about where the instance is can matter to anybody. */
+/** Returns whether any rule can depend on where the instance is. */
 export function isConcerned({ rules }: TableRules, instance: number): boolean {
   return rules.asks[instance] === 1 || rules.spread.any || rules.capacity.any;
 }
 
 /**
- * The instance is there from now on.
- * @param primary -1: nowhere, so that others are asked about as if it were not
+ * Records the instance's new nodes, and updates the penalty.
+ * @param primary The new primary node, or -1 to make the rules ignore the instance.
  */
 export function moveTo(own: TableRules, instance: number, primary: number, secondary: number): void {
   const { rules } = own;
@@ -139,7 +147,7 @@ export function moveTo(own: TableRules, instance: number, primary: number, secon
   }
 }
 
-/** What the score gains if an instance that is nowhere is there. */
+/** Returns how much the penalty rises if a currently unplaced instance is put on these nodes. */
 export function addedPenalty(
   { rules }: TableRules,
   instance: number,
@@ -154,9 +162,9 @@ function capacityPenalty(rules: PlacementRules, node: number): number {
 }
 
 /**
- * Whether a hard rule forbids the instance to be there. One that is on nodes may take with it what is broken
- * where it is; a new one may break nothing.
- * @param from where it is now; -1: nowhere
+ * Returns whether a hard rule forbids the instance on these nodes. A placed instance may keep the violations
+ * that it already has, but a new instance may have none.
+ * @param from Its current nodes, or -1 if it is not placed.
  */
 export function refuses(
   { rules, together }: TableRules,
@@ -165,13 +173,14 @@ export function refuses(
   primary: number,
   secondary: number,
 ): boolean {
-  // Where it is it may miss those that have gone before it: that is no leave to miss them elsewhere.
+  // If its companions have already moved, the instance breaks their affinity on its current node. That must
+  // not excuse the same violation on another node.
   if (primary !== from.primary && together.has(instance))
     return violations(rules, instance, primary, secondary) > 0;
   return breaksNewRule(rules, instance, from, primary, secondary);
 }
 
-/** Why, in words; one sentence for each rule. */
+/** Returns one message for each hard rule that the instance would break on these nodes. */
 export function reasonsOf(
   { rules }: TableRules,
   instance: number,
@@ -183,7 +192,7 @@ export function reasonsOf(
     .map(({ text }) => text);
 }
 
-/** An instance that no tag speaks of is put on a node, or the newest one is taken off again. */
+/** Adds a hypothetical instance without tags to a node's capacity sums. `removeNewestSize` undoes this. */
 export function addSize(own: TableRules, size: PlacementInstance, node: number): void {
   changeSize(own, size, node, 1);
   own.sizes.push({ size, node });
@@ -203,14 +212,15 @@ function changeSize(own: TableRules, size: PlacementInstance, node: number, by: 
 }
 
 /**
- * Whether the group's and the cluster's rules forbid such an instance there; what is free is another matter.
+ * Returns whether a hard spread rule of the group or the cluster forbids a hypothetical instance on these
+ * nodes. Capacity is not checked.
  */
 export function spreadRefusesSize({ rules }: TableRules, primary: number, secondary: number): boolean {
   if (secondary < 0 || !rules.spread.any) return false;
   return spreadBroken(rules, primary, secondary, 1) > 0;
 }
 
-/** What the score gains for a size's two copies. */
+/** Returns the penalty for the soft spread rules that a hypothetical instance would break on these nodes. */
 export function sizePenalty({ rules }: TableRules, primary: number, secondary: number): number {
   if (secondary < 0 || !rules.spread.any) return 0;
   return rule_weights.should * spreadBroken(rules, primary, secondary, 0);
@@ -223,7 +233,10 @@ function spreadBroken(rules: PlacementRules, primary: number, secondary: number,
   ).length;
 }
 
-/** What a node has too little of to give; null: nothing. @param instance -1: it is a mere size */
+/**
+ * Returns the resource that the node would not have enough of under the capacity rules, or null.
+ * @param instance The instance's index, or -1 for a hypothetical instance of `size`.
+ */
 export function lacks(
   { rules }: TableRules,
   instance: number,
@@ -235,7 +248,10 @@ export function lacks(
   return over.memory ? 'memory' : over.cpus || over.numa ? 'cpu' : null;
 }
 
-/** Whether a rule other than those of capacity lets an instance restart there, no worse than where it was. */
+/**
+ * Returns whether the instance may restart on `to`, which requires no more violations there than on `from`.
+ * Capacity rules are not checked.
+ */
 export function mayRestart({ rules }: TableRules, instance: number, from: number, to: number): boolean {
   if (instance < 0) return true;
   const there = placeViolations(rules, instance, to, -1);

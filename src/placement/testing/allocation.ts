@@ -1,4 +1,4 @@
-/** Small clusters for tests: what is not said is the same everywhere. */
+/** Builds small clusters for allocation tests. Every field that a test does not set has a fixed default. */
 import type {
   InstancePolicy,
   PlacementCluster,
@@ -37,7 +37,7 @@ export function group(name: string, changes: Partial<PlacementGroup> = {}): Plac
   };
 }
 
-/** With 16 GiB of memory and 100 GiB of disk, all free. */
+/** Returns a node with 16 GiB of memory and 100 GiB of disk space, all free. */
 export function node(name: string, changes: Partial<PlacementNode> = {}): PlacementNode {
   return {
     name,
@@ -64,7 +64,7 @@ export function node(name: string, changes: Partial<PlacementNode> = {}): Placem
   };
 }
 
-/** With 1 GiB of memory and a disk of 10 GiB, running, on no node. */
+/** Returns a running instance with 1 GiB of memory and a 10 GiB disk, which is not placed on any node. */
 export function instance(name: string, changes: Partial<PlacementInstance> = {}): PlacementInstance {
   const disk_mib = changes.disk_mib ?? 10_240;
   return {
@@ -89,7 +89,10 @@ export function instance(name: string, changes: Partial<PlacementInstance> = {})
   };
 }
 
-/** What the instances take is taken off the nodes' free memory and disk. */
+/**
+ * Returns a cluster in which the instances' memory and disk space are subtracted from their nodes' free
+ * figures.
+ */
 export function cluster(
   nodes: readonly PlacementNode[],
   instances: readonly PlacementInstance[] = [],

@@ -1,4 +1,7 @@
-/** Answers of a remote API, by path: a cluster of three nodes and as many instances. */
+/**
+ * Sample answers of the remote API for tests, by URL path. They describe a cluster with three nodes and three
+ * instances.
+ */
 
 const spec = (memory: number): object => ({
   'memory-size': memory,
@@ -71,6 +74,6 @@ export const rapi_answers: { readonly [path: string]: unknown } = {
   ],
 };
 
-/** One of the nodes or instances of the answers, changed. */
+/** Builders for one node or instance in these answers, with some fields overridden. */
 export const rapi_node = node;
 export const rapi_instance = instance;

@@ -1,7 +1,7 @@
 /**
- * Judges reboot groups from the cluster alone, by plain sums: that they are a partition of what was to be
- * rebooted, that none has two nodes whose instances are in each other's way, and that there is room for what
- * leaves.
+ * Test assertions that verify reboot groups with simple sums, independently of the planner. Each selected
+ * node must be in exactly one group, no group may contain two nodes whose instances conflict, and the
+ * instances that move must fit on their targets.
  */
 import assert from 'node:assert/strict';
 import type { RebootGroup, RebootOptions } from '../maintenance/reboot-groups.ts';

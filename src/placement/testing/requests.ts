@@ -1,10 +1,11 @@
 /**
- * Requests for generated clusters, for property tests: every feature, small enough for thousands of moves.
+ * Parameters for generating clusters in property tests. They cover every feature, and keep the clusters small
+ * enough for thousands of moves.
  */
 import fc from 'fast-check';
 import type { ClusterRequest } from '../../../bench/placement/generate.ts';
 
-/** Large enough to have something to move. */
+/** The minimum sizes ensure that there is something to move. */
 export const cluster_requests: fc.Arbitrary<ClusterRequest> = fc.record({
   nodes: fc.integer({ min: 3, max: 8 }),
   instances: fc.integer({ min: 2, max: 30 }),
@@ -24,7 +25,7 @@ export const cluster_requests: fc.Arbitrary<ClusterRequest> = fc.record({
   fill: fc.constantFrom(0.3, 0.6, 0.9, 1.1),
 });
 
-/** So that whoever writes to it fails. */
+/** Freezes a value recursively, so that any attempt to change it throws. */
 export function frozen<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
   Object.freeze(value);

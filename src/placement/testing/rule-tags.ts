@@ -1,5 +1,6 @@
 /**
- * Rules by tags for generated clusters, and a judge of what is broken that shares nothing with the searches.
+ * Test helpers that add random placement rule tags to generated clusters. They also find violations by
+ * compiling the rules afresh, so that the check shares no state with the search under test.
  */
 import fc from 'fast-check';
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
@@ -10,13 +11,13 @@ import { compileRules, type PlacementRules } from '../rules/rules.ts';
 
 export interface TagRequest {
   readonly seed: number;
-  /** Share of the instances that have a tag. */
+  /** The fraction of the instances that get a random rule tag. */
   readonly tagged: number;
   readonly racks: number;
   readonly spread: 'none' | 'must' | 'should';
   readonly memory_ratio: number;
   readonly exclusive: boolean;
-  /** Share of the instances that stay with others of their node. */
+  /** The fraction of the instances that get a hard affinity with other instances on their node. */
   readonly bound: number;
 }
 
@@ -30,7 +31,7 @@ export const tag_requests: fc.Arbitrary<TagRequest> = fc.record({
   bound: fc.constantFrom(0, 0, 0.5),
 });
 
-/** The cluster with rules; one node in eight is in no rack that anybody knows of. */
+/** Returns the cluster with random rule tags. About one node in eight gets no rack. */
 export function withRuleTags(cluster: PlacementCluster, request: TagRequest): PlacementCluster {
   const random = randomFrom(request.seed);
   const one = <T>(of: readonly T[]): T => of[Math.floor(random() * of.length)]!;
@@ -83,13 +84,13 @@ export function withRuleTags(cluster: PlacementCluster, request: TagRequest): Pl
   };
 }
 
-/** null: the tags contradict each other. */
+/** Returns the compiled rules, or null if the tags are invalid or contradict each other. */
 export function rulesOrNull(cluster: PlacementCluster): PlacementRules | null {
   const compiled = compileRules(cluster);
   return 'errors' in compiled ? null : compiled.rules;
 }
 
-/** Rules read anew from a cluster whose instances are where the table has them. */
+/** Compiles the rules from scratch, with the instances on the nodes that the table has for them. */
 export function rulesNow(
   cluster: PlacementCluster,
   table: Pick<Table, 'primary' | 'secondary'>,
@@ -105,7 +106,7 @@ export function rulesNow(
   return rules;
 }
 
-/** What is broken now that was not before. */
+/** Returns the violations in `now` that are not in `before`. */
 export function newBreaches(before: Breaches, now: PlacementRules): readonly string[] {
   return [...allBreaches(now)].flatMap(([instance, breaches]) =>
     [...breaches]

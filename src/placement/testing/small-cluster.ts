@@ -1,11 +1,14 @@
-/** Small clusters for tests: only what a test is about has to be said. */
+/** Builds small clusters for tests. A test specifies only the fields that matter to it. */
 import type { PlacementCluster, PlacementGroup, PlacementInstance, PlacementNode } from '../model/cluster.ts';
 import { default_policy } from '../model/default-policy.ts';
 
 export interface SmallCluster {
-  /** Name, and what is not as in {@link small_node}. */
+  /** Each node as its name and the fields that differ from {@link small_node}. */
   readonly nodes: readonly (readonly [string, Partial<PlacementNode>?])[];
-  /** Name, its node or its two nodes (`a b`), and what else is not as in {@link small_instance}. */
+  /**
+   * Each instance as its name, its node or its two nodes (`a b`), and the fields that differ from
+   * {@link small_instance}.
+   */
   readonly instances?: readonly (readonly [string, string, Partial<PlacementInstance>?])[];
   readonly tags?: readonly string[];
   readonly groups?: readonly Partial<PlacementGroup>[];
@@ -57,7 +60,8 @@ const small_instance: Omit<PlacementInstance, 'name' | 'uuid' | 'primary' | 'sec
 };
 
 /**
- * Free memory and disk are what the instances leave, unless a node says otherwise. Two nodes: drbd, one: rbd.
+ * Builds the cluster. A node's free memory and disk space are what its instances leave, unless the test sets
+ * them. By default, an instance with two nodes uses drbd, and one with a single node uses rbd.
  */
 export function smallCluster({
   nodes,
