@@ -1,11 +1,13 @@
 /**
- * The cluster simulator's command line: whole agents in one process and virtual time, one seed after the
- * other.
+ * The command line of the cluster simulator, which runs whole agents in one process and in virtual time. It
+ * runs one seed after the other.
  *
- *   node sim/run-cluster.ts [--seed S] [--seeds N] [--budget SECONDS] [--nodes N|N-M] [--minutes M] [--protection-changes] [--postcopy] [--drbd] [--trace]
- *   node sim/run-cluster.ts --seed S --history FILE     what its clients saw of registers (docs/internals/testing.md)
+ *     node sim/run-cluster.ts [--seed S] [--seeds N] [--budget SECONDS] [--nodes N|N-M]
+ *         [--minutes M] [--protection-changes] [--postcopy] [--drbd] [--trace]
+ *     node sim/run-cluster.ts --seed S --history FILE
  *
- * Ends with status 1 at the first seed that fails, after its one-line replay and the last lines of its trace.
+ * `--history` writes the clients' register operations to FILE (docs/internals/testing.md). At the first seed
+ * that fails, it prints the replay command and the last lines of the trace, and exits with status 1.
  */
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -66,7 +68,7 @@ process.on('unhandledRejection', (error) => {
 let done = 0;
 for (; done < seeds; done += 1) {
   if (budget_ms !== null && performance.now() - began_ms > budget_ms) break;
-  // A single seed is taken as it is, so that a replay replays.
+  // A single seed is used unchanged, so that a replay command runs exactly that seed.
   running = base !== null && seeds === 1 ? base : nthSeed(base ?? Date.now() >>> 0, done);
   const from_ms = performance.now();
   const result = await runSeed({

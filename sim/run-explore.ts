@@ -1,7 +1,8 @@
 /**
- * Explores the Raft core: every order of deliveries, losses, timeouts, crashes and requests within bounds,
- * breadth first, with the properties of Raft looked at in every state. `node sim/run-explore.ts --help`.
- * Exits with 1 when a breach was found or a merge of states was wrong.
+ * The command line of the model checker for the Raft core. Within given bounds, it explores every order of
+ * deliveries, losses, timeouts, crashes and requests, breadth first, and checks Raft's safety properties in
+ * every state. It exits with status 1 if it finds a violation or a wrong merge of states. For the options,
+ * run `node sim/run-explore.ts --help`.
  */
 import { readFileSync } from 'node:fs';
 import process from 'node:process';
@@ -53,7 +54,7 @@ function line(scope: Scope, found: Explored, cpu_ms: number): string {
   return cells.join('  ');
 }
 
-/** True when all is well. */
+/** Explores one scope and prints the result. Returns true if there was no violation and no wrong merge. */
 function run(
   scope: Scope,
   states: number,
@@ -121,13 +122,13 @@ function main(): boolean {
   const states = whole(values.states, 'states', which.length, 50_000_000);
   const share = Math.ceil(states / which.length);
   const outcomes = which.map((scope) => run(scope, share, numbers));
-  return outcomes.every((well) => well);
+  return outcomes.every((passed) => passed);
 }
 
 try {
   process.exitCode = main() ? 0 : 1;
 } catch (error) {
-  // A RangeError: a trace with a step that is not possible.
+  // A RangeError means that the replayed trace has an impossible step.
   if (
     !(
       error instanceof UsageError ||

@@ -1,18 +1,25 @@
 /**
- * The mutation score: each wrong variant of the source (sim/mutants) against the simulator that must notice
- * it.
+ * Mutation testing: runs each mutant (a deliberate bug from sim/mutants) against the simulator that must
+ * detect ("kill") it.
  *
- *     node sim/run-mutants.ts                                 all of them, up to 200 seeds each
- *     node sim/run-mutants.ts --mutant NAME --mutant NAME     some of them
- *     node sim/run-mutants.ts --simulator raft                those of one simulator
- *     node sim/run-mutants.ts --base 7 --seeds 50 --budget 60 the seeds, how many at most (`--from`: but the first), and seconds a mutant at most
- *     node sim/run-mutants.ts --no-control                    without the real code on the seeds that killed a mutant
+ *     node sim/run-mutants.ts
+ *         Runs all mutants, with up to 200 seeds each.
+ *     node sim/run-mutants.ts --mutant NAME --mutant NAME
+ *         Runs the named mutants.
+ *     node sim/run-mutants.ts --simulator raft
+ *         Runs the mutants of one simulator.
+ *     node sim/run-mutants.ts --base 7 --seeds 50 --budget 60
+ *         Sets the base seed, and the most seeds and seconds per mutant.
+ *         `--from` skips that many of the first seeds.
+ *     node sim/run-mutants.ts --no-control
+ *         Does not run the real code on the seeds that have killed a mutant.
  *
- * One child process a mutant, one at a time; the child puts the patched text in place when it loads the
- * module, nothing on disk is changed. A kill counts only if the real code gets through the same seed; where
- * it does not, the mutant goes on with the next. Afterwards the real code must get through every seed that
- * was used up to a kill. Ends with status 1 when a mutant survives that must not, when the real code fails,
- * or when a patch does not apply.
+ * Each mutant runs in its own child process, one at a time. The child patches the modules as it loads them,
+ * so no file changes. A kill counts only if the real code passes the same seed. Otherwise the mutant
+ * continues with the next seed. At the end, the real code must pass every seed that was used up to a kill.
+ *
+ * The exit status is 1 if a mutant survives unexpectedly, if the real code fails, or if a patch does not
+ * apply.
  */
 import { spawn } from 'node:child_process';
 import { registerHooks } from 'node:module';
@@ -29,22 +36,25 @@ const { values } = parseArgs({
     mutant: { type: 'string', multiple: true },
     simulator: { type: 'string', multiple: true },
     base: { type: 'string' },
-    /** Of these seeds, the first. */
+    /** The zero-based number of the first seed to run. */
     from: { type: 'string', default: '0' },
     seeds: { type: 'string', default: '200' },
     budget: { type: 'string', default: '300' },
     hang: { type: 'string', default: '120' },
     'no-control': { type: 'boolean', default: false },
-    /** What a child runs: a mutant's name, or `real` for the code as it is. */
+    /** Set for a child process: the name of its mutant, or `real` for the unmodified code. */
     child: { type: 'string' },
   },
 });
 
-/** What a child says when it ends. */
+/** The result that a child process prints when it ends. */
 interface Verdict {
-  /** From the base on, whichever was run first. */
+  /**
+   * The number of seeds up to and including the last one that ran, counted from the base even if `--from` has
+   * skipped some.
+   */
   readonly seeds: number;
-  /** null: every seed went well. */
+  /** The violation, or null if every seed has passed. */
   readonly breach: string | null;
   readonly seed: number;
 }
@@ -57,7 +67,10 @@ interface Outcome extends Verdict {
 const root = new URL('../', import.meta.url);
 const verdict_mark = 'verdict ';
 
-/** Puts the mutant in the place of the real code. Returns the files that were not loaded yet. */
+/**
+ * Installs a module hook that patches the mutant's files as they are loaded. Returns a live set of the files
+ * that have not been loaded yet.
+ */
 function install(mutant: Mutant): ReadonlySet<string> {
   const left = new Set(filesOf(mutant));
   registerHooks({
@@ -98,7 +111,7 @@ async function child(
   process.on('unhandledRejection', broken);
   process.on('uncaughtException', broken);
   for (; nth < seeds && performance.now() - begun_ms < budget_ms; nth += 1) {
-    // The parent looks for hangs: it must hear of each seed.
+    // Print a dot for each seed, because the parent treats a long time without output as a hang.
     process.stdout.write('.');
     try {
       await run(seed(), nth);
@@ -117,7 +130,10 @@ function find(name: string): Mutant {
   return mutant;
 }
 
-/** Runs a child to its end. @throws Error when it could not run the simulator */
+/**
+ * Runs a child process and returns its result.
+ * @throws Error if the child could not run the simulator.
+ */
 function judge(
   name: string,
   simulator: SimulatorName,
@@ -148,10 +164,10 @@ function judge(
       hung = true;
       proc.kill('SIGKILL');
     };
-    let patience = setTimeout(give_up, hang_ms);
+    let hang_timer = setTimeout(give_up, hang_ms);
     proc.stdout.setEncoding('utf8').on('data', (text: string) => {
-      clearTimeout(patience);
-      patience = setTimeout(give_up, hang_ms);
+      clearTimeout(hang_timer);
+      hang_timer = setTimeout(give_up, hang_ms);
       begun += text.split('.').length - 1;
       out = (out + text).slice(-200_000);
     });
@@ -160,7 +176,7 @@ function judge(
     });
     proc.on('error', reject);
     proc.on('close', () => {
-      clearTimeout(patience);
+      clearTimeout(hang_timer);
       const wall_s = (performance.now() - begun_ms) / 1000;
       const line = out.split('\n').findLast((one) => one.startsWith(verdict_mark));
       if (line !== undefined) {
@@ -199,7 +215,7 @@ function row(cells: readonly string[]): string {
 async function hunt(mutant: Mutant, base: number): Promise<Outcome> {
   const inOrder = () => huntAmong(mutant, base, Number(values.from), number('seeds'));
   if (mutant.simulator !== 'scenarios') return await inOrder();
-  // Not at the top: a child must not load the agent before its mutant is in place.
+  // This import is dynamic, because a child must not load the agent's code before its mutant is installed.
   const scenarios = (await import('./run-scenarios.ts')).scenarioNames();
   const nth = scenarios.indexOf(mutant.scenario ?? '');
   const again = nth < 0 ? null : await huntAmong(mutant, base, nth, nth + 1);
@@ -207,7 +223,7 @@ async function hunt(mutant: Mutant, base: number): Promise<Outcome> {
   return { ...outcome, oracle: `${outcome.oracle}: ${scenarios[outcome.seeds - 1]}` };
 }
 
-/** Runs a mutant until a seed kills it that the real code gets through. */
+/** Runs a mutant until it is killed by a seed that the real code passes. */
 async function huntAmong(
   { name, simulator }: Mutant,
   base: number,
@@ -228,7 +244,7 @@ async function huntAmong(
 
 const real_outcomes = new Map<string, Promise<Outcome>>();
 
-/** The real code on one seed; each is run once. */
+/** Runs the real code on one seed. The result is cached. */
 function realOn(simulator: SimulatorName, base: number, nth: number): Promise<Outcome> {
   const key = `${simulator} ${nth}`;
   const known = real_outcomes.get(key) ?? judge('real', simulator, base, nth, nth + 1);
@@ -236,12 +252,12 @@ function realOn(simulator: SimulatorName, base: number, nth: number): Promise<Ou
   return known;
 }
 
-/** The real code on all seeds that were used up to a kill. True when it gets through them. */
+/** Runs the real code on all seeds that were used up to a kill. Returns true if it passes them all. */
 async function control(used: ReadonlyMap<SimulatorName, number>, base: number): Promise<boolean> {
-  let well = true;
+  let passed = true;
   for (const [simulator, seeds] of used) {
     const outcome = await judge('real', simulator, base, 0, seeds);
-    well &&= outcome.breach === null && outcome.seeds === seeds;
+    passed &&= outcome.breach === null && outcome.seeds === seeds;
     console.log(
       row([
         'the real code',
@@ -254,7 +270,7 @@ async function control(used: ReadonlyMap<SimulatorName, number>, base: number): 
     if (outcome.breach !== null)
       console.log(`    ${formatSeed(outcome.seed)}: ${outcome.breach.slice(0, 2000)}`);
   }
-  return well;
+  return passed;
 }
 
 async function all(): Promise<boolean> {
@@ -296,7 +312,7 @@ async function all(): Promise<boolean> {
     used.set(simulator, Math.max(used.get(simulator) ?? 0, outcome.seeds));
     console.log(`    ${formatSeed(outcome.seed)}: ${outcome.breach?.split('\n')[0]?.slice(0, 120)}`);
   }
-  const well = values['no-control'] || (await control(used, base));
+  const passed = values['no-control'] || (await control(used, base));
   seeds_to_kill.sort((a, b) => a - b);
   const median = seeds_to_kill[Math.floor(seeds_to_kill.length / 2)] ?? 0;
   console.log(
@@ -306,8 +322,8 @@ async function all(): Promise<boolean> {
   for (const { name, survives } of chosen)
     if (survives !== undefined) console.log(`may survive ${name}: ${survives}`);
   for (const error of errors) console.log(`ERROR ${error}`);
-  if (!well) console.log('THE REAL CODE FAILS on a seed above, or was not through in time');
-  return survivors.length === 0 && errors.length === 0 && well;
+  if (!passed) console.log('THE REAL CODE FAILS on a seed above, or was not through in time');
+  return survivors.length === 0 && errors.length === 0 && passed;
 }
 
 if (values.child === undefined) {

@@ -1,12 +1,12 @@
 /**
- * A large cluster of whole agents loses a rack, and must converge (docs/internals/mesh.md). It is too slow
- * for CI.
+ * Simulates a large cluster of whole agents that loses a rack and must converge (docs/internals/mesh.md). It
+ * is too slow for CI.
  *
- *   node sim/run-rack.ts [--nodes 1000] [--rack 40] [--guests 10] [--seed 1] [--trace]
+ *     node sim/run-rack.ts [--nodes 1000] [--rack 40] [--guests 10] [--seed 1] [--trace]
  *
- * The rack holds the leader and a run of consecutive members, so some hosts lose their relay and their
- * neighbours at once. The guests are spread over the rack. All oracles of sim/cluster apply. It ends with
- * status 1 if one of them fails.
+ * The rack holds the leader and a range of consecutive members, so some hosts lose their relay and their
+ * neighbours at once. The guests are spread over the rack. All oracles of sim/cluster apply, and the exit
+ * status is 1 if one of them fails.
  */
 import { parseArgs } from 'node:util';
 import type { ReplicaLimits } from '../src/consensus/index.ts';
@@ -21,13 +21,13 @@ import { Trace } from './kit/trace.ts';
 import { createAct } from './scenarios/play.ts';
 import { parseScenario } from './scenarios/scenario.ts';
 
-const look_every_ms = 500;
+const poll_ms = 500;
 const phase_limit_ms = 300_000;
 const voters = 7;
 const register_batch = 4;
 /**
- * The voters keep a short log, so that new hosts load a snapshot. To replay every join on every host would
- * take most of the run.
+ * The voters keep a short Raft log, so that new hosts load a snapshot. Replaying every join on every host
+ * would take most of the run.
  */
 const raft_limits = { compaction: { every_entries: 128, keep_entries: 64 } };
 
@@ -68,12 +68,15 @@ function report(what: string): void {
   console.log(`${simulated}  ${cpu}  ${memory}  ${what}`);
 }
 
-/** Lets time pass until `problem` returns null. @throws Breach */
+/**
+ * Advances virtual time until `problem` returns null.
+ * @throws Breach on a timeout or a violation.
+ */
 async function reach(what: string, problem: () => string | null): Promise<void> {
   const end_ms = cluster.time.now_ms + phase_limit_ms;
   for (let found = problem(); found !== null; found = problem()) {
     if (cluster.time.now_ms > end_ms) throw new Breach(`expected that ${what}, but ${found}`);
-    await cluster.run(look_every_ms);
+    await cluster.run(poll_ms);
   }
   cluster.oracles.checkBounds(cluster.hosts);
   await cluster.run(0);
@@ -91,7 +94,10 @@ function chooseRack(): readonly SimHost[] {
   return [cluster.leader()!.host, ...cluster.hosts.slice(from, from + rack_size - 1)];
 }
 
-/** A token may name nodes that have not started yet. */
+/**
+ * Rewrites a join token so that it names only the voters. The original may name nodes that have not started
+ * yet.
+ */
 function throughVoters(text: string): string {
   const token = parseJoinToken(text, 0);
   const peers = cluster.hosts
@@ -127,7 +133,7 @@ async function main(): Promise<void> {
   await cluster.found();
   await joinHosts();
   await reach(`${nodes} hosts have joined`, () => notConverged(cluster));
-  // Acts begin at a whole millisecond.
+  // Actions must begin at a whole millisecond.
   await cluster.run(Math.ceil(cluster.time.now_ms) - cluster.time.now_ms);
   const acts = new Acts(cluster);
   const rack = chooseRack();

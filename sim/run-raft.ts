@@ -1,17 +1,23 @@
 /**
- * The swarm simulator of consensus on the command line.
+ * The command line of the Raft simulator, which tests the consensus code under random faults.
  *
- *     node sim/run-raft.ts --seed 0x1234 --ms 60000 --trace      one run, all it does
- *     node sim/run-raft.ts --seeds 100                           so many runs from a drawn base
- *     node sim/run-raft.ts --budget 480 --base 7                 runs for 480 seconds
- *     node sim/run-raft.ts --budget 480 --resume FILE            480 seconds more of what FILE says was done
- *     node sim/run-raft.ts --seeds 5 --calm                      five members without faults: how fast it is
+ *     node sim/run-raft.ts --seed 0x1234 --ms 60000 --trace
+ *         Runs one seed and prints every event.
+ *     node sim/run-raft.ts --seeds 100
+ *         Runs 100 seeds, derived from a random base.
+ *     node sim/run-raft.ts --budget 480 --base 7
+ *         Runs seeds for 480 seconds.
+ *     node sim/run-raft.ts --budget 480 --resume FILE
+ *         Continues the runs that FILE records for another 480 seconds.
+ *     node sim/run-raft.ts --seeds 5 --calm
+ *         Measures the simulator's speed with five members and no faults.
+ *     node sim/run-raft.ts --seed 0x1234 --history FILE
+ *         Writes the clients' register operations to FILE (docs/internals/testing.md).
  *
- *     node sim/run-raft.ts --seed 0x1234 --history FILE          what its clients saw of registers (docs/internals/testing.md)
- *
- * Prints what was run, how fast, which faults were delivered and which rare states were reached, with their
- * rates. One run of a hundred (`--twice-every`) is made twice, and must be the same. A breach of a promise
- * ends it with status 1 and the line that replays it; `--keep-going` runs on and prints all of them.
+ * It prints what was run, the speed, the injected faults and the rare states that were reached, with their
+ * rates. One seed in a hundred (`--twice-every`) is run twice, and must give the same trace. At a violation
+ * it prints the replay command and exits with status 1. With `--keep-going`, it continues and prints all
+ * violations.
  */
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -38,7 +44,7 @@ const { values } = parseArgs({
   },
 });
 
-/** The budget that the rates are told for. */
+/** The summary extrapolates the counts to a test of this length. */
 const long_budget_s = 7200;
 const save_every_ms = 10_000;
 
@@ -64,7 +70,8 @@ const options = {
   ...(values.history === undefined ? {} : { history: writeHistory(values.history) }),
   ...(values.trace ? { sink: (line: string) => console.log(line) } : {}),
 };
-// Errors are answers here, by the thousand; only for one run is it worth knowing where they were made.
+// Refusals create thousands of errors. Their stack traces are only worth their cost when a single seed is
+// run.
 if (one === null) Error.stackTraceLimit = 0;
 
 function begun(): Tally {
@@ -81,7 +88,7 @@ function writeHistory(to: string) {
   return (records: readonly HistoryRecord[]) => writeFileSync(to, records.map(formatRecord).join(''));
 }
 
-/** Whole or not at all. */
+/** Saves the tally atomically. */
 function save(tally: Tally): void {
   if (file === undefined) return;
   writeFileSync(`${file}.new`, tally.toText());

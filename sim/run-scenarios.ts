@@ -1,10 +1,11 @@
 /**
- * Plays scenario folders: `why.md`, `scenario.json`, `log.golden` (docs/internals/simulator.md).
+ * Plays scenarios. Each is a folder with `why.md`, `scenario.json` and `log.golden`
+ * (docs/internals/simulator.md).
  *
- *   node sim/run-scenarios.ts [--rewrite] [--trace] [NAME…]
+ *     node sim/run-scenarios.ts [--rewrite] [--trace] [NAME…]
  *
- * NAME is a folder of sim/scenarios, or a path. `--rewrite` puts down the logs as they are now; nothing is
- * put down for a scenario whose rules or expectations are broken. Ends with status 1 when one failed.
+ * NAME is a folder of sim/scenarios, or a path. `--rewrite` replaces the golden logs with the current ones,
+ * except for scenarios that violate an oracle or an expectation. The exit status is 1 if any scenario fails.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -16,7 +17,7 @@ import { parseScenario, type Scenario } from './scenarios/scenario.ts';
 
 export interface ScenarioResult {
   readonly name: string;
-  /** Nothing when it held. */
+  /** The problems that were found. It is empty if the scenario has passed. */
   readonly wrong: readonly string[];
   readonly simulated_s: number;
   readonly lines: number;
@@ -33,7 +34,7 @@ export function scenarioNames(): readonly string[] {
 
 const folderOf = (name: string): string => (name.includes('/') ? name : join(home, name));
 
-/** @throws Error that names what is wrong with it */
+/** @throws Error that describes what is wrong with the scenario. */
 export function loadScenario(name: string): Scenario {
   return parseScenario(readFileSync(join(folderOf(name), 'scenario.json'), 'utf8'));
 }

@@ -1,11 +1,11 @@
 /**
- * Reduces a failing seed of the cluster simulator to a scenario folder that breaks the same rule.
+ * Reduces a failing seed of the cluster simulator to a small scenario folder that violates the same rule.
  *
- *   node sim/run-shrink.ts --seed S [--nodes N] [--minutes M] [--protection-changes] [--postcopy] [--drbd]
- *     [--shape FILE|-] [--budget T] [--out FOLDER]
+ *     node sim/run-shrink.ts --seed S [--nodes N] [--minutes M] [--protection-changes]
+ *         [--postcopy] [--drbd] [--shape FILE|-] [--budget T] [--out FOLDER]
  *
- * The options are those of the line that replays the seed. `--budget` is real time (default 10m); the best so
- * far is written when it is over. Ends with status 1 when the seed breaks no rule.
+ * The options are those of the command that replays the seed. `--budget` limits the real time (default 10m),
+ * after which the smallest scenario so far is written. The exit status is 1 if the seed violates no rule.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ import { shrink } from './shrink/shrink.ts';
 import { parseSeconds } from './swarm/duration.ts';
 import { parseShape } from './swarm/shape.ts';
 
-/** While shrinking, what has not converged by then counts as never. */
+/** While shrinking, a cluster that has not converged after this time counts as never converging. */
 const most_settle_ms = 150_000;
 
 const { values } = parseArgs({

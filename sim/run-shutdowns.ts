@@ -1,6 +1,7 @@
 /**
- * Runs seeds of the simulation of planned shutdowns: node sim/run-shutdowns.ts [--seed FIRST] [--seeds COUNT]
- * [--trace]
+ * Runs seeds of the simulation of planned shutdowns.
+ *
+ *     node sim/run-shutdowns.ts [--seed FIRST] [--seeds COUNT] [--trace]
  */
 
 import { parseArgs } from 'node:util';

@@ -1,6 +1,7 @@
 /**
- * Runs seeds of the simulation of two sites: node sim/run-sites.ts [--seed FIRST] [--seeds COUNT] [--episodes
- * NAME,...] [--trace]
+ * Runs seeds of the simulation of two sites.
+ *
+ *     node sim/run-sites.ts [--seed FIRST] [--seeds COUNT] [--episodes NAME,...] [--trace]
  */
 
 import { parseArgs } from 'node:util';

@@ -1,7 +1,7 @@
 /**
- * Seed after seed in child processes until the budget is used up, a rule is broken, or somebody says stop.
- * The account is written after each seed; at a stop the seeds under way are left for the next run. Every way
- * out prints the summary.
+ * Runs many seeds of the cluster simulator in child processes, until the time budget is used up, a rule is
+ * violated, or a signal stops it. The progress is saved after each seed, and seeds that are interrupted are
+ * left for the next run. A summary is printed however the run ends.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
@@ -23,26 +23,25 @@ import {
 import { swarmSummary } from './swarm/summary.ts';
 
 export interface SwarmRun {
-  /** Of a new run; one that is resumed keeps its own, and its settings. */
+  /** The base seed of a new run. A resumed run keeps its own base and settings. */
   readonly base: number;
   readonly settings: SwarmSettings;
   readonly say: (line: string) => void;
   readonly json: boolean;
-  /** Real time for shrinking the first seed that breaks a rule; 0: none. */
+  /** The real time for shrinking the first seed that violates a rule. 0 disables shrinking. */
   readonly shrink_s: number;
   readonly budget_s: number;
-  /** The state file. null: none. */
+  /** The path of the state file, or null if there is none. */
   readonly resume: string | null;
   readonly jobs: number;
-  /** Go on after a breach; the status is 1 all the same. */
+  /** Whether to continue after a violation. The exit status is still 1. */
   readonly keep_going: boolean;
 }
 
 const child_path = fileURLToPath(new URL('./run-swarm-child.ts', import.meta.url));
 /**
- * Most of what a run makes is garbage at once: with room for it from the beginning, far less time is spent on
- * collecting it. Refusals are errors, made by the thousand, and nobody reads where; a replay
- * (`run-cluster.ts`) does say where.
+ * Most objects of a run become garbage at once, so a large initial heap saves much collection time. Stack
+ * traces are off because refusals create thousands of errors. A replay with `run-cluster.ts` has them.
  */
 const child_options = [
   '--max-semi-space-size=64',
@@ -52,8 +51,9 @@ const child_options = [
 ];
 
 /**
- * Some 35 MB of each simulated hour stay in a process, which would not last a night. (Node keeps an
- * `AbortSignal.any` with a listener, and so its world: the calls of a killed agent never end.)
+ * Children are replaced after this many seeds, because each simulated hour leaks about 35 MB. The calls of a
+ * killed agent never end, and Node keeps an `AbortSignal.any` that has a listener, and with it the whole
+ * simulated cluster.
  */
 const seeds_per_child = 20;
 

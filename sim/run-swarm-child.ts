@@ -1,7 +1,7 @@
 /**
- * A child of a swarm run: takes one seed after the other from its parent and answers with what came of each.
- * It ends when its parent lets go of it. A rejection that an agent left unhandled is a breach of the seed
- * that runs.
+ * A child process of run-swarm-budget.ts. It receives one seed at a time from its parent, runs it and sends
+ * back the result. It exits when the parent disconnects. An unhandled rejection in an agent counts as a
+ * violation of the current seed.
  */
 import { runSeed } from './cluster/runs/run-seed.ts';
 import { formatSeed } from './kit/seed.ts';
@@ -56,5 +56,5 @@ process.on('unhandledRejection', (error) => {
   process.send!({ nth: running!.given.nth, breach: text } satisfies SwarmAnswer, () => process.exit(1));
 });
 process.on('disconnect', () => process.exit(0));
-// Ctrl-C reaches the whole group; it is for the parent to decide.
+// Ctrl-C reaches the whole process group. Ignore it here, because the parent decides what to stop.
 process.on('SIGINT', () => undefined);

@@ -12,7 +12,7 @@ export interface OneRun {
   readonly settings: SwarmSettings;
   readonly say: (line: string) => void;
   readonly json: boolean;
-  /** Real time for shrinking the first seed that breaks a rule; 0: none. */
+  /** The real time for shrinking the seed if it violates a rule. 0 disables shrinking. */
   readonly shrink_s: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A seed that broke a rule shrinks itself: `run-shrink.ts`, in a process in which nothing is left of the
- * broken run.
+ * Shrinks a failed seed automatically. It runs `run-shrink.ts` in a new process, so that no state of the
+ * failed run remains.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,7 +11,7 @@ import type { SwarmSettings } from './swarm/state.ts';
 const program = fileURLToPath(new URL('./run-shrink.ts', import.meta.url));
 
 /**
- * Leaves the scenario folder `seed-…` in the working directory, after about `budget_s` at most; talks on
+ * Writes the scenario folder `seed-…` to the working directory within about `budget_s`. Progress goes to
  * standard error.
  */
 export async function shrinkSeed(seed: number, settings: SwarmSettings, budget_s: number): Promise<void> {

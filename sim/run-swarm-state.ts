@@ -1,13 +1,17 @@
 /**
- * What a long swarm run has done so far, in one small file, so that it goes on where it was stopped. The file
- * is replaced as a whole after every seed: at most the seeds under way are lost, and those are run again.
+ * Saves the progress of a long simulation with many seeds in one small file, so that it can be resumed. The
+ * file is replaced atomically after every seed. At most the seeds in progress are lost, and those are run
+ * again.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { SwarmState } from './swarm/state.ts';
 
-/** null when there is no such file yet. @throws Error when it is something else, or of another version */
+/**
+ * Returns the saved state, or null if the file does not exist yet.
+ * @throws Error if the file is not a state file, or has another version.
+ */
 export function readState(path: string): SwarmState | null {
   let text: string;
   try {
@@ -27,7 +31,10 @@ export function writeState(path: string, state: SwarmState): void {
   renameSync(temporary, path);
 }
 
-/** The commit of this checkout, with a `+` when files differ from it; `unknown` outside of one. */
+/**
+ * Returns the commit of this checkout, with a `+` if files differ from it. Returns `unknown` outside of a Git
+ * checkout.
+ */
 export function checkoutCommit(): string {
   const git = (...args: string[]) =>
     spawnSync('git', args, { cwd: fileURLToPath(new URL('..', import.meta.url)), encoding: 'utf8' });

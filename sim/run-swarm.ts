@@ -1,13 +1,14 @@
 /**
- * The whole cluster in virtual time, for users: `skein sim` starts this.
+ * The program behind `skein sim`, which simulates a whole cluster in virtual time.
  *
- *   node sim/run-swarm.ts [--seed S] [--nodes N] [--hours H] [--shape FILE] [--protection-changes] [--json]
- *       one run, its timeline, a summary
- *   node sim/run-swarm.ts --budget 2h | --forever [--resume FILE] [--jobs J] [--keep-going] …
- *       seed after seed in J processes, until the time is over or somebody stops it
+ *     node sim/run-swarm.ts [--seed S] [--nodes N] [--hours H] [--shape FILE]
+ *             [--protection-changes] [--json]
+ *         Runs one seed, and prints its timeline and a summary.
+ *     node sim/run-swarm.ts --budget 2h | --forever [--resume FILE] [--jobs J] [--keep-going] …
+ *         Runs seeds in J processes, until the time is over or it is interrupted.
  *
- * Ends with status 1, and the line that replays it, when a rule is broken, after that seed was shrunk to a
- * scenario for `--shrink TIME`; with 2 when the arguments are wrong.
+ * If a rule is violated, it prints the replay command, shrinks the seed to a scenario for up to
+ * `--shrink TIME`, and exits with status 1. The status is 2 if the arguments are wrong.
  */
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -79,7 +80,7 @@ async function main(): Promise<number> {
   });
 }
 
-// A reader that has seen enough (`| head`) ends it quietly, like other programs.
+// Exit quietly if the reader closes the pipe, as with `| head`.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit(0);
   throw error;

@@ -1,8 +1,11 @@
 /**
- * Everything that is done to a simulated cluster from outside, as plain data: what breaks and mends, and what
- * clients ask for. Whoever decides (chance, a scenario, a recording) decides on acts; here and nowhere else
- * they happen. Guarantees: the same acts at the same times give the same run, whoever decided on them; what
- * chance an act needs is its own, so that leaving out one act moves the draws of no other.
+ * Defines the actions (`Act`) that can be applied to a simulated cluster from outside: faults, their repair,
+ * and client requests. Actions are plain data. Random faults, scenarios and recordings only choose actions,
+ * and this file alone performs them.
+ *
+ * The same actions at the same times give the same run, regardless of who chose them. Each action that needs
+ * random numbers has its own generator, so leaving out one action does not change the random numbers of
+ * another.
  */
 
 import { known_levels } from '../../src/config/levels.ts';
@@ -20,12 +23,14 @@ import type { TimedKind } from './oracles/lifetimes.ts';
 import { Clients } from './workload/clients.ts';
 import { Registers } from './workload/registers.ts';
 
-/** Hosts by name; `ways` are like `n1>n2 n2>n1`. */
+/**
+ * An action on the cluster. Hosts are given by name. `ways` lists directions of links, such as `n1>n2 n2>n1`.
+ */
 export type Act =
   | {
       /**
-       * `lose`: for good, its power comes back no more. `wipe`: the power goes, and all that the agent kept
-       * but its key.
+       * `lose` powers the host off permanently. `wipe` powers it off and erases all data of its agent except
+       * the key.
        */
       readonly do:
         | 'power-off'
@@ -47,22 +52,22 @@ export type Act =
     }
   /** `poweroff` on the host, with the service's `node prepare-shutdown`. */
   | { readonly do: 'planned-shutdown'; readonly host: string }
-  /** `skein cluster shutdown`. Each host is switched on again within `back_ms`, unless that is 0. */
+  /** Runs `skein cluster shutdown`. Each host is switched on again within `back_ms`, unless that is 0. */
   | {
       readonly do: 'cluster-shutdown';
       readonly host: string;
       readonly timeout_s: number;
       readonly back_ms: number;
     }
-  /** SIGHUP for the keeper. The new agent needs so much longer than usual to start. */
+  /** Sends SIGHUP to the keeper. The new agent takes `ms` longer than usual to start. */
   | { readonly do: 'reload'; readonly host: string; readonly ms: number }
-  /** Its agent exits, and every new one fails for so long. */
+  /** The host's agent exits, and every new agent fails for `ms`. */
   | { readonly do: 'agent-away'; readonly host: string; readonly ms: number; readonly cause: AbsenceCause }
-  /** Its guests cannot be proven to be frozen for so long. */
+  /** For `ms`, the host's guests cannot be proven to be frozen. */
   | { readonly do: 'block-freezes'; readonly host: string; readonly ms: number }
-  /** No signal ends its guests for so long. */
+  /** For `ms`, no signal can kill the host's guests. */
   | { readonly do: 'block-kills'; readonly host: string; readonly ms: number }
-  /** Its writes to DRBD peers arrive only after so long, and its connections stay. */
+  /** The host's writes to DRBD peers arrive only after `ms`. Its connections stay open. */
   | { readonly do: 'congest-drbd'; readonly host: string; readonly ms: number }
   | { readonly do: 'cut' | 'heal'; readonly ways: string }
   /**
@@ -70,20 +75,20 @@ export type Act =
    * back.
    */
   | { readonly do: 'unplug' | 'plug'; readonly network: 'primary' | 'secondary'; readonly hosts: string }
-  /** Times as long as usual: 1 is usual. */
+  /** Makes the host's disk slower by the factor `times`. 1 is the normal speed. */
   | { readonly do: 'slow-disk'; readonly host: string; readonly times: number }
-  /** null: as at the beginning. */
+  /** Sets the network delays. Null restores the initial delays. */
   | { readonly do: 'delays'; readonly delays: { readonly least_ms: number; readonly mean_ms: number } | null }
-  /** The device under the log fails at everything, or no more. */
+  /** While `on` is true, every operation on the device that holds the Raft log fails. */
   | { readonly do: 'disk-errors'; readonly host: string; readonly on: boolean }
-  /** The log's disk has so many bytes left, 0: not even what its reserve would free; null: plenty. */
-  | { readonly do: 'disk-room'; readonly host: string; readonly bytes: number | null }
-  /** A bit of the log turns over: where, from 0 to 1. */
-  | { readonly do: 'disk-rot'; readonly host: string; readonly at: number }
   /**
-   * What its state image, or its journal of steps, lies on answers this at writes (and reads); null: works
-   * again.
+   * Sets the free space on the disk of the Raft log. With 0, even releasing the log's reserve frees no space.
+   * Null removes the limit.
    */
+  | { readonly do: 'disk-room'; readonly host: string; readonly bytes: number | null }
+  /** Flips one bit in the Raft log. `at` is its relative position, from 0 to 1. */
+  | { readonly do: 'disk-rot'; readonly host: string; readonly at: number }
+  /** Writes (and reads) of the host's state image or step journal fail with `code`. Null ends the fault. */
   | {
       readonly do: 'store-fault';
       readonly host: string;
@@ -91,20 +96,20 @@ export type Act =
       readonly code: 'EIO' | 'ENOSPC' | null;
     }
   /**
-   * Its copies of mirrored disks answer writes with errors, or work again. `keeps`: they lose nothing that
-   * they had.
+   * `replicas` applies `change` to the host's replica of `disk`, or to all its replicas. `copy-errors` makes
+   * the host's replicas fail writes while `on` is true. With `keeps`, they lose none of their earlier data.
    */
   | { readonly do: 'replicas'; readonly host: string; readonly change: ReplicaChange; readonly disk?: string }
   | ({ readonly do: 'copy-errors'; readonly host: string; readonly on: boolean } & Partial<CopyFault>)
   /** The storage of its mirrored replicas hangs or is full, or works again. */
   | { readonly do: 'stall-storage'; readonly host: string; readonly fault: StorageFault | null }
-  /** Its starts report an error and leave the guest running, or work again. */
+  /** While `on` is true, guest starts on the host report an error but leave the guest running. */
   | { readonly do: 'start-errors'; readonly host: string; readonly on: boolean }
-  /** Guests do not work on it, or do again. */
+  /** The host stays up, but guests do not work on it. Null ends the fault. */
   | { readonly do: 'partial-fault'; readonly host: string; readonly fault: PartialFault | null }
   /**
-   * Its next lookup or removal of a missing volume, such as the one after a job, takes effect only after so
-   * long.
+   * The host's next lookup or removal of a missing volume, such as the one after a job, takes effect only
+   * after `ms`.
    */
   | {
       readonly do: 'slow-volume';
@@ -112,9 +117,9 @@ export type Act =
       readonly call: 'info' | 'remove';
       readonly ms: number;
     }
-  /** Its management board says yes and switches nothing, or works again. */
+  /** While `stuck` is true, the host's BMC accepts a power-off command but does not carry it out. */
   | { readonly do: 'board'; readonly host: string; readonly stuck: boolean }
-  /** It begins to fail, and can tell; '': it is as good as new. */
+  /** The host reports the hardware fault `text`, which makes it degraded. An empty text ends the fault. */
   | { readonly do: 'ail'; readonly host: string; readonly text: string }
   /** The wall clock is set forward or back. */
   | { readonly do: 'step-clock'; readonly host: string; readonly ms: number }
@@ -122,40 +127,45 @@ export type Act =
   | { readonly do: 'wrong-clock'; readonly host: string; readonly years: number }
   /** The host issues a record that expires, by its own wall clock (oracles/lifetimes.ts). */
   | { readonly do: 'issue'; readonly host: string; readonly kind: TimedKind; readonly for_s: number }
-  /** From now on its boot-time clock runs so many milliseconds in one of true time. */
+  /** From now on, the host's boot-time clock advances by `rate` milliseconds per millisecond of true time. */
   | { readonly do: 'clock-rate'; readonly host: string; readonly rate: number }
   /** Another version is installed, whose newest feature level is `level`, and its agent started. */
   | { readonly do: 'install'; readonly host: string; readonly level: number }
-  /** Asks a host's agent to hand on the lead. */
+  /** Asks a host's agent to transfer the leadership. */
   | { readonly do: 'transfer'; readonly host: string; readonly to?: string }
-  /** By a client that asks again, elsewhere, until it is told which job its request is. */
+  /** Submits a job. The client retries on other hosts until it learns which job belongs to its request. */
   | {
       readonly do: 'submit';
       readonly request: string;
       readonly ops: readonly OpInput[];
-      /** Asks this host only, and once. */
+      /** If set, the client asks only this host, and only once. */
       readonly by?: string;
     }
   | { readonly do: 'cancel'; readonly request: string; readonly host: string }
-  /** Has the job of a request wait at its next place to wait; null: lets it go on. */
+  /**
+   * Makes the job of a request wait at the next point where it can be held. A `why` of null lets it continue.
+   */
   | { readonly do: 'hold'; readonly request: string; readonly host: string; readonly why: string | null }
-  /** Clients read and change registers from now on, each so often on the average. */
+  /**
+   * Starts clients that read and write registers (to check linearizability). Each acts every `every_ms` on
+   * average.
+   */
   | { readonly do: 'registers'; readonly clients: number; readonly every_ms: number }
   /**
-   * `skein cluster recover`, with the nodes that are said to be off; the same afterwards for one; and
-   * `--follow`.
+   * `recover` runs `skein cluster recover`, and confirms that the nodes in `off` are powered off. `word`
+   * gives that confirmation later for one node. `follow` runs the command with `--follow`.
    */
   | { readonly do: 'recover'; readonly host: string; readonly off: readonly string[] }
   | { readonly do: 'word'; readonly host: string; readonly node: string }
   | { readonly do: 'follow'; readonly host: string }
-  /** `skein node vouch-off`, typed on `host`. */
+  /** Confirms manually on `host` that `node` is powered off (`skein node confirm-off`). */
   | { readonly do: 'vouch'; readonly host: string; readonly node: string }
   /** `skein ha disarm` and `arm`. */
   | { readonly do: 'disarm'; readonly host: string; readonly for_s: number }
   | { readonly do: 'arm'; readonly host: string }
   /**
-   * A new host, powered on and joined: the next by number. Or `again` the host of that name, which is in no
-   * cluster.
+   * Powers on a new host with the next number and joins it to the cluster. With `again`, joins the existing
+   * host of that name instead, which must not be in a cluster.
    */
   | { readonly do: 'join'; readonly again?: string }
   /** The host has another IP address from now on. Its connections end, and its guests keep running. */
@@ -166,37 +176,45 @@ export type Act =
    */
   | { readonly do: 'clone'; readonly host: string; readonly machine_id?: string }
   | { readonly do: 'remove-clone'; readonly host: string }
-  /** Its power goes, and its disks are in another machine when it is back. */
+  /** The host loses power, and its disks are in another machine when it boots again. */
   | { readonly do: 'replace-machine'; readonly host: string }
   /** An operator records the hosts' new addresses. */
   | { readonly do: 'renumber' }
-  /** As `wipe`. With `blank`, its replicas of mirrored disks lose their content too. */
+  /** Like `wipe`. With `blank`, the host's replicas of mirrored disks lose their content too. */
   | { readonly do: 'reinstall'; readonly host: string; readonly blank?: boolean }
-  /** Its data directory is copied; or its power goes, and that copy replaces the directory. */
+  /**
+   * `back-up` copies the host's data directory. `restore` powers the host off and replaces the directory with
+   * that copy.
+   */
   | { readonly do: 'back-up' | 'restore'; readonly host: string }
   /**
    * An operator gives the reinstalled host its former place, or tries to without confirming that it was off.
    */
   | { readonly do: 'readd'; readonly host: string; readonly unconfirmed?: boolean }
-  /** From now on, steps with these verbs take so much longer on every host, and all others do not. */
+  /**
+   * From now on, steps with these verbs take `ms` longer on every host. All other steps run at normal speed.
+   */
   | { readonly do: 'slow-steps'; readonly verbs: readonly SlowVerb[]; readonly ms: number }
   /** Every host gets scripts for these hooks, such as `instance-start-pre`. */
   | { readonly do: 'hooks'; readonly hooks: readonly string[] }
-  /** {@link SimCluster.setReliableStarts} */
+  /** While `on` is true, no guest start fails at random. See {@link SimCluster.setReliableStarts}. */
   | { readonly do: 'reliable-starts'; readonly on: boolean }
   /** A host loses power or a guest crashes, and the repair must come in time (oracles/repair.ts). */
   | { readonly do: 'drill-host'; readonly host: string }
   | { readonly do: 'drill-guest'; readonly instance: string }
-  /** {@link Acts.healAll} */
+  /** Ends all faults. See {@link Acts.healAll}. */
   | { readonly do: 'mend' };
 
 type HostAct = Extract<Act, { readonly host: string }>;
 
-/** When: whole milliseconds of virtual time since the beginning. */
+/** An action with its time, in whole milliseconds of virtual time since the actions began. */
 export interface TimedAct {
   readonly at_ms: number;
   readonly act: Act;
-  /** In an event of its own: what the act before it set off in the same millisecond has gone on a little. */
+  /**
+   * If set, the action runs in a separate timer event. The effects of the previous action in the same
+   * millisecond have then already progressed a little.
+   */
   readonly apart?: true;
 }
 
@@ -206,10 +224,13 @@ export class Acts {
   readonly registers: Registers;
   readonly #from_ms: number;
   #last = { at_ms: -1, event: -1 };
-  /** Told of each act as it happens. */
+  /** Called for each action as it is performed. */
   onAct: (timed: TimedAct) => void = () => undefined;
 
-  /** Begins now, which must be a whole millisecond: so are all times, and sums of them are exact. */
+  /**
+   * Action times count from now. The current time must be a whole millisecond, so that all times are integers
+   * and their sums are exact.
+   */
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
     this.#clients = new Clients(cluster);
@@ -223,17 +244,17 @@ export class Acts {
     return this.#cluster.time.now_ms - this.#from_ms;
   }
 
-  /** No client waits for an answer. */
+  /** Whether no client is waiting for an answer. */
   get idle(): boolean {
     return this.#clients.idle && this.registers.idle;
   }
 
-  /** Calls `fn` in `delay_ms`, rounded up: for whoever decides. */
+  /** Calls `fn` after `delay_ms`, rounded up. Code that chooses actions schedules them with this method. */
   after(delay_ms: number, fn: () => void): void {
     this.#cluster.time.after(Math.ceil(delay_ms), fn);
   }
 
-  /** Does all of these when their time comes, in this order; those of now at once. */
+  /** Performs each action at its time, in list order. Actions that are already due are performed at once. */
   play(list: readonly TimedAct[]): void {
     const events = new Map<string, TimedAct[]>();
     const parts = new Map<number, number>();
@@ -254,7 +275,10 @@ export class Acts {
       });
   }
 
-  /** Links whole and quick, disks quick, everything powered. What stands still goes on by itself. */
+  /**
+   * Ends all faults: restores links and disks to normal and powers on all hosts. Frozen processes resume by
+   * themselves.
+   */
   healAll(): void {
     const { hosts, links, options } = this.#cluster;
     for (const clone of this.#cluster.clones.values()) clone.powerOff();
@@ -282,7 +306,10 @@ export class Acts {
     this.#cluster.note('run', 'healed');
   }
 
-  /** What is asked of hosts that are not there, or down, is nothing. Answers whether anything came of it. */
+  /**
+   * Performs an action, and returns whether it had an effect. An action on a host that does not exist or is
+   * down does nothing.
+   */
   perform(act: Act): boolean {
     const { events } = this.#cluster.time;
     const at_ms = this.now_ms;
@@ -516,7 +543,7 @@ export class Acts {
         return true;
       case 'transfer':
         cluster.rare.handsOver();
-        // Whether it succeeds is nobody's concern here.
+        // The transfer may fail. The error is only written to the trace.
         host.agent
           ?.call('raft.transfer', act.to === undefined ? {} : { to: act.to })
           .catch((error: Error) => cluster.note(host.name, error.message));
@@ -548,7 +575,10 @@ export class Acts {
     }
   }
 
-  /** {@link Clients.advised_survivor} */
+  /**
+   * The host on which a refused recovery has advised to recover instead. See
+   * {@link Clients.advised_survivor}.
+   */
   get advised_survivor(): string | null {
     return this.#clients.advised_survivor;
   }
@@ -569,7 +599,7 @@ export class Acts {
   }
 }
 
-/** Both ways between a host and others. */
+/** Returns both directions of the links between a host and others, in the form `n1>n2 n2>n1`. */
 export function waysBetween(host: string, others: readonly string[]): string {
   return others.flatMap((other) => [`${host}>${other}`, `${other}>${host}`]).join(' ');
 }

@@ -1,7 +1,7 @@
 /**
- * A cluster of simulated hosts, founded and joined through the agents' own code, and asked through their own
- * API. A client is on some host and speaks to that host's agent; when that agent dies the client knows
- * nothing, as in life.
+ * A cluster of simulated hosts. The agents' real code creates the cluster and joins the hosts, and requests
+ * go through the agents' real API. A client runs on one host and talks to that host's agent. If that agent
+ * dies, the client does not learn the outcome of its request, as in production.
  */
 
 import { loose_ipolicy } from '../../src/config/cluster/ipolicy.ts';
@@ -46,12 +46,12 @@ export const master_ip = '10.9.9.9';
 export const file_dir = '/srv/file';
 export const shared_dir = '/shared';
 const templates = ['diskless', 'file', 'sharedfile', 'mirror'];
-/** Larger clusters than this join in batches. */
-const most_joined_singly = 12;
+/** If more hosts than this have to join, they join in batches. */
+const max_joined_singly = 12;
 const join_batch = 10;
-/** The addresses of clones begin here. */
+/** The host index of the first clone, from which its address is derived. */
 const first_clone_index = 60_000;
-/** O5 compares at every 64th index. */
+/** Oracle O5 compares the hosts' state hashes at every 64th index of the Raft log. */
 const hash_every = 64;
 
 export interface ClusterOptions {
@@ -63,21 +63,26 @@ export interface ClusterOptions {
   readonly delays: Delays;
   /** Hosts' clocks differ from true time by up to this fraction. */
   readonly drift: number;
-  /** `scaled` or `default` leases. */
+  /** The lease timing: `default` as in production, or the shorter `scaled`. */
   readonly lease: 'scaled' | 'default';
   readonly candidate_pool_size: number;
-  /** Guests that are migrated go on before all of their memory is there. */
+  /**
+   * Whether migrations use post-copy: the guest resumes on the target before all of its memory has arrived.
+   */
   readonly postcopy?: boolean;
   /** The template `drbd` is enabled. */
   readonly drbd?: boolean;
-  /** Two sites share their time, and a breach at one ends the run of both. */
+  /**
+   * Set if the cluster is one of two sites. Both share the virtual time, and a violation at one ends the run
+   * of both.
+   */
   readonly site?: SiteParts & { readonly time: VirtualTime; peer(): SimCluster };
 }
 
-/** As src/keeper/release.ts. */
+/** The same timeout as in src/keeper/release.ts. */
 const release_timeout_ms = 3_000;
 
-/** What ends a run, with virtual time. */
+/** A violation of a checked rule, which ends the run. The message includes the virtual time. */
 export class Breach extends Error {}
 
 export class SimCluster {
@@ -93,14 +98,17 @@ export class SimCluster {
   readonly mirrors: MirrorOracle;
   readonly drbd: DrbdOracle;
   readonly hosts: SimHost[] = [];
-  /** By the name of the original. They are not among `hosts`, because nobody expects anything of them. */
+  /**
+   * The cloned hosts, by the name of the original. They are not in `hosts`, because no check expects them to
+   * work.
+   */
   readonly clones = new Map<string, SimHost>();
   readonly repairs: RepairOracle = new RepairOracle(this);
   readonly shutdowns: PlannedShutdowns = new PlannedShutdowns(this);
   readonly slow_steps = new SlowSteps(() => this.marks.hit('fault: slow step'));
   readonly orphans = new ReportedOrphans();
   readonly backups = new Set<SimBackup>();
-  /** {@link World.hooks} */
+  /** The hooks for which every host has a script. See {@link World.hooks}. */
   hooks: readonly string[] = [];
   readonly #habits: { -readonly [K in keyof HostHabits]: HostHabits[K] };
   readonly #clocks = new ClockOracle({
@@ -120,7 +128,9 @@ export class SimCluster {
   });
   readonly options: ClusterOptions;
   readonly #world: World;
-  /** Draws of their own: all others stay as they are. */
+  /**
+   * A separate random generator for the BMCs, so that they do not change the other random numbers of a seed.
+   */
   readonly #boards: Knobs;
   #breach: Breach | null = null;
 
@@ -175,7 +185,7 @@ export class SimCluster {
       reaches: (from, to) => this.#reaches(from, to, 'secondary'),
       takeRelease: async (from, release) => {
         const others = this.hosts.filter(({ name }) => name !== from && this.#reaches(from, name));
-        // An agent that ends meanwhile never answers.
+        // An agent that exits during the call never answers, so the call needs a timeout.
         const asked = others.map((host) =>
           Promise.race([
             host.takeRelease(release).catch(() => false),
@@ -218,7 +228,7 @@ export class SimCluster {
     return this.#world.mirrors.stalled;
   }
 
-  /** {@link MirrorNet.failing} */
+  /** The hosts whose replicas fail writes. See {@link MirrorNet.failing}. */
   get failing_copies(): MirrorNet['failing'] {
     return this.#world.mirrors.failing;
   }
@@ -231,12 +241,12 @@ export class SimCluster {
     return this.#world.partial;
   }
 
-  /** {@link World.failing_starts} */
+  /** The hosts on which guest starts report an error. See {@link World.failing_starts}. */
   get failing_starts(): Set<string> {
     return this.#world.failing_starts;
   }
 
-  /** {@link World.slow_volume_calls} */
+  /** The delays of slow volume lookups and removals. See {@link World.slow_volume_calls}. */
   get slow_volume_calls(): Map<string, number> {
     return this.#world.slow_volume_calls;
   }
@@ -251,7 +261,7 @@ export class SimCluster {
     this.#habits.start_fails = on ? 0 : this.options.habits.start_fails;
   }
 
-  /** One more, its power off. */
+  /** Adds a host, which is powered off. */
   addHost(): SimHost {
     const { drift } = this.options;
     const rate = 1 + this.knobs.range(-drift, drift);
@@ -269,7 +279,7 @@ export class SimCluster {
   /** Boots a copy of the host's data directory on the machine `NAME-copy`, which has its own address. */
   clone(original: SimHost, machine_id: string | undefined): void {
     const ignore = (): void => undefined;
-    const told = {
+    const callbacks = {
       applied: ignore,
       reboot: ignore,
       switchOff: ignore,
@@ -278,14 +288,17 @@ export class SimCluster {
     };
     const clone =
       this.clones.get(original.name) ??
-      new SimHost(this.#world, first_clone_index + this.clones.size, 1, told, `${original.name}-copy`);
+      new SimHost(this.#world, first_clone_index + this.clones.size, 1, callbacks, `${original.name}-copy`);
     this.clones.set(original.name, clone);
     clone.cloneFrom(original);
     clone.machine_id = machine_id ?? clone.machine_id;
     clone.powerOn();
   }
 
-  /** Goes down a moment later, and comes up again, unless somebody has pulled its plug meanwhile. */
+  /**
+   * Powers the host off after a few seconds and on again later. Does nothing if the host has already lost
+   * power by then.
+   */
   #reboot(name: string): void {
     const host = this.hosts.find((one) => one.name === name);
     if (host === undefined) return;
@@ -298,8 +311,8 @@ export class SimCluster {
   }
 
   /**
-   * By its management board, a little later. Whoever finds a host switched off switches it on again, in the
-   * end.
+   * Switches a host through its BMC. A power-off takes effect after a delay, and a simulated operator
+   * eventually switches the host on again.
    */
   #setPower(name: string, on: boolean): void {
     const host = this.hosts.find((one) => one.name === name);
@@ -318,7 +331,10 @@ export class SimCluster {
     });
   }
 
-  /** All are compared at the same few indices. */
+  /**
+   * Runs the oracles after a host has applied an entry. All hosts' state hashes are compared at the same few
+   * indices.
+   */
   #applied(on: SimHost, member: Member): void {
     this.oracles.knows(on.name, member);
     if (member.state.index % hash_every === this.options.seed % hash_every)
@@ -364,20 +380,26 @@ export class SimCluster {
     this.options.trace.add(this.time.now_ms, who, what);
   }
 
-  /** Lets time pass until `reached`, at most `limit_ms`. @throws Breach */
+  /**
+   * Advances virtual time until `reached` is true, by at most `limit_ms`. Returns false on a timeout.
+   * @throws Breach if a rule is violated.
+   */
   async run(limit_ms: number, reached: () => boolean = () => false): Promise<boolean> {
     const held = await this.time.run(limit_ms, () => this.#breach !== null || reached());
     if (this.#breach !== null) throw this.#breach;
     return held;
   }
 
-  /** @throws Breach naming `what` when it does not come to pass in time. */
+  /**
+   * Advances virtual time until `reached` is true.
+   * @throws Breach that names `what`, if `limit_ms` passes first.
+   */
   async until(what: string, limit_ms: number, reached: () => boolean): Promise<void> {
     if (!(await this.run(limit_ms, reached)))
       throw new Breach(`waited ${limit_ms / 1000} s for: ${what} (at ${Math.round(this.time.now_ms)} ms)`);
   }
 
-  /** Virtual time passes while `act` is under way. */
+  /** Advances virtual time until the promise `act` settles, and returns its result. */
   async done<T>(what: string, limit_ms: number, act: Promise<T>): Promise<T> {
     let settled = false;
     const end = () => {
@@ -388,7 +410,7 @@ export class SimCluster {
     return act;
   }
 
-  /** Members that run now. */
+  /** Returns the cluster members whose agent is running, with their hosts. */
   members(): readonly { readonly host: SimHost; readonly member: Member }[] {
     return this.hosts.flatMap((host) => {
       const member = host.member;
@@ -397,13 +419,13 @@ export class SimCluster {
   }
 
   /**
-   * The member that leads, has applied an entry of its own term, does not stand still, and is of the highest
-   * term.
+   * Returns the leader with the highest term among those that are not frozen and have applied an entry of
+   * their own term.
    */
   leader(): { readonly host: SimHost; readonly member: Member } | null {
     let best: { host: SimHost; member: Member } | null = null;
     for (const one of this.members()) {
-      // To ask a replica is to have it look at its clock: what stands still must not be asked, it would act.
+      // A frozen agent must not be queried: `status()` makes its Raft replica read the clock and act on it.
       if (one.host.agent_frozen) continue;
       const status = one.member.replica.status();
       if (status.role !== 'leader' || !status.established) continue;
@@ -431,7 +453,8 @@ export class SimCluster {
       shared_file_storage_dir: shared_dir,
       nicparams: {},
       hvparams: postcopy ? { fake: { migration_caps: postcopy_capability } } : {},
-      // Hosts are lost all the time here, and nobody would undrain them.
+      // Hosts are lost constantly in the simulation, and no operator would undrain them, so automatic
+      // draining is off.
       ha: { lease, drain_after_losses: 0 },
       candidate_pool_size,
       ipolicy: loose_ipolicy,
@@ -458,14 +481,17 @@ export class SimCluster {
     await this.until('DRBD to be enabled', 30_000, () => member!.state.list('jobs')[0]?.status === 'success');
   }
 
-  /** A few one after the other, as an operator does; many in batches, as a script does. */
+  /**
+   * Joins all other hosts: one at a time in a small cluster, like an operator, and in batches in a large one,
+   * like a script.
+   */
   async joinAll(): Promise<void> {
     const rest = this.hosts.slice(1);
-    const at_a_time = rest.length > most_joined_singly ? join_batch : 1;
+    const at_a_time = rest.length > max_joined_singly ? join_batch : 1;
     for (let at = 0; at < rest.length; at += at_a_time) await this.join(...rest.slice(at, at + at_a_time));
   }
 
-  /** Side by side, each by a token of its own. */
+  /** Joins the hosts concurrently, each with its own join token. */
   async join(...hosts: readonly SimHost[]): Promise<void> {
     const names = hosts.map((host) => host.name).join(' ');
     for (const host of hosts) host.powerOn();

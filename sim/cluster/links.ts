@@ -1,16 +1,17 @@
 /**
- * The network between the simulated hosts: cuts by direction, and processes that stand still and so read
- * nothing. It keeps these two apart, because healing a cut must not wake a frozen host's connections.
+ * The network between the simulated hosts. It tracks links that are cut in one direction, and frozen
+ * processes, which read nothing. The two are tracked separately, because healing a cut must not wake a frozen
+ * host's connections.
  */
 import type { MeshNetwork } from '../../src/mesh/mesh-types.ts';
 import { createMemoryNetwork, type MemoryNetwork } from '../../src/mesh/testing/memory-mesh.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { VirtualTime } from './virtual-time.ts';
 
-/** Milliseconds of true time, one way. */
+/** The one-way network delay, in milliseconds of true time. */
 export interface Delays {
   readonly least_ms: number;
-  /** Mean of what comes on top. */
+  /** The mean of the random delay that is added to `least_ms`. */
   readonly mean_ms: number;
 }
 
@@ -18,7 +19,10 @@ export class Links {
   readonly network: MemoryNetwork;
   #delays: Delays;
   readonly #peers: string[] = [];
-  /** How often, by sender, then by receiver: asked for all pairs several times a second. */
+  /**
+   * The number of active cuts, by sender and then by receiver. It is looked up for all pairs several times a
+   * second.
+   */
   readonly #cut = new Map<string, Map<string, number>>();
   readonly #frozen = new Set<string>();
   readonly #unplugged = { primary: new Set<string>(), secondary: new Set<string>() };
@@ -44,19 +48,22 @@ export class Links {
     this.#peers.push(peer);
   }
 
-  /** From now on, between all hosts. */
+  /** Sets the delays between all hosts. */
   setDelays(delays: Delays): void {
     this.#delays = delays;
     this.#changed_ms = this.#time.now_ms;
   }
 
-  /** Whether the two have been connected for `for_ms`, by a network that fast. */
+  /**
+   * Returns whether the two hosts are connected on the primary network with a round trip within
+   * `round_trip_ms`, and no link was healed or changed in the last `for_ms`.
+   */
   wasSound(a: string, b: string, for_ms: number, round_trip_ms: number): boolean {
     const is_fast = 2 * (this.#delays.least_ms + 5 * this.#delays.mean_ms) <= round_trip_ms;
     return is_fast && this.#time.now_ms - this.#changed_ms > for_ms && this.works(a, b, 'primary');
   }
 
-  /** Mean of what comes on top, in milliseconds. */
+  /** The mean of the random part of the delay. */
   get mean_ms(): number {
     return this.#delays.mean_ms;
   }
@@ -70,7 +77,10 @@ export class Links {
     return this.#unplugged[network].size > 0;
   }
 
-  /** Whether bytes go both ways between the two: on that network, or else on either. */
+  /**
+   * Returns whether the two hosts reach each other in both directions on `network`, or on either network if
+   * none is given.
+   */
   works(a: string, b: string, network?: MeshNetwork): boolean {
     const isPlugged = (one: MeshNetwork): boolean =>
       !this.#unplugged[one].has(a) && !this.#unplugged[one].has(b);
@@ -115,7 +125,7 @@ export class Links {
     for (const [from, to] of pairs) this.#apply(from, to);
   }
 
-  /** A process that stands still takes nothing in. */
+  /** Marks a peer as frozen or thawed. A frozen process receives nothing. */
   setFrozen(peer: string, frozen: boolean): void {
     if (this.#frozen.has(peer) === frozen) return;
     if (frozen) this.#frozen.add(peer);

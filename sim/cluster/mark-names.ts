@@ -1,5 +1,6 @@
 /**
- * Everything rare that a run of the cluster simulator may reach; the table shows zeros for what it did not.
+ * The names of the faults and rare states ("marks") that the cluster simulator counts. The summary lists all
+ * of them, with zero for those that a run did not reach.
  */
 export const mark_names = [
   'fault: power cut',

@@ -1,7 +1,7 @@
 /**
- * Marks for states in which rules meet that are seldom needed at once: a leader lost in the midst of
- * something. Looked for when a leader is elected, for what its predecessor left behind, and when a keeper
- * thaws. It only counts.
+ * Counts rare states in which several rules apply at once, such as a change of leader in the middle of a
+ * failover. It looks for them when a leader is elected and when a keeper thaws a guest. It only counts them
+ * (as marks), and checks nothing.
  */
 import type { StateView } from '../../src/config/api.ts';
 import type { Step } from '../../src/config/model.ts';
@@ -10,7 +10,7 @@ import type { SimCluster } from './cluster.ts';
 import type { SimHost } from './host/sim-host.ts';
 import type { Mark } from './mark-names.ts';
 
-/** A transfer of a snapshot that was seen this shortly before counts as under way. */
+/** A Raft snapshot transfer that was seen this recently counts as still in progress. */
 const recent_ms = 400;
 
 export class RareStates {
@@ -21,7 +21,10 @@ export class RareStates {
     this.#cluster = cluster;
   }
 
-  /** To be called often: what has passed when it is asked for. */
+  /**
+   * Records whether the leader is sending a snapshot. Call this often, because the transfer has ended by the
+   * time a new leader is elected.
+   */
   look(): void {
     const progress = this.#cluster.leader()?.member.replica.progress() ?? [];
     if (progress.some(({ state }) => state === 'snapshot')) this.#snapshot_ms = this.#cluster.time.now_ms;
@@ -31,7 +34,7 @@ export class RareStates {
     return this.#cluster.time.now_ms - this.#snapshot_ms < recent_ms;
   }
 
-  /** A member won an election; it has applied nothing of its term yet. */
+  /** Called when a member has won an election, before it has applied an entry of its term. */
   elected(member: Member): void {
     const { marks } = this.#cluster;
     if (member.replica.status().configuration.voters_outgoing.length > 0)
@@ -39,12 +42,14 @@ export class RareStates {
     if (this.#sends_snapshot) marks.hit('new leader while a snapshot was sent');
   }
 
-  /** The lead is about to be handed over. */
+  /** Called before the leadership is transferred. */
   handsOver(): void {
     if (this.#sends_snapshot) this.#cluster.marks.hit('lead moved while a snapshot was sent');
   }
 
-  /** A leader takes up its duties: it has applied all that its predecessors committed. */
+  /**
+   * Called when a leader starts its work, after it has applied everything that its predecessors committed.
+   */
   leads(host: SimHost, member: Member): void {
     const { marks, hosts } = this.#cluster;
     const { state } = member;
@@ -68,7 +73,7 @@ export class RareStates {
     return a === b || (whole && b.member !== null && !b.stands_still);
   }
 
-  /** A keeper lets a guest go on. */
+  /** Called when a keeper thaws a guest. */
   thawed(instance: string, epoch: number): void {
     const owner = this.#cluster.leader()?.member.state.get('instances', instance)?.owner;
     if (owner === undefined || owner.epoch > epoch) this.#cluster.marks.hit('thaw after supersede');

@@ -1,8 +1,9 @@
 /**
- * The one true clock of a simulated world, and its queue of events: a binary heap in order of time, then of
- * making. Guarantees: between two events everything that waits for no event has run (promises are drained
- * fully), so that the same calls give the same run. It must never read a real clock; the turn of the real
- * event loop that drains promises is handed in.
+ * The virtual clock of a simulation and its event queue, a binary heap ordered by time and then by creation.
+ *
+ * Between two events, all promise reactions that can run do run, so the same calls always give the same run.
+ * This file must never read a real clock. The caller supplies the function that yields to the real event loop
+ * (`Turn`).
  */
 
 /** Runs `next` once, after all promise reactions that can run have run. */
@@ -14,7 +15,10 @@ export interface Timer {
   fn: (() => void) | null;
 }
 
-/** Turns asked for at a time: the event loop serves them in one round. */
+/**
+ * The number of event loop turns that are requested at once, so that the event loop runs them all in one
+ * iteration.
+ */
 const turns_ahead = 64;
 
 export class VirtualTime {
@@ -32,12 +36,12 @@ export class VirtualTime {
     return this.#now_ms;
   }
 
-  /** Events so far. */
+  /** The number of events that have run. */
   get events(): number {
     return this.#events;
   }
 
-  /** Calls `fn` once, in `delay_ms`; returns what cancels it. */
+  /** Calls `fn` once after `delay_ms`. Returns a function that cancels the timer. */
   after(delay_ms: number, fn: () => void): () => void {
     const timer: Timer = { at_ms: this.#now_ms + Math.max(0, delay_ms), order: this.#order++, fn };
     this.#push(timer);
@@ -54,8 +58,9 @@ export class VirtualTime {
   }
 
   /**
-   * Lets time pass until `reached` holds, looked at after each event, at most `limit_ms`. Resolves to whether
-   * it held. Rejects with what an event threw; the world is not to be used after that.
+   * Runs events until `reached` is true, for at most `limit_ms`. The condition is checked after each event.
+   * Resolves to whether it became true. Rejects if an event throws, after which the simulation must not be
+   * used.
    */
   run(limit_ms: number, reached: () => boolean = () => false): Promise<boolean> {
     const end_ms = this.#now_ms + limit_ms;
@@ -93,7 +98,7 @@ export class VirtualTime {
     });
   }
 
-  /** The next that was not canceled, if it is due by `end_ms`. */
+  /** Removes and returns the next timer that was not canceled, or null if none is due by `end_ms`. */
   #pop(end_ms: number): Timer | null {
     for (;;) {
       const top = this.#heap[0];

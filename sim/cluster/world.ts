@@ -1,6 +1,6 @@
 /**
- * What every part of a simulated cluster shares: time, chance, network, shared storage, trace, and those who
- * watch.
+ * The types of the environment that all parts of a simulated cluster share: virtual time, random numbers, the
+ * network, shared storage, the trace and the oracles.
  */
 
 import type { ReplicaLimits } from '../../src/consensus/index.ts';
@@ -27,69 +27,91 @@ import type { VirtualTime } from './virtual-time.ts';
 
 export type Leading = 'elected' | 'leads' | 'hands-over';
 
-/** Told by the hosts what really happens, beside and before whatever agents believe. */
+/**
+ * The interface through which hosts report to the oracles what really happens, independently of what agents
+ * believe.
+ */
 export interface Watcher {
-  /** Of leases and epochs. */
+  /** The oracles for leases and epochs. */
   readonly leases: Pick<
     LeaseOracles,
     'booted' | 'latestTerm' | 'checkTerm' | 'granted' | 'leased' | 'started'
   >;
-  /** The virtual CPUs of an instance run on a host from now on, or no longer. */
+  /** Called when the virtual CPUs of an instance start or stop running on a host. */
   runs(host: string, instance: string, runs: boolean): void;
-  /** A guest was paused by its host's agent, or frozen or killed by the keeper, for want of a lease. */
+  /**
+   * Called when a guest was paused by its host's agent, or frozen or killed by the keeper, because the host
+   * has no lease.
+   */
   harmed(host: string, instance: string, harm: Harm): void;
-  /** A host's agent won an election, takes up a leader's duties, hands over the lead. */
+  /**
+   * Called when a host's agent wins an election, starts its work as the leader, or hands the leadership over.
+   */
   leading(host: string, what: Leading): void;
-  /** A leader is about to ask a node for a step of a job, or for its undoing. */
+  /** Called before a leader asks a node to run or to undo a step of a job. */
   asksForStep(host: string, key: StepKey): void;
-  /** A guest's write to a mirrored disk is acknowledged; a guest is about to run on a host's copy of one. */
+  /**
+   * `wrote` is called when a write to a mirrored disk is acknowledged. `copyStarts` is called before a guest
+   * runs on a host's replica.
+   */
   wrote(host: string, disk: string, written: number): void;
   copyStarts(host: string, disk: string, content: number): void;
-  /** A guest is about to run whose hypervisor was told that both copies are the same. */
+  /** Called before a guest runs whose hypervisor was told that both replicas are identical. */
   takenForSame(host: string, disk: string): void;
-  /** A keeper lets a guest go on. */
+  /** Called when a keeper thaws a guest. */
   thawed(instance: string, epoch: number): void;
-  /** The master address is on a host from now on, or no longer. */
+  /** Called when a host takes or removes the master IP. */
   address(host: string, held: boolean): void;
-  /** A frame of Raft is handed to the network; so many calls of a host wait for an answer. */
+  /**
+   * `frame` reports the size of each Raft frame that is sent. `calls` reports how many calls of a host are
+   * waiting for an answer.
+   */
   frame(host: string, bytes: number): void;
   calls(host: string, waiting: number): void;
-  /** Somebody's keeper, or whole host, stood still until now. */
+  /** Called when a host's Raft role changes. */
   tookRole(host: string, role: string): void;
+  /** Called when a host declares the host of the member `leader` unreachable. */
   gaveUpLeader(host: string, leader: number): void;
+  /** Called when a freeze of a host's keeper, or of the whole host, has ended. */
   keeperStoodStill(host: string): void;
 }
 
-/** How the hosts' parts behave, drawn once a run. Durations in milliseconds of the host's clock. */
+/**
+ * The behavior of the hosts' components, chosen once per run. Durations are in milliseconds of the host's
+ * clock.
+ */
 export interface HostHabits {
-  /** Of its agent: see AgentOptions. */
+  /** Overrides for the agents' Raft limits. See AgentOptions. */
   readonly raft_limits?: Partial<ReplicaLimits>;
-  /** Mean of a synced write. */
+  /** The mean duration of a synced write. */
   readonly sync_ms: number;
-  /** Mean of a line between agent and keeper. */
+  /** The mean delay of a message between the agent and the keeper. */
   readonly pipe_ms: number;
-  /** Chance that a guest does not hear the power button. */
+  /** The probability that a guest ignores the power button. */
   readonly deaf_guests: number;
-  /** Chance that a monitor does not answer a pause. */
+  /** The probability that a guest's monitor does not answer a pause command. */
   readonly mute_monitors: number;
-  /** Chance that a master IP script fails, and that it hangs. */
+  /** The probabilities that a master IP script fails, and that it hangs. */
   readonly master_ip_fails: number;
   readonly master_ip_hangs: number;
   /** Chance that an OS installation fails. */
   readonly os_fails: number;
-  /** Chance that a migration fails when all but the last of it is sent; absent: none. */
+  /** The probability that a migration fails just before it completes. The default is 0. */
   readonly migrations_fail?: number;
   /** Chance that a start of a guest fails. */
   readonly start_fails: number;
-  /** Chance that an out-of-band program gives no answer, at once or after a while; absent: none. */
+  /**
+   * The probability that an out-of-band program fails to get an answer, at once or after a while. The default
+   * is 0.
+   */
   readonly oob_fails?: number;
-  /** Chance that a write to a secondary replica takes seconds; absent: 0.002. */
+  /** The probability that a write to a secondary replica takes seconds. The default is 0.002. */
   readonly late_writes?: number;
-  /** W of each host's hardware watchdog; absent: they have none. */
+  /** The timeout of each host's hardware watchdog. If it is undefined, the hosts have no watchdog. */
   readonly watchdog_ms?: number;
-  /** The hosts' firmware has no identity. */
+  /** The hosts' firmware provides no machine ID. */
   readonly no_machine_ids?: boolean;
-  /** The keepers hold no guest unless the agent asks, as those of earlier releases. */
+  /** The keepers hold (freeze) a guest only if the agent asks, like the keepers of earlier releases. */
   readonly old_keepers?: boolean;
   /** The hosts have a secondary network, which carries their replicas and migrations. */
   readonly two_networks?: boolean;
@@ -99,10 +121,10 @@ export interface HostHabits {
   readonly drbd_own_network?: boolean;
 }
 
-/** What the hosts of a cluster have if it is one of two sites (sites/). */
+/** The additions to a cluster's hosts if it is one of two sites (sites/). */
 export interface SiteParts {
   adaptDrivers(drivers: HostDrivers, deps: DriversDeps): HostDrivers;
-  /** The guest's virtual CPUs have begun or ceased to run. */
+  /** Called when the guest's virtual CPUs start or stop running. */
   guestRuns(guest: SimGuest): void;
 }
 
@@ -116,9 +138,12 @@ export interface World {
   readonly watcher: Watcher;
   /** Files on the storage that every host mounts: size in MiB by path. */
   readonly shared_files: Map<string, number>;
-  /** Copies of guests that wait, or waited, for their state: by port. */
+  /** The target processes of current and past migrations, by port. */
   readonly doors: Map<number, Copy>;
-  /** Hosts on which a start reports an error although the guest runs: the worst way for it to fail. */
+  /**
+   * The hosts on which a start reports an error but leaves the guest running, which is the worst way for a
+   * start to fail.
+   */
   readonly failing_starts: Set<string>;
   readonly partial: PartialFaults;
   /**
@@ -126,27 +151,30 @@ export interface World {
    */
   readonly slow_volume_calls: Map<string, number>;
   readonly slow_steps: SlowSteps;
-  /** What all backup targets contain, oldest first. */
+  /** The backups of all backup targets, oldest first. */
   readonly backups: Set<SimBackup>;
   /** The hooks that every host has scripts for. */
   hooks(): readonly string[];
-  /** A host has deleted a volume that existed. */
+  /** Called when a host has deleted an existing volume. */
   volumeDeleted(host: string, disk: string): void;
-  /** Mirrored disks, between the hosts. */
+  /** The models of mirrored disks, DRBD and Ceph, which span all hosts. */
   readonly mirrors: MirrorNet;
   readonly drbd: DrbdNet;
   readonly ceph: SimCeph;
-  /** Whether the data of disks and migrations goes from one host to another, and back. */
+  /** Returns whether the traffic of disks and migrations can flow between two hosts in both directions. */
   reaches(from: string, to: string): boolean;
-  /** A keeper without an agent asks the agents that it reaches; whether one has had it recorded. */
+  /**
+   * Sends a keeper's report of released guests to the agents that its host can reach. Returns whether any of
+   * them has recorded it.
+   */
   takeRelease(from: string, release: Release): Promise<boolean>;
-  /** Draws for one more part of the world. */
+  /** Returns a new random generator for another component. */
   fork(): Knobs;
-  /** A breach found outside of the caller's reach: the run ends with it. */
+  /** Reports a violation, which ends the run. It does not throw. */
   fail(what: string): void;
 }
 
-/** Of each host, all of it for guests. */
+/** The memory of each host. All of it is available to guests. */
 export const total_memory_mib = 65_536;
 
 /** Unix time at which every run begins, in seconds. */

@@ -1,31 +1,31 @@
 /**
- * Tests that states are merged rightly. Where two histories came to one key, every input that was tried after
- * the one is tried after the other: both must say the same and come to the same key again. A sample, drawn
- * evenly from all merges.
+ * Checks that the explorer merges states correctly. If two histories lead to the same key, every input that
+ * was tried after the first is also tried after the second. Both must give the same output and the same next
+ * key. The audit covers a uniform random sample of all merges.
  */
 import type { History, Members, Merge, Step } from './member.ts';
 import { entryText } from './names.ts';
 
 export class Audit {
-  readonly #most: number;
+  readonly #max_samples: number;
   readonly #random: () => number;
   readonly #sample: Merge[] = [];
   #seen = 0;
 
   constructor(most: number, random: () => number) {
-    this.#most = most;
+    this.#max_samples = most;
     this.#random = random;
   }
 
   /** Reservoir sampling (Vitter, 1985, algorithm R). */
   note(merge: Merge): void {
     this.#seen++;
-    if (this.#sample.length < this.#most) {
+    if (this.#sample.length < this.#max_samples) {
       this.#sample.push(merge);
       return;
     }
     const at = Math.floor(this.#random() * this.#seen);
-    if (at < this.#most) this.#sample[at] = merge;
+    if (at < this.#max_samples) this.#sample[at] = merge;
   }
 
   run(members: Members): { readonly audited: number; readonly unlike: readonly string[] } {
@@ -52,7 +52,7 @@ function pathText({ start, inputs }: History): string {
   return [`[${log}]`, ...inputs.map((input) => JSON.stringify(input))].join(' ');
 }
 
-/** What tells two steps apart; null: nothing. */
+/** Returns the difference between two steps, or null if there is none. */
 function differs(a: Step, b: Step): string | null {
   if (a.breach !== b.breach) return `breach ${a.breach} or ${b.breach}`;
   if (a.to !== b.to) return `states\n${linesApart(a.to.text, b.to.text)}`;

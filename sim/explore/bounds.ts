@@ -1,24 +1,27 @@
 /**
- * How far an exploration goes. Within these bounds every order of everything is tried; how often each rare
- * thing may happen is bounded for the whole cluster, not for each member, and counted from the end of the
- * scene.
+ * The bounds of an exploration. Within them, every order of events is tried. Each bound limits how often a
+ * rare event may happen in the whole cluster, not per member. Counting starts after the initial scene
+ * (scenes.ts).
  */
 
 export interface Bounds {
-  /** No campaign begins that would enter a higher term. */
+  /** No member starts an election that would enter a higher term than this. */
   readonly max_term: number;
   readonly proposals: number;
   readonly crashes: number;
-  /** Heartbeat intervals that pass at leaders, beside the round with which each lead begins. */
+  /**
+   * The number of heartbeat intervals that pass at leaders. The first heartbeat round of each new leader is
+   * not counted.
+   */
   readonly heartbeats: number;
   readonly reads: number;
   readonly transfers: number;
   readonly changes: number;
-  /** Messages that arrive and are still to come once more. */
+  /** The number of messages that are delivered a second time. */
   readonly repeats: number;
 }
 
-/** What is counted against the bounds, in the order in which it is written. */
+/** The names of the bounds that count events, in the order in which they appear in a state's text. */
 export const counted = [
   'proposals',
   'crashes',
@@ -51,7 +54,7 @@ export const quiet: Bounds = {
   repeats: 0,
 };
 
-/** For scenes and replays, which say themselves what happens. */
+/** Bounds for scenes and replays, whose steps are given explicitly. */
 export const unbounded: Bounds = {
   max_term: Number.POSITIVE_INFINITY,
   proposals: Number.POSITIVE_INFINITY,
@@ -63,7 +66,7 @@ export const unbounded: Bounds = {
   repeats: Number.POSITIVE_INFINITY,
 };
 
-/** The bounds, counted on from what is used up already. */
+/** Returns the bounds raised by the counts that are already used. */
 export function onFrom(used: Readonly<Record<Counted, number>>, bounds: Bounds): Bounds {
   const further = counted.map((name) => [name, used[name] + bounds[name]] as const);
   return { ...bounds, ...Object.fromEntries(further) };

@@ -1,20 +1,23 @@
 /**
- * What only an observer of the whole cluster knows: which entries were ever committed and in which term, who
- * said to have voted for whom, who led, how much was committed when a read was asked for, and how much of the
- * bounds is used. Part of every state, since what is right in it depends on it.
+ * The history that only an observer of the whole cluster knows: which entries were committed and in which
+ * term, which votes were announced, who was leader, how much was committed when each read was requested, and
+ * how much of the bounds is used. It is part of every explored state, because the safety checks depend on it.
  */
 import { type Counted, counted, no_bounds_used } from './bounds.ts';
 
 export interface Chronicle {
   /** Texts of the committed entries; index 0 holds entry 1. */
   readonly committed: readonly string[];
-  /** The term of the leader that committed each first. */
+  /** For each committed entry, the term of the leader that first committed it. */
   readonly committed_in: readonly number[];
-  /** Per read that was taken: how many entries were committed at that time. */
+  /** For each accepted read, the number of entries that were committed when it was requested. */
   readonly reads: readonly number[];
-  /** `t2 @1 for @3`: votes that were told to anybody, in terms that the voter has not left for good. */
+  /**
+   * The votes that were announced in messages, as `t2 @1 for @3`. Votes in terms that the voter has
+   * permanently left are dropped.
+   */
   readonly votes: readonly string[];
-  /** `t2 @3`: who was heard as the leader of a term. */
+  /** The members that have sent messages as the leader of a term, as `t2 @3`. */
   readonly leads: readonly string[];
   readonly used: Readonly<Record<Counted, number>>;
 }

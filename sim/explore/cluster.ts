@@ -1,7 +1,8 @@
 /**
- * The states of the cluster: three members, the messages under way, and what an observer knows. A step is one
- * input to one member; steps that change nothing are left out, as are those beyond the bounds. Every step is
- * checked here, every state in safety.ts.
+ * The states of the explored cluster and the steps between them. A state consists of three members, the
+ * messages in flight, and the observer's history (chronicle.ts). A step is one input to one member. Steps
+ * that change nothing or exceed the bounds are omitted. This file checks every step, and safety.ts checks
+ * every state.
  */
 import { isVoter, membersOf } from '../../src/consensus/arithmetic.ts';
 import type { CoreInitial } from '../../src/consensus/core/core-api.ts';
@@ -23,16 +24,16 @@ export interface Cluster {
 }
 
 export interface Move {
-  /** Who is fed, from 0. */
+  /** The zero-based index of the member that gets the input. */
   readonly who: number;
   readonly input: Interned<Input>;
-  /** The message that arrives will arrive once more. */
+  /** Whether the delivered message stays in flight, so that it can arrive again. */
   readonly again: boolean;
 }
 
 export interface Next extends Move {
   readonly cluster: Cluster;
-  /** What the step itself did wrong; the state it came to is not looked at yet. */
+  /** The violation in the step itself, or null. The resulting state has not been checked yet. */
   readonly breach: string | null;
 }
 
@@ -50,7 +51,7 @@ export class Clusters {
     this.#chronicles = new Interner(classes);
   }
 
-  /** Three members that start from these disks. */
+  /** Returns a cluster of three members that start with the given disk contents. */
   start(initial: (id: number) => CoreInitial, chronicle: Chronicle = blank_chronicle): Cluster {
     const members = member_ids.map((id) => this.members.start(id, initial(id)).to);
     return { members, network: this.#networks.of([]), chronicle: this.#chronicle(chronicle) };
@@ -76,7 +77,7 @@ export class Clusters {
     return found;
   }
 
-  /** null: it changes nothing. */
+  /** Takes one step. Returns null if it changes nothing. */
   step(cluster: Cluster, move: Move): Next | null {
     const { who, input, again } = move;
     const from = cluster.members[who]!;
@@ -88,7 +89,7 @@ export class Clusters {
     const terms = members.map((member) => member.value.disk.hard_state.term);
     let revived: string | null = null;
     const network = this.#networks.after(cluster.network, arrived, step.sent, terms, (m) => {
-      // Kept apart, a state that an input leaves as it is counts as another: there is nothing to compare.
+      // Without merging, even an input that has no effect leads to a new state, so this check cannot work.
       if (this.#apart) return;
       const member = members[m.to - 1]!;
       const late = this.members.step(member, this.members.input({ type: 'deliver', message: m }));
@@ -98,7 +99,7 @@ export class Clusters {
     const { reads, reads_failed } = step.outcome;
     const silent = step.sent.every((number) => cluster.network.messages.includes(number));
     const nothing = step.to === from && silent && reads.length + reads_failed.length === 0;
-    // A message that does nothing now may still do something later: it stays under way.
+    // A message that has no effect now may have one later, so it stays in flight.
     if (nothing && step.breach === null) return null;
     const before = cluster.chronicle.value;
     const { chronicle, breach } = record(before, cluster.members, members, move, step);
@@ -109,7 +110,7 @@ export class Clusters {
     };
   }
 
-  /** The first thing wrong with a state; null: nothing. */
+  /** Returns the first violation in a state, or null if there is none. */
   breach({ members, chronicle }: Cluster): string | null {
     const values = members.map((member) => member.value);
     return breachIn(values, chronicle.value);
@@ -156,7 +157,7 @@ export class Clusters {
   }
 }
 
-/** Inputs that count for nothing when the core refuses them. */
+/** The inputs that do not count as a step if the Raft core refuses them. */
 const must_be_taken: Readonly<Partial<Record<Input['type'], true>>> = {
   propose: true,
   read: true,
@@ -165,8 +166,8 @@ const must_be_taken: Readonly<Partial<Record<Input['type'], true>>> = {
 };
 
 /**
- * Out with one, itself included; one becomes a learner; out with both others at once, which takes a joint
- * configuration.
+ * Yields the configuration changes that a leader tries: removing one member (including itself), making one a
+ * learner, and removing both others at once, which needs a joint configuration.
  */
 function* changes(id: number, others: readonly number[]): Generator<Input> {
   for (const out of [id, ...others]) yield { type: 'change', changes: [{ type: 'remove', id: out }] };

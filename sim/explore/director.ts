@@ -1,6 +1,6 @@
 /**
- * Leads a cluster to where an exploration begins, step by step like any other run, so that a trace begins at
- * the very start. A scene names its steps in the words of a trace.
+ * Drives a cluster to the state in which an exploration begins. It uses ordinary steps, so that every trace
+ * starts from the empty cluster. A scene names its steps with the same text as a trace.
  */
 import type { Message } from '../../src/consensus/types.ts';
 import { unbounded } from './bounds.ts';
@@ -10,7 +10,7 @@ export class Director {
   readonly clusters: Clusters;
   readonly moves: Move[] = [];
   cluster: Cluster;
-  /** The first thing that went wrong. */
+  /** The first violation, or null. */
   breach: string | null = null;
 
   constructor(clusters: Clusters, cluster: Cluster) {
@@ -19,8 +19,9 @@ export class Director {
   }
 
   /**
-   * @param line `@2 timeout`, `@3 vote @2>@3 t1 …`: who, and the input's text.
-   * @throws RangeError when it is not possible here
+   * Takes one step.
+   * @param line The member and the text of its input, such as `@2 timeout` or `@3 vote @2>@3 t1 …`.
+   * @throws RangeError if the step is not possible in the current state.
    */
   play(line: string): void {
     const next = this.clusters.next(this.cluster, unbounded).find((one) => moveText(one) === line);
@@ -31,7 +32,10 @@ export class Director {
     this.#take(next);
   }
 
-  /** Delivers and syncs whatever `arrives`, until nothing of that is left to do. */
+  /**
+   * Syncs all writes, applies all entries and delivers the messages that `arrives` accepts, until no such
+   * step is left.
+   */
   settle(arrives: (m: Message) => boolean = () => true): void {
     for (;;) {
       const next = this.clusters.next(this.cluster, unbounded).find(({ input: { value }, again }) => {

@@ -1,7 +1,8 @@
 /**
- * Explores every order of events within bounds, breadth first: the first breach found is one of the nearest.
- * The same options give the same states in the same order. It ends with the first breach, when nothing new is
- * left (`complete`), or when it has as many states as it may.
+ * A model checker for the Raft core. It explores every order of events within the bounds, breadth first, so
+ * the first violation that it finds has a shortest trace. The same options give the same states in the same
+ * order. It stops at the first violation, when no new state is left (`complete`), or at the maximum number of
+ * states.
  */
 import { configurationOf } from '../../src/consensus/arithmetic.ts';
 import { seededRandom } from '../../src/consensus/testing/virtual-env.ts';
@@ -18,11 +19,11 @@ export interface ExploreOptions {
   readonly createCore: CoreFactory;
   readonly bounds: Bounds;
   readonly lag: Lag;
-  /** Where to begin. */
+  /** Drives the cluster to the state in which the exploration begins. */
   readonly scene: (director: Director) => void;
-  /** Distinct states at most. */
+  /** The maximum number of distinct states. */
   readonly states: number;
-  /** Draws which merges are audited. */
+  /** The seed that selects the merges to audit. */
   readonly seed: number;
   /** How many merges are audited at most. */
   readonly audits: number;
@@ -30,28 +31,31 @@ export interface ExploreOptions {
 
 export interface Breach {
   readonly what: string;
-  /** Every step from the start, the scene's first. */
+  /** All steps from the start, beginning with those of the scene. */
   readonly trace: readonly string[];
-  /** How many of them are the scene's. */
+  /** How many steps of the trace belong to the scene. */
   readonly scene_steps: number;
 }
 
 export interface Explored {
-  /** Distinct states of the cluster, up to renaming. */
+  /** The number of distinct cluster states. States that differ only in the members' names count as one. */
   readonly states: number;
   /** Steps that changed something, those to known states included. */
   readonly steps: number;
   /** Distinct states of single members. */
   readonly member_states: number;
   readonly messages: number;
-  /** Steps beyond the scene: every state up to here but the last level was looked at. */
+  /** The greatest number of steps after the scene. All states at smaller depths have been expanded. */
   readonly depth: number;
   readonly complete: boolean;
   readonly breach: Breach | null;
-  /** Merges of histories that were tried, and those that a further input told apart. */
+  /**
+   * The number of merges that were audited. `unlike` describes those whose histories behaved differently
+   * after a further input.
+   */
   readonly audited: number;
   readonly unlike: readonly string[];
-  /** How many states had something worth reaching. */
+  /** How many states had each of the interesting properties of marks.ts. */
   readonly marks: Readonly<Record<string, number>>;
 }
 
@@ -119,9 +123,8 @@ export function explore(options: ExploreOptions): Explored {
 }
 
 /**
- * Plays a trace from the very start, nothing merged, and says what breaks, with its last step or before;
- * null: nothing.
- * @throws RangeError when a step of it is not possible
+ * Plays a trace from the start without merging states. Returns the first violation, or null if there is none.
+ * @throws RangeError if one of its steps is not possible.
  */
 export function replay(
   options: Pick<ExploreOptions, 'createCore' | 'lag'>,
@@ -137,8 +140,8 @@ export function replay(
 }
 
 /**
- * A wrong merge could show a breach that never happens: that is a fault of this explorer, and told apart
- * here.
+ * Replays a violation to confirm it. A wrong merge could show a violation that cannot really happen, which
+ * would be a bug in this explorer.
  */
 function confirm(options: ExploreOptions, { what, trace }: Breach): void {
   const again = replay(options, trace);

@@ -1,9 +1,10 @@
 /**
- * What a member's future depends on and its status does not show, gathered from what went in and came out
- * while it has been in its present role and term: who answered its campaign, what its peers were last sent,
- * which reads wait. With the look of look.ts it makes the key under which states are merged. The audit
- * (audit.ts) tests that keys say enough; and no breach is reported that does not happen when its trace is
- * replayed without any merging.
+ * Tracks the hidden state that a member's future depends on but its status does not show: who has answered
+ * its election campaign, what its peers were last sent, and which reads are waiting. These facts are derived
+ * from the member's inputs and outputs in its current role and term (its `era`).
+ *
+ * Together with the probes of look.ts, they form the key under which states are merged. audit.ts tests that
+ * the keys are sufficient. A violation is reported only if it also happens in a replay without merging.
  */
 import type { CoreStatus, MemberId } from '../../src/consensus/types.ts';
 import type { Outcome } from './host.ts';
@@ -11,15 +12,18 @@ import type { Input } from './inputs.ts';
 
 export interface Facts {
   readonly era: string;
-  /** First answers to the campaign under way. */
+  /** The first answer of each member to the current election campaign. */
   readonly answers: ReadonlyMap<MemberId, boolean>;
-  /** Leader: the last append to each peer, and the highest commit index it was sent. */
+  /** For a leader: the last append to each peer, and the highest commit index that the peer was sent. */
   readonly appended: ReadonlyMap<MemberId, { readonly after: number; readonly commit: number }>;
-  /** Leader: the latest round each peer answered. */
+  /** For a leader: the latest heartbeat round that each peer has answered. */
   readonly rounds: ReadonlyMap<MemberId, number>;
-  /** Leader: reads that wait, the commit index when each came, and the round that it rides; 0: none yet. */
+  /**
+   * For a leader: the waiting reads, each with the commit index at its arrival and the heartbeat round that
+   * confirms it (0 if none has been sent yet).
+   */
   readonly reads: ReadonlyMap<number, { readonly index: number; readonly round: number }>;
-  /** Leader: it told its heir to campaign. */
+  /** For a leader: whether it has told its successor to start an election. */
   readonly told: boolean;
 }
 
@@ -43,7 +47,7 @@ export function factsAfter(before: Facts, input: Input, outcome: Outcome, status
 }
 
 function ofCampaign(facts: Facts, input: Input, begins: boolean, status: CoreStatus): Facts {
-  // An answer that begins an era ended the last campaign; it counts for nothing in this one.
+  // An answer that changes the role or term has ended the previous campaign, and does not count for this one.
   if (begins || input.type !== 'deliver' || input.message.type !== 'vote-reply') return facts;
   const { from, granted, pre, term } = input.message;
   const asked = pre
@@ -81,7 +85,10 @@ function ofLeader(facts: Facts, input: Input, outcome: Outcome, status: CoreStat
   return { era: facts.era, answers: facts.answers, appended, rounds, reads, told };
 }
 
-/** Lines in no particular order, which is theirs under every renaming. */
+/**
+ * Returns the facts as lines of text. Their order does not matter, because lines are sorted whenever members
+ * are renamed.
+ */
 export function factLines(facts: Facts): string[] {
   return [
     ...[...facts.answers].map(([id, granted]) => `answer @${id} ${granted}`),

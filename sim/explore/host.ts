@@ -1,8 +1,11 @@
 /**
- * One member while it is stepped: a core and its disk, driven as a replica drives them. Readys are taken at
- * once after each input; what they want written waits until an input says that it is durable. It checks every
- * promise in the moment in which it leaves (thesis, figure 3.1): against the disk, not against the core. The
- * first breach found stays in `breach`. A host is stepped and thrown away; member.ts keeps what it came to.
+ * Runs one member for the explorer: a Raft core and its disk, driven as a real replica drives them. The
+ * core's output (`Ready`) is collected after each input, and its writes stay pending until an input makes
+ * them durable.
+ *
+ * Every outgoing message is checked against the disk, not the core: the term, vote and entries that it
+ * promises must be durable (Raft thesis, figure 3.1). The first violation is stored in `breach`. A host is
+ * discarded after its step, and member.ts keeps the resulting state.
  */
 import type { Core, CoreInitial, CoreOptions } from '../../src/consensus/core/core-api.ts';
 import type {
@@ -19,7 +22,7 @@ import { entryText, messageText } from './names.ts';
 
 export type CoreFactory = (options: CoreOptions, initial: CoreInitial) => Core;
 
-/** What is being written, and what may leave once it is durable. */
+/** A pending write, with the messages that may be sent once it is durable. */
 export interface Write {
   readonly seq: number;
   readonly hard_state: HardState | null;
@@ -27,29 +30,30 @@ export interface Write {
   readonly after: readonly Message[];
 }
 
-/** What one input brought about, as others see it. */
+/** The effects of one input that are visible outside the member. */
 export interface Outcome {
   readonly sent: Message[];
   readonly committed: Entry[];
   readonly reads: { readonly context: number; readonly index: number }[];
   readonly reads_failed: number[];
-  /** A proposal, transfer, change or read was taken. */
+  /** Whether a proposal, transfer, configuration change or read was accepted. */
   accepted: boolean;
 }
 
 /** How far a host may lag behind its core. */
 export interface Lag {
   /**
-   * A write becomes durable by an input of its own; else at once, and a crash loses nothing that was written.
+   * If true, a write becomes durable only through a `sync` input. Otherwise it does so at once, and a crash
+   * loses no write.
    */
   readonly lazy_sync: boolean;
-  /** Committed entries are applied by an input of their own, not at once. */
+  /** If true, committed entries are applied only through an `apply` input, instead of at once. */
   readonly lazy_apply: boolean;
 }
 
 export interface HostOptions extends Lag {
   readonly createCore: CoreFactory;
-  /** No two histories are taken for one state. For replays. */
+  /** If true, different histories are never merged into one state. Replays use this. */
   readonly apart: boolean;
 }
 
@@ -68,7 +72,7 @@ export function coreOptions(id: MemberId): CoreOptions {
 }
 
 /** With {@link coreOptions} every election timer has run out after this many ticks. */
-const most_ticks = 6;
+const max_ticks = 6;
 
 export class Host {
   readonly id: MemberId;
@@ -80,7 +84,7 @@ export class Host {
   log: readonly Entry[];
   /** The hard state last handed out for writing. */
   hard_state: HardState;
-  /** Entries handed out for applying. */
+  /** The index of the last entry that was handed out for applying. */
   handed: number;
   breach: string | null = null;
   outcome: Outcome = nothing();
@@ -111,15 +115,19 @@ export class Host {
   }
 
   /**
-   * What would be found on disk after a crash now. The commit index lags, as the hard state's does.
-   * @param kept how many of the writes under way reached it
+   * Returns the disk contents after a crash at this moment. The commit index is that of the durable hard
+   * state, so it may lag.
+   * @param kept How many of the pending writes have reached the disk.
    */
   afterCrash(kept: number): CoreInitial {
     const disk = this.writes.slice(0, kept).reduce(written, this.disk);
     return { ...this.#initial, hard_state: disk.hard_state, entries: disk.entries };
   }
 
-  /** Feeds one input (any but a crash, which ends this host) and does what the core wants done. */
+  /**
+   * Feeds one input to the core and handles its output. A crash is not allowed here, because it ends this
+   * host.
+   */
   step(input: Exclude<Input, { type: 'crash' }>): Outcome {
     this.outcome = nothing();
     const before = this.core.status();
@@ -136,9 +144,9 @@ export class Host {
     const { core, outcome } = this;
     switch (input.type) {
       case 'timeout':
-        for (let ticks = 0; ticks < most_ticks; ticks++) {
+        for (let ticks = 0; ticks < max_ticks; ticks++) {
           core.tick();
-          // A campaign says something, silence does not.
+          // Stop at the first tick with any output, which is the start of the election campaign.
           if (this.#drain(before)) break;
         }
         break;
@@ -172,7 +180,7 @@ export class Host {
     }
   }
 
-  /** Takes all Readys. False when there were none. */
+  /** Handles all pending output of the core. Returns false if there was none. */
   #drain(before: CoreStatus): boolean {
     let any = false;
     for (let ready = this.core.ready(); ready !== null; ready = this.core.ready()) {
@@ -188,9 +196,10 @@ export class Host {
 
   #take(ready: Ready, before: CoreStatus): void {
     const { seq, hard_state, entries } = ready;
-    // Asked only after long silence, and how long it was does not tell states apart here.
+    // `seek` messages are dropped. They are sent only after a long time without a leader, and states do not
+    // record how long that was.
     const messages = ready.messages.filter(({ type }) => type !== 'seek');
-    // What waits already, and will leave sooner, need not wait twice: under way it would be one anyhow.
+    // Drop messages that already wait for an earlier write. The network would merge the duplicates anyway.
     const waits = new Set(this.writes.flatMap((write) => write.after.map(messageText)));
     const after = ready.messages_after_sync.filter(
       (message) => message.type !== 'seek' && !waits.has(messageText(message)),
@@ -208,7 +217,8 @@ export class Host {
     if (hard_state !== null || entries.length > 0) {
       this.writes = [...this.writes, { seq, hard_state, entries, after }];
     } else if (last !== undefined) {
-      // Nothing to write, but it may not overtake what is being written: it rides along.
+      // There is nothing to write, but the messages must not overtake the pending write, so they are attached
+      // to it.
       this.writes = [...this.writes.slice(0, -1), { ...last, seq, after: [...last.after, ...after] }];
     } else {
       this.core.synced(seq);
@@ -263,13 +273,16 @@ export class Host {
   }
 }
 
-/** Whom a message says that its sender votes for in its term; null when it says nothing of that. */
+/**
+ * Returns the member that the sender votes for according to this message, or null if the message implies no
+ * vote.
+ */
 export function voteOf(m: Message): MemberId | null {
   if (m.type === 'vote' && !m.pre) return m.from;
   return m.type === 'vote-reply' && !m.pre && m.granted ? m.to : null;
 }
 
-/** Two bytes: with another command it is more than one append may carry. */
+/** Encodes a command. Commands have two bytes, so that two of them never fit into one append. */
 function payload(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }

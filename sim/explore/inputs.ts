@@ -1,23 +1,26 @@
 /**
- * Everything that can happen to one member, as data with a text: a trace is a list of these texts, and is
- * replayed by looking them up. Losing a message is not among them: one that never arrives is lost.
+ * The inputs that one member can get, and their text form. A trace is a list of these texts, and a replay
+ * looks them up. There is no input for losing a message, because a message that is never delivered is lost.
  */
 import type { MemberChange, MemberId, Message } from '../../src/consensus/types.ts';
 import { messageText } from './names.ts';
 
 export type Input =
-  /** Its election timeout passes: it campaigns. */
+  /** The member's election timeout expires, so it starts an election. */
   | { readonly type: 'timeout' }
-  /** An election timeout without its leader passes, but its own, longer one does not. */
+  /**
+   * The base election timeout passes without a message from the leader, but the member's own longer timeout
+   * does not.
+   */
   | { readonly type: 'silence' }
-  /** A heartbeat interval passes at the leader: it also ages what the leader last heard of the others. */
+  /** A heartbeat interval passes at the leader. This also ages its last contact with each of the others. */
   | { readonly type: 'heartbeat' }
   | { readonly type: 'deliver'; readonly message: Message }
   /** The oldest write that is under way becomes durable. */
   | { readonly type: 'sync' }
   /**
-   * Stops and starts again. The `kept` oldest writes reached the disk, though nobody was told; the others are
-   * lost.
+   * The member crashes and restarts. The oldest `kept` pending writes have reached the disk without being
+   * confirmed, and the others are lost.
    */
   | { readonly type: 'crash'; readonly kept: number }
   | { readonly type: 'propose'; readonly payload: string }

@@ -1,6 +1,7 @@
 /**
- * Numbers for things with texts: equal text, same number. For each of them and each renaming of the members
- * also the number of its renamed text (its class), which may belong to a thing that never occurred.
+ * Interning: assigns a number to each value by its text, so that equal texts get the same number. For
+ * symmetry reduction, each value also has one "class" per renaming of the members, which is the number of its
+ * renamed text. That text may belong to a value that has never occurred.
  */
 import { permutations, renamed } from './names.ts';
 
@@ -53,7 +54,7 @@ export class Interner<T> {
     return this.#known.get(text);
   }
 
-  /** @param number one that {@link intern} gave */
+  /** @param number A number that {@link intern} has assigned. */
   at(number: number): Interned<T> {
     return this.#list[number]!;
   }

@@ -1,15 +1,15 @@
 /**
- * A look into a core that has no window: questions whose answers tell apart states that its status does not
- * (a distinguishing sequence; Chow, "Testing Software Design Modeled by Finite-State Machines", 1978). The
- * core is spent afterwards. All peers are treated alike, so that the answers of a renamed member are the
- * renamed answers.
+ * Probes the hidden state of a Raft core. It feeds the core inputs whose outputs distinguish states that have
+ * the same status (a distinguishing sequence; Chow, "Testing Software Design Modeled by Finite-State
+ * Machines", 1978). The core must not be used afterwards. All peers are treated alike, so that renaming the
+ * members only renames the outputs.
  */
 import type { Core } from '../../src/consensus/core/core-api.ts';
 import type { CoreStatus, MemberId, MemberProgress } from '../../src/consensus/types.ts';
 import { coreOptions } from './host.ts';
 import { configurationText, entryText, messageText } from './names.ts';
 
-/** Nobody of the cluster. */
+/** An ID that belongs to no member of the cluster. */
 const stranger: MemberId = 9;
 
 export function statusLines(s: CoreStatus, progress: readonly MemberProgress[]): string[] {
@@ -20,17 +20,20 @@ export function statusLines(s: CoreStatus, progress: readonly MemberProgress[]):
   ];
 }
 
-/** Lines in no particular order. */
+/** Probes the core, and returns its outputs as lines in no particular order. */
 export function look(core: Core): string[] {
   try {
     return core.status().role === 'leader' ? ofLeader(core) : ofOther(core);
   } catch (error) {
-    // The question was wrong for this state: that, too, tells it apart.
+    // The probe is invalid in this state. The error also helps to distinguish the state.
     return [`look: ${error instanceof Error ? error.message : String(error)}`];
   }
 }
 
-/** Does it hear a leader? It would refuse a pre-vote then, and a pre-vote changes nothing. */
+/**
+ * Probes whether a non-leader has recent contact with a leader. It then refuses a pre-vote, and a pre-vote
+ * changes no state.
+ */
 function ofOther(core: Core): string[] {
   const { id, term } = core.status();
   core.step({
@@ -46,7 +49,7 @@ function ofOther(core: Core): string[] {
   return said(core, 'asked').filter((line) => line.includes(`@${stranger}`));
 }
 
-/** What goes to whom next, and how long ago each was heard. */
+/** Probes what a leader would send to each peer next, and how long ago each peer last answered. */
 function ofLeader(core: Core): string[] {
   const lines = [`quorum ${core.quorumAgeTicks()}`];
   const taken = core.propose([new Uint8Array(2)]);

@@ -1,10 +1,11 @@
 /**
- * States worth reaching: an exploration that never gets to one of them proves nothing about it.
+ * Recognizes interesting states ("marks"), so that an exploration can report whether it has reached them. An
+ * exploration proves nothing about states that it never reaches.
  */
 import { isJoint } from '../../src/consensus/arithmetic.ts';
 import type { Cluster } from './cluster.ts';
 
-/** The names of what is to be seen in a state. */
+/** Returns the names of the interesting properties that a state has. */
 export function marksOf({ members, chronicle }: Cluster): string[] {
   const marks: string[] = [];
   const { committed, committed_in } = chronicle.value;

@@ -1,8 +1,8 @@
 /**
- * The states of single members, and the steps between them. A member's future depends on its own state alone,
- * so each step is taken once, by replaying the inputs since its last start on a fresh core, and remembered:
- * the cluster's states are only tuples of these. Two histories that come to the same key are one state; the
- * first to come stands for it.
+ * The states of single members, and the steps between them. A member's future depends only on its own state.
+ * Each step is therefore computed once, by replaying the inputs since the member's last start on a fresh
+ * core, and is then cached. A cluster state is only a tuple of member states. Two histories with the same key
+ * are one state, which the first of them represents.
  */
 import type { CoreInitial } from '../../src/consensus/core/core-api.ts';
 import type {
@@ -20,7 +20,7 @@ import { type Classes, type Interned, Interner } from './interner.ts';
 import { look, statusLines } from './look.ts';
 import { entryText, hardStateText, messageText } from './names.ts';
 
-/** How to get there: inputs to a core that was started so. */
+/** A way to reach a member's state: the initial state of its core, and the inputs since then. */
 export interface History {
   readonly start: CoreInitial;
   readonly inputs: readonly Exclude<Input, { type: 'crash' }>[];
@@ -40,7 +40,7 @@ export interface Member {
   readonly durable_terms: readonly number[];
   readonly writes: number;
   readonly handed: number;
-  /** It hears a leader: a pre-vote would be refused. */
+  /** Whether the member has recent contact with a leader, so that it would refuse a pre-vote. */
   readonly loyal: boolean;
   readonly steps: Map<number, Step>;
 }
@@ -53,7 +53,7 @@ export interface Step {
   readonly breach: string | null;
 }
 
-/** Two ways to one state. */
+/** A known state and another history that leads to it. */
 export interface Merge {
   readonly state: Interned<Member>;
   readonly other: History;
@@ -66,7 +66,7 @@ export class Members {
   readonly #options: HostOptions;
   readonly #merged: (merge: Merge) => void;
 
-  /** @param merged hears of every step that came to a state known before by another history */
+  /** @param merged Called for every step that reaches a known state through a different history. */
   constructor(classes: Classes, options: HostOptions, merged: (merge: Merge) => void) {
     this.messages = new Interner(classes);
     this.inputs = new Interner(classes);
@@ -107,7 +107,10 @@ export class Members {
     return step;
   }
 
-  /** Takes a step whether it is known or not: what `input` does after `history`, one that leads to `from`. */
+  /**
+   * Computes a step without the cache: the effect of `input` after `history`, which must lead to the state
+   * `from`.
+   */
   take(from: Interned<Member>, history: History, input: Input): Step {
     const { id, facts } = from.value;
     const host = this.replayed(id, history);

@@ -1,13 +1,13 @@
 /**
- * Cores with one fault each, to show that the exploration finds faults. Each is the real core in a wrapper
- * that misbehaves at its surface. For tests only.
+ * Raft cores with one deliberate bug each, which show that the exploration finds bugs. Each is the real core
+ * in a wrapper that alters its inputs or outputs. They are only for tests.
  */
 import { quorumReached } from '../../src/consensus/arithmetic.ts';
 import { createCore } from '../../src/consensus/core/core.ts';
 import type { Core, CoreInitial, CoreOptions } from '../../src/consensus/core/core-api.ts';
 import type { CoreStatus, Entry, MemberId, Message, Ready } from '../../src/consensus/types.ts';
 
-/** All calls go to `inner`, but for those of `changed`. */
+/** Returns a core that forwards all calls to `inner`, except the methods in `changed`. */
 function wrapped(inner: Core, changed: Partial<Core>): Core {
   const real: Core = {
     provenLoss: (m) => inner.provenLoss(m),
@@ -71,7 +71,7 @@ export function hastyFollower(options: CoreOptions, initial: CoreInitial): Core 
   }));
 }
 
-/** Does not know after a start whom it voted for. */
+/** Forgets its vote when it restarts. */
 export function forgetfulVoter(options: CoreOptions, initial: CoreInitial): Core {
   return createCore(options, { ...initial, hard_state: { ...initial.hard_state, vote: 0 } });
 }
@@ -85,7 +85,7 @@ export function hastyLeader(options: CoreOptions, initial: CoreInitial): Core {
   });
 }
 
-/** Votes for anybody, whatever their log (against thesis, section 3.6.1). */
+/** Votes for any candidate, regardless of its log (violates section 3.6.1 of the Raft thesis). */
 export function carelessVoter(options: CoreOptions, initial: CoreInitial): Core {
   const inner = createCore(options, initial);
   return wrapped(inner, {
@@ -93,7 +93,10 @@ export function carelessVoter(options: CoreOptions, initial: CoreInitial): Core 
   });
 }
 
-/** Answers reads at once, without asking a quorum whether it still leads (against thesis, section 6.4). */
+/**
+ * Answers reads at once, without asking a quorum whether it is still the leader (violates section 6.4 of the
+ * Raft thesis).
+ */
 export function hastyReader(options: CoreOptions, initial: CoreInitial): Core {
   const inner = createCore(options, initial);
   let reads: { context: number; index: number }[] = [];
@@ -114,7 +117,10 @@ export function hastyReader(options: CoreOptions, initial: CoreInitial): Core {
   });
 }
 
-/** Commits whatever a majority has, of whatever term (against thesis, section 3.6.2 and figure 3.7). */
+/**
+ * Commits any entry that a majority has, even from an earlier term (violates section 3.6.2 and figure 3.7 of
+ * the Raft thesis).
+ */
 export function oldTermCommitter(options: CoreOptions, initial: CoreInitial): Core {
   const inner = createCore(options, initial);
   let log: readonly Entry[] = initial.entries;

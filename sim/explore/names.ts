@@ -1,8 +1,9 @@
 /**
- * One text for each thing that a state is made of: entries, messages, configurations. Equal things have equal
- * texts, and the texts are what a trace shows. A member is written `@1`, and only so, and sets of members
- * `{@1@2}`: that is what makes a text renameable, on which symmetry reduction rests. Nothing here may write a
- * member's number in any other way.
+ * The text forms of the parts of a state: entries, messages and configurations. Equal values have equal
+ * texts, and traces show these texts.
+ *
+ * A member is always written as `@1`, and a set of members as `{@1@2}`. Symmetry reduction relies on this to
+ * rename members in a text, so nothing here may write a member's ID in any other way.
  */
 import { decodeConfiguration } from '../../src/consensus/core/configuration.ts';
 import type { Configuration, Entry, HardState, MemberId, Message } from '../../src/consensus/types.ts';
@@ -23,7 +24,7 @@ export const permutations: readonly (readonly MemberId[])[] = [
   [3, 2, 1],
 ];
 
-/** The text with every member renamed, its lines sorted: their order says nothing. */
+/** Returns the text with every member renamed. Its lines are sorted, because their order has no meaning. */
 export function renamed(text: string, permutation: readonly MemberId[]): string {
   const swapped = text.replace(/@(\d)/g, (name, id: string) => {
     const to = permutation[Number(id) - 1];
@@ -43,7 +44,7 @@ export function configurationText(c: Configuration): string {
   return `${set(c.voters)}${outgoing}${learners}${next}`;
 }
 
-/** `index/term`, and what it holds; a command's payload is text. */
+/** Returns `index/term`, followed by the entry's content. A command's payload is decoded as text. */
 export function entryText(e: Entry): string {
   const at = `${e.index}/${e.term}`;
   if (e.kind === 'empty') return at;

@@ -1,7 +1,7 @@
 /**
- * The messages under way. Any of them may arrive next; one that never does is lost, so losing needs no step
- * of its own. A message sent again while it is under way is one. A delivered message is gone, unless the
- * bounds let it come again. Answers that are out of date leave the picture: see {@link isInert}.
+ * The set of messages in flight. Any of them may arrive next. A message that never arrives is lost, so loss
+ * needs no step of its own. Sending a message that is already in flight adds nothing. A delivered message is
+ * removed, unless the bounds allow it to be repeated. Outdated answers are dropped: see {@link isInert}.
  */
 import type { Message } from '../../src/consensus/types.ts';
 import type { Classes, Interner } from './interner.ts';
@@ -9,11 +9,11 @@ import { member_ids, permutations } from './names.ts';
 
 export interface Network {
   readonly number: number;
-  /** Numbers of messages, rising. */
+  /** The interned numbers of the messages, in ascending order. */
   readonly messages: readonly number[];
-  /** Those to each member, by its number. */
+  /** The messages to each member, indexed by member ID. */
   readonly to: readonly (readonly number[])[];
-  /** By renaming: equal for sets that are equal when renamed. */
+  /** One number per renaming of the members. Two sets that are equal after renaming get the same number. */
   readonly classes: Int32Array;
 }
 
@@ -53,9 +53,10 @@ export class Networks {
   }
 
   /**
-   * @param arrived the number of a message that is under way no more; -1: none
-   * @param durable_term what each member has on disk, from member 1 on
-   * @param leftOut hears of each message that can do nothing any more
+   * Returns the messages in flight after a step.
+   * @param arrived The number of the delivered message, or -1 if none is removed.
+   * @param durable_term The term on each member's disk, starting with member 1.
+   * @param leftOut Called for each message that is dropped because it can no longer have an effect.
    */
   after(
     network: Network,
@@ -78,9 +79,9 @@ export class Networks {
 }
 
 /**
- * Whether a message can do nothing any more: an answer, or an order to campaign, from a term that its
- * receiver has left for good. (Not so a refused pre-vote: that may name any term up to the receiver's.)
- * Claimed here, tested by cluster.ts each time a message is left out for it.
+ * Returns whether a message can no longer have any effect: it is an answer, or an order to start an election,
+ * from a term that its receiver has permanently left. A refused pre-vote is an exception, because it may
+ * carry any term up to the receiver's. cluster.ts verifies this claim for each message that is dropped.
  */
 export function isInert(m: Message, durable_term: number): boolean {
   switch (m.type) {

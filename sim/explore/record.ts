@@ -1,7 +1,8 @@
 /**
- * What the observer notes down about a step, and what it may not let pass in one: a second vote or a second
- * leader in a term, a commit without a quorum that has it on disk (thesis, section 3.6), a read below what
- * was committed when it was asked for (section 6.4).
+ * Adds a step to the observer's history (chronicle.ts), and checks the step for these violations:
+ * - A second vote by one member, or a second leader, in one term.
+ * - A commit of an entry that no quorum has on disk (Raft thesis, section 3.6).
+ * - A read at a lower index than was committed when it was requested (section 6.4).
  */
 import type { Configuration, MemberId } from '../../src/consensus/types.ts';
 import type { Counted } from './bounds.ts';
@@ -105,7 +106,7 @@ function saidBy(
       leads = note(leads, `t${m.term}`, m.from, 'election safety');
     }
   }
-  // Terms on disk never fall: what was said in one that the voter has left cannot be contradicted any more.
+  // The term on disk never falls, so a vote in an earlier term can no longer be contradicted and is dropped.
   const { term } = is.disk.hard_state;
   const stands = (vote: string): boolean =>
     !vote.includes(` @${is.id} for `) || Number(/\d+/.exec(vote)![0]) >= term;

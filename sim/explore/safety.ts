@@ -1,14 +1,14 @@
 /**
- * The properties of Raft (thesis, figure 3.2), looked at from outside and in every state. Leader completeness
- * is checked twice: for those who lead, and before that for those who could be elected as the logs stand on
- * the disks, so that a lost entry is found when it can be lost, not only when it is.
+ * Checks Raft's safety properties (Raft thesis, figure 3.2) in every explored state. Leader completeness is
+ * checked both for leaders and for members that could be elected with the logs that are on disk. The loss of
+ * an entry is thus found as soon as it becomes possible.
  */
 import { quorumVote } from '../../src/consensus/arithmetic.ts';
 import type { Configuration } from '../../src/consensus/types.ts';
 import type { Chronicle } from './chronicle.ts';
 import type { Member } from './member.ts';
 
-/** The first property that does not hold; null: all do. */
+/** Returns the first property that is violated, or null if all hold. */
 export function breachIn(members: readonly Member[], chronicle: Chronicle): string | null {
   for (const member of members) {
     const wrong =
@@ -55,8 +55,7 @@ function leaderCompleteness({ id, status, log }: Member, chronicle: Chronicle): 
 }
 
 /**
- * A member that lacks a committed entry must not find a quorum that would vote for it (thesis, section
- * 3.6.1).
+ * Checks that no quorum would vote for a member that lacks a committed entry (Raft thesis, section 3.6.1).
  */
 function electable(member: Member, members: readonly Member[], { committed }: Chronicle): string | null {
   const lacks = committed.findIndex((entry, i) => member.log[i] !== entry);
@@ -96,7 +95,10 @@ function rivals(member: Member, members: readonly Member[]): string | null {
   return null;
 }
 
-/** An index at which both have the same entry of the same term, with something else before it; 0: none. */
+/**
+ * Returns an index at which both logs have an entry of the same term although they differ at or before it, or
+ * 0 if there is none.
+ */
 function mismatch(a: readonly string[], b: readonly string[]): number {
   let differs = false;
   for (let i = 0; i < Math.min(a.length, b.length); i++) {

@@ -1,7 +1,7 @@
 /**
- * Where explorations begin, and how far each goes. Breadth first from a blank cluster alone would spend its
- * states on the ways to a first election; these begin where it becomes interesting. Each is played with the
- * same steps as any run.
+ * The starting states ("scenes") and bounds of the explorations. A breadth-first search from an empty cluster
+ * would spend all its states on the first election, so most scenes begin later. A scene is played with the
+ * same steps as any other run.
  */
 import { type Bounds, quiet } from './bounds.ts';
 import type { Director } from './director.ts';
@@ -12,24 +12,27 @@ export interface Scope {
   readonly about: string;
   readonly scene: (director: Director) => void;
   readonly lag: Lag;
-  /** @param terms beyond the first; `entries` proposed at most */
+  /**
+   * @param terms The number of terms after the first.
+   * @param entries The maximum number of proposed entries.
+   */
   readonly bounds: (terms: number, entries: number) => Bounds;
 }
 
-/** Nothing has happened yet. */
+/** The scene in which nothing has happened yet. */
 function blank(): void {
-  // The director starts with it.
+  // The director already starts with an empty cluster.
 }
 
-/** @1 leads term 1; all have its entry and know it committed. */
+/** Member 1 leads term 1. All members have its entry and know that it is committed. */
 export function settled(director: Director): void {
   director.play('@1 timeout');
   director.settle();
 }
 
 /**
- * @1 leads term 1 with an entry that no other has; @2 leads term 2 by the vote of @3, with one of its own
- * there.
+ * Member 1 leads term 1 and has an entry that no other member has. Member 2 leads term 2 with the vote of
+ * member 3, and has a different entry at that index.
  */
 export function rivals(director: Director): void {
   settled(director);
@@ -41,8 +44,9 @@ export function rivals(director: Director): void {
 }
 
 /**
- * Figure 3.7 of the thesis, between (b) and (c): as {@link rivals}, and @1 leads again, in term 3, by the
- * vote of @3. Its entry of term 1 is about to reach a majority, and may not be committed for that alone.
+ * Figure 3.7 of the Raft thesis, between (b) and (c). After {@link rivals}, member 1 leads again in term 3
+ * with the vote of member 3. Its entry of term 1 is about to reach a majority, which alone must not commit
+ * it.
  */
 export function figure37(director: Director): void {
   rivals(director);
@@ -55,8 +59,8 @@ const lagging: Lag = { lazy_sync: true, lazy_apply: false };
 const prompt: Lag = { lazy_sync: false, lazy_apply: false };
 
 /**
- * @1 has committed an entry in term 1; @2, which has it but does not know that, leads term 2 by the vote of
- * @3.
+ * Member 1 has committed an entry in term 1. Member 2 has that entry without knowing that it is committed,
+ * and leads term 2 with the vote of member 3.
  */
 export function successor(director: Director): void {
   settled(director);

@@ -1,8 +1,7 @@
 /**
- * The states found so far, in the order in which they were found, as rows of numbers: what a state is made
- * of, where it came from, and its canonical form, under which it is looked up. States that are equal but for
- * the members' names have one canonical form. Nothing is hashed away: a state is only ever taken for another
- * that has the same form.
+ * The table of all states found so far, in the order of discovery. Each is a row of numbers: its components,
+ * its parent, and its canonical form, by which it is looked up. States that differ only in the members' names
+ * have the same canonical form. Lookups compare the whole form, so a hash collision never merges two states.
  */
 import type { Cluster, Move } from './cluster.ts';
 import { permutations } from './names.ts';
@@ -14,7 +13,10 @@ export interface Row {
   readonly members: readonly number[];
   readonly network: number;
   readonly chronicle: number;
-  /** The number of the state it came from, and the input to whom; -1: nowhere. */
+  /**
+   * The number of the parent state, or -1 for the first state. The following fields describe the step from
+   * the parent.
+   */
   readonly parent: number;
   readonly who: number;
   readonly input: number;
@@ -32,7 +34,7 @@ export class StateTable {
     return this.#size;
   }
 
-  /** The number of the state, and whether it is new. */
+  /** Adds a state unless it is known. Returns its number, and whether it is new. */
   add(cluster: Cluster, parent: number, move: Move | null): { number: number; fresh: boolean } {
     this.#canonical(cluster);
     const slot = this.#slotOf(this.#form);

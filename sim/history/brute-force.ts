@@ -1,8 +1,12 @@
-/** Linearizability by its definition, for histories of one key and a handful of operations. For tests. */
+/**
+ * Checks linearizability by brute force, directly from its definition. It handles only histories of one key
+ * with a few operations, and is used in tests.
+ */
 import type { Operation } from './operation.ts';
 
 /**
- * Whether some order of all that returned and some of the rest agrees with real time and with every result.
+ * Returns whether there is an order of all completed operations, and of some incomplete ones, that agrees
+ * with real time and with every result.
  */
 export function isLinearizable(history: readonly Operation[], initial: unknown): boolean {
   const place = (left: readonly Operation[], state: unknown): boolean => {
@@ -16,7 +20,10 @@ export function isLinearizable(history: readonly Operation[], initial: unknown):
   return place(history, initial ?? null);
 }
 
-/** What may be there after `op` happens on `state`; none: it cannot happen. */
+/**
+ * Returns the possible values after `op` is applied to `state`. The list is empty if the operation's result
+ * is impossible.
+ */
 function outcomes(op: Operation, state: unknown): readonly { readonly state: unknown }[] {
   if (op.kind === 'read') return op.return === null || (op.result ?? null) === state ? [{ state }] : [];
   if (op.kind === 'write') return [{ state: op.value ?? null }];

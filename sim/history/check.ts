@@ -1,13 +1,13 @@
 /**
- * Is a history of register operations linearizable: is there one order of all operations that agrees with
- * what each client saw and with what came strictly after what? Judged key by key, since a history is
- * linearizable when that of each object is (Herlihy and Wing, "Linearizability: a correctness condition for
+ * Checks whether a history of register operations is linearizable: whether one order of all operations agrees
+ * with each client's results and with the order in real time. Each key is checked separately, since a history
+ * is linearizable if that of each object is (Herlihy and Wing, "Linearizability: a correctness condition for
  * concurrent objects", 1990, section 3.3).
  *
- * Pure and deterministic. A history that is called linearizable is. `checkHistory` is exact in both answers;
- * the streaming form too, except that among many operations of unknown outcome it may take one as having
- * happened that a read finds only after the known part: then it can reject a good history, and `checkHistory`
- * on the whole of it decides.
+ * The checks are pure and deterministic. `checkHistory` is exact. The streaming `HistoryChecker` never
+ * accepts a bad history, but may reject a good one: among many operations of unknown outcome, it may assume
+ * that one has happened too early for a read that is added later. In that case, run `checkHistory` on the
+ * whole history.
  */
 import type { CheckResult, Operation } from './operation.ts';
 import { RegisterSearch } from './register-search.ts';
@@ -15,7 +15,8 @@ import { RegisterSearch } from './register-search.ts';
 export type { CheckResult, Operation } from './operation.ts';
 
 /**
- * @param initial what every key holds at first; left out: nothing (null).
+ * Checks a complete history.
+ * @param initial The initial value of every key. The default is null (empty).
  * @throws RangeError for an operation that returns before it is called.
  */
 export function checkHistory(history: readonly Operation[], initial?: unknown): CheckResult {
@@ -25,8 +26,8 @@ export function checkHistory(history: readonly Operation[], initial?: unknown): 
 }
 
 /**
- * The same for a history that is still being made: what is decided is forgotten. Operations may be added in
- * any order, as long as none is called before the last `advance`.
+ * Checks a history while it is still being recorded, and discards the part that is already decided.
+ * Operations may be added in any order, but none may have been called before the time of the last `advance`.
  */
 export class HistoryChecker {
   readonly #initial: unknown;
@@ -56,9 +57,11 @@ export class HistoryChecker {
   }
 
   /**
-   * All operations called before `time` have been added. Answers what is known so far; a breach is final.
+   * Declares that all operations called before `time` have been added. Returns the result so far, and a
+   * failure is final.
    *
-   * Best called every some ten thousand operations: what is known ahead is what keeps the search narrow.
+   * Call this only every few tens of thousands of operations, because knowing later operations keeps the
+   * search small.
    */
   advance(time: number): CheckResult {
     if (time > this.#known_to) this.#known_to = time;
@@ -66,7 +69,7 @@ export class HistoryChecker {
     return this.#result();
   }
 
-  /** All operations have been added. */
+  /** Declares that all operations have been added, and returns the final result. */
   finish(): CheckResult {
     return this.advance(Number.POSITIVE_INFINITY);
   }

@@ -1,17 +1,18 @@
 /**
- * Where a search stands: one way in which the history may have gone so far, and which such ways it has met.
+ * The states of the linearizability search. A "configuration" is one way in which the history may have gone
+ * so far: the register's value, and which operations have taken effect.
  */
 import type { Value } from './values.ts';
 
 export interface Configuration {
   readonly state: Value;
-  /** Slots of open operations that have taken effect. */
+  /** The ID of the set (int-sets.ts) of the slots of open operations that have taken effect. */
   readonly done: number;
-  /** Operations of unknown outcome that have taken effect, by their slots among those. */
+  /** The ID of the set of the slots of operations with unknown outcome that have taken effect. */
   readonly used: number;
 }
 
-/** The configurations met so far in one search: by state and what is done, then by what is used. */
+/** The configurations that one search has visited, indexed by `state`, then by `done`, then by `used`. */
 export class Seen {
   readonly #by_state = new Map<Value, Map<number, number[]>>();
 
@@ -28,7 +29,7 @@ export class Seen {
     return true;
   }
 
-  /** What is used in those that are as this one otherwise. */
+  /** Returns the `used` sets of all visited configurations with the same `state` and `done` as this one. */
   alike(c: Configuration): readonly number[] {
     return this.#by_state.get(c.state)?.get(c.done) ?? [];
   }

@@ -1,7 +1,7 @@
 /**
- * Histories of a real register under a seeded scheduler: clients call, an operation takes effect at some
- * moment, returns at a later one. Linearizable by construction, so the checker's tests can measure it. The
- * same seed gives the same history.
+ * Generates random histories by simulating clients of real registers. Each operation is called, takes effect
+ * at some later moment, and returns after that. The histories are linearizable by construction, so the
+ * checker's tests can use them. The same seed gives the same history.
  */
 import type { Operation } from './operation.ts';
 
@@ -12,7 +12,7 @@ export interface HistoryOptions {
   readonly operations: number;
   /** Share of operations whose answer is lost; half of these never take effect. */
   readonly unknown: number;
-  /** Distinct values; Infinity: no value is written twice. */
+  /** The number of distinct values. With Infinity, no value is written twice. */
   readonly values: number;
   /** Share of writes; reads and compare-and-sets divide the rest equally. */
   readonly writes: number;
@@ -36,14 +36,14 @@ export function randomOf(seed: number): () => number {
   };
 }
 
-/** Operations in the order in which their outcome became known; those that took effect late come last. */
+/** Returns the operations in the order in which they ended for their clients. */
 export function generateHistory(options: HistoryOptions): Operation[] {
   const random = randomOf(options.seed);
   const below = (n: number): number => Math.floor(random() * n);
   const registers = new Map<string, unknown>();
   const history: Operation[] = [];
   const running = new Map<number, Running>();
-  /** Answer lost, effect still to come. */
+  /** The operations whose answer was lost and that have yet to take effect. */
   const adrift: Running[] = [];
   let time = 0;
   let started = 0;
@@ -54,7 +54,7 @@ export function generateHistory(options: HistoryOptions): Operation[] {
     const chance = random();
     const value = options.values === Number.POSITIVE_INFINITY ? ++last_value : below(options.values);
     const kind = chance < options.writes ? 'write' : chance < (1 + options.writes) / 2 ? 'read' : 'cas';
-    // Half of the compare-and-sets expect what is there.
+    // Half of the compare-and-sets expect the current value.
     const expected = random() < 0.5 ? (registers.get(key) ?? null) : Math.max(0, value - 1 - below(4));
     const more = kind === 'read' ? {} : kind === 'write' ? { value } : { value, expected };
     running.set(client, {

@@ -1,7 +1,7 @@
 /**
- * Sets of small whole numbers as numbers: the same members always have the same id, 0 is the empty set. So a
- * configuration of the search is compared by comparing ids. Adding and removing are remembered and cost one
- * look-up.
+ * Interns sets of small integers. Equal sets always have the same ID, and 0 is the empty set, so the
+ * linearizability search compares its configurations by ID. The results of adding and removing an element are
+ * cached, and cost one lookup.
  */
 
 const element_span = 2 ** 21;
@@ -12,7 +12,7 @@ export class IntSets {
   readonly #added = new Map<number, number>();
   readonly #removed = new Map<number, number>();
 
-  /** How many sets are known: what the table costs. */
+  /** The number of interned sets, which is a measure of the memory used. */
   get size(): number {
     return this.#members.length;
   }

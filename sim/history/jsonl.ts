@@ -1,11 +1,14 @@
 /**
- * A history as JSON lines, one operation a line (docs/internals/testing.md), for this project's checker and
- * for others. Reading believes nothing: a line that is not what the format says is an error that names the
- * line and the field.
+ * Reads and writes a history as JSON lines, one operation per line (docs/internals/testing.md), for this
+ * project's checker and for others. Reading validates everything: an invalid line causes an error that names
+ * the line and the field.
  */
 import type { Operation } from './operation.ts';
 
-/** `fail`: it did not take effect, for sure. `unknown`: it may have, or may yet. */
+/**
+ * `fail` means that the operation certainly had no effect. `unknown` means that it may have taken effect, or
+ * may still do so.
+ */
 export type Outcome = 'ok' | 'fail' | 'unknown';
 
 /** An operation with its outcome; times in microseconds of one monotonic clock. */
@@ -17,12 +20,12 @@ export interface HistoryRecord {
   readonly expected?: unknown;
   readonly result?: unknown;
   readonly call_us: number;
-  /** When the client heard; null: it never did. */
+  /** The time at which the client got the answer, or null if it got none. */
   readonly return_us: number | null;
   readonly outcome: Outcome;
 }
 
-/** A line that is not of the format. */
+/** Thrown for a line that does not follow the format. */
 export class HistoryFormatError extends Error {
   readonly line: number;
   constructor(line: number, what: string) {
@@ -53,8 +56,8 @@ const fields = new Set([
 ]);
 
 /**
- * @param line its number, from 1, for the error
- * @throws HistoryFormatError
+ * @param line The line number for error messages, starting at 1.
+ * @throws HistoryFormatError if the line is invalid.
  */
 export function parseRecord(text: string, line: number): HistoryRecord {
   const wrong = (what: string): never => {
@@ -92,7 +95,7 @@ export function parseRecord(text: string, line: number): HistoryRecord {
   return record as unknown as HistoryRecord;
 }
 
-/** What the record says about the register; null: nothing, it did not happen. */
+/** Converts a record to an operation for the checker. Returns null if the operation has certainly failed. */
 export function operationOf(record: HistoryRecord): Operation | null {
   const { client, op: kind, key, value, expected, result, call_us: call, return_us, outcome } = record;
   if (outcome === 'fail') return null;

@@ -1,20 +1,24 @@
-/** What a client did to one register, and when: the events of which a history is made. */
+/** The operations that a history consists of: what a client did to one register, and when. */
 
 /**
- * One operation. Times are of one clock, in any unit; two operations whose times touch count as concurrent.
+ * One operation. All times come from one clock, in any unit. Two operations count as concurrent even if one
+ * is called exactly when the other returns.
  *
- * `return` null: the outcome is unknown, it may take effect at any time after `call` or never. What failed
- * for sure is in no history.
+ * If `return` is null, the outcome is unknown: the operation may take effect at any time after `call`, or
+ * never. Operations that have certainly failed are not part of a history.
  */
 export interface Operation {
   readonly client: number;
   readonly kind: 'read' | 'write' | 'cas';
   readonly key: string;
-  /** write: what is set; cas: what it sets when `expected` is there. */
+  /** The value that a write sets, or that a compare-and-set sets if it finds `expected`. */
   readonly value?: unknown;
-  /** cas only; null: nothing there. */
+  /** The value that a compare-and-set expects. Null means an empty register. */
   readonly expected?: unknown;
-  /** read: what was there, null for nothing; cas: true or false, undefined when unknown. */
+  /**
+   * For a read, the value (null if the register was empty). For a compare-and-set, whether it succeeded
+   * (undefined if that is unknown).
+   */
   readonly result?: unknown;
   readonly call: number;
   readonly return: number | null;

@@ -1,9 +1,12 @@
-/** When a value is gone for sure, as far as the known part of a history shows. */
+/**
+ * Computes the time by which a written value has certainly been overwritten, according to the known part of a
+ * history.
+ */
 import type { Step } from './step.ts';
 
 /**
- * Notes for each of `steps` when its value is overwritten at the latest, as far as `queue` (in order of
- * calls) shows.
+ * Sets `gone` on each of `steps`: the latest time at which its value is overwritten by an operation of
+ * `queue`, which must be sorted by call time.
  */
 export function markOverwrites(steps: readonly Step[], queue: readonly Step[], known_to: number): void {
   const setters = queue.filter((step) => step.sets !== null && step.end < known_to);

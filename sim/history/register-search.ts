@@ -1,19 +1,23 @@
 /**
- * Is the history of one register linearizable? The search of Wing and Gong ("Testing and verifying concurrent
- * objects", 1993) with configurations (operations that have taken effect, state) each looked at once, and
- * with an operation placed only when one must be: at the latest when it returns (Lowe, "Testing for
- * linearizability", 2017, sections 4 and 6). It goes through the history in the order of time and holds the
- * set of all configurations that are possible so far; at a moment in which nothing is open that set is the
- * register's possible values, so a history falls apart there by itself.
+ * Checks whether the history of one register is linearizable.
  *
- * What keeps the set small, none of which changes the answer:
+ * It uses the search of Wing and Gong ("Testing and verifying concurrent objects", 1993) with two
+ * improvements by Lowe ("Testing for linearizability", 2017, sections 4 and 6). Each configuration (the
+ * operations that have taken effect, and the register's value) is visited only once. An operation is placed
+ * only when necessary, at the latest when it returns.
+ *
+ * The search goes through the history in time order, and keeps the set of all configurations that are
+ * possible so far. When no operation is open, that set is just the register's possible values, so the history
+ * splits into independent parts there.
+ *
+ * These optimizations keep the set small without changing the result:
  * - An operation that can happen without changing anything happens at once.
- * - An operation of unknown outcome happens only just before one that needs it. It may be late, so it is free
- *   to wait; and what it set is noticed at once or never. Of equal ones the oldest goes first; of two
- *   configurations that differ only in which of them have happened, the one with fewer stands for both.
- * - A configuration dies when a value is overwritten that a known operation has still to find and none will
- *   set again.
- * - A write whose value can matter to nobody happens unseen just before another, where it can.
+ * - An operation of unknown outcome happens only just before an operation that needs it. That is safe because
+ *   it may be arbitrarily late. Among equal ones, the oldest goes first. If two configurations differ only in
+ *   which of them have happened, the one with fewer replaces both.
+ * - A configuration is dropped if it overwrites a value that a known operation must still see and that no
+ *   operation will set again.
+ * - A write whose value no operation depends on is placed just before another write, where possible.
  */
 
 import { type Configuration, Seen } from './configuration.ts';
@@ -24,8 +28,8 @@ import { canHappen, isInert, type Step, toStep } from './step.ts';
 import { type Value, Values } from './values.ts';
 
 const sweep_values = 4_096;
-const most_sets = 65_536;
-/** How many operations ahead are looked through for failed compare-and-sets. */
+const max_sets = 65_536;
+/** How many upcoming operations are searched for failed compare-and-sets. */
 const look_ahead = 64;
 
 export class RegisterSearch {
@@ -37,7 +41,7 @@ export class RegisterSearch {
   #next = 0;
   /** Steps that end after the known part of the history. */
   #late: Step[] = [];
-  /** Open operations by their end, and the same by slot. */
+  /** The open operations, sorted by end time. `#slots` has the same operations by slot. */
   readonly #open: Step[] = [];
   readonly #slots: (Step | null)[] = [];
   #unknowns: Step[] = [];
@@ -45,12 +49,12 @@ export class RegisterSearch {
   #configurations: Configuration[];
   #known_to = Number.NEGATIVE_INFINITY;
   /**
-   * Call of the first failed compare-and-set that may yet need a particular value to be there; set for each
-   * search.
+   * The call time of the first failed compare-and-set that may still constrain the register's value. It is
+   * recomputed for each search.
    */
   #next_miss = Number.NEGATIVE_INFINITY;
   #sweep_at = sweep_values;
-  /** Values for whose sake the last search gave configurations up. */
+  /** The values that made the last search drop configurations, because they were overwritten too early. */
   readonly #dead = new Set<Value>();
   #failure: string | null = null;
 
@@ -58,14 +62,14 @@ export class RegisterSearch {
     this.#configurations = [{ state: this.#values.of(initial), done: 0, used: 0 }];
   }
 
-  /** Why the history so far is not linearizable; null: it is. */
+  /** The reason why the history so far is not linearizable, or null if it is. */
   get failure(): string | null {
     return this.#failure;
   }
 
   /**
-   * @throws RangeError: it begins before a time up to which all was said to be known, or ends before it
-   * begins.
+   * @throws RangeError if the operation is called before the time of the last `advance`, or returns before it
+   * is called.
    */
   add(op: Operation): void {
     if (!(op.call >= this.#known_to)) {
@@ -78,7 +82,7 @@ export class RegisterSearch {
     if (step !== null) this.#incoming.push(step);
   }
 
-  /** All operations called before `time` have been added. */
+  /** Continues the search up to `time`. All operations called before it must have been added. */
   advance(time: number): void {
     if (time <= this.#known_to || this.#failure !== null) return;
     this.#known_to = time;
@@ -163,9 +167,12 @@ export class RegisterSearch {
     if (this.#configurations.length === 1) this.#settle(this.#configurations[0]!);
   }
 
-  /** One configuration only: what has happened in it has happened. */
+  /**
+   * Frees memory when only one configuration is left, because the operations that have taken effect in it are
+   * then final.
+   */
   #settle(only: Configuration): void {
-    if (only.used === 0 && (only.done !== 0 || this.#open_sets.size < most_sets)) return;
+    if (only.used === 0 && (only.done !== 0 || this.#open_sets.size < max_sets)) return;
     if (only.used !== 0) {
       for (const slot of this.#unknown_sets.members(only.used)) {
         const step = this.#unknowns.find((unknown) => unknown.slot === slot)!;
@@ -213,7 +220,7 @@ export class RegisterSearch {
     return reached;
   }
 
-  /** The configuration after `step` happened; null: it leads nowhere. */
+  /** Returns the configuration after `step` has taken effect, or null if that is a dead end. */
   #after(c: Configuration, step: Step, done: number, used: number): Configuration | null {
     const state = step.sets ?? c.state;
     let all = done;
@@ -228,7 +235,7 @@ export class RegisterSearch {
     return { state, done: all, used };
   }
 
-  /** A known operation has still to find this value, and nothing will set it again. */
+  /** Returns whether a known operation must still see this value, while no operation will set it again. */
   #isDead(value: Value, done: number): boolean {
     if (value.seen === 0) return false;
     let { seen, sources } = value;
@@ -241,8 +248,8 @@ export class RegisterSearch {
   }
 
   /**
-   * A write that nobody has noticed or will: its value is mentioned nowhere, and for as long as it could be
-   * there no compare-and-set fails only thanks to it.
+   * Returns whether a step is a write that no operation can observe: no operation refers to its value, and no
+   * failed compare-and-set depends on it while it could be current.
    */
   #isBlind(step: Step): boolean {
     return (
@@ -253,7 +260,9 @@ export class RegisterSearch {
     );
   }
 
-  /** Infinity: none will, and all of the history is known. */
+  /**
+   * Computes `#next_miss`. Returns Infinity if the whole history is known and has no such compare-and-set.
+   */
   #nextMiss(): number {
     const states = new Set(this.#configurations.map(({ state }) => state));
     const isHard = ({ misses }: Step): boolean =>
@@ -267,8 +276,8 @@ export class RegisterSearch {
   }
 
   /**
-   * Operations of unknown outcome that are worth placing now: something open needs them, or what they lead
-   * to.
+   * Returns the operations of unknown outcome that are worth placing now, because an open operation needs
+   * their value directly or through further ones.
    */
   #useful(c: Configuration): readonly Step[] {
     const needed = new Set<Value>();
@@ -295,8 +304,8 @@ export class RegisterSearch {
   }
 
   /**
-   * To leave the present value at all, any will do; of those that set what nobody mentions the oldest stands
-   * for all.
+   * Returns the operations of unknown outcome that can change the current value. Among the writes of values
+   * that no operation refers to, only the oldest is returned.
    */
   #waysOut(c: Configuration): readonly Step[] {
     const ways: Step[] = [];
@@ -312,7 +321,10 @@ export class RegisterSearch {
     return ways;
   }
 
-  /** Without doubles, and without those that are another with more of the unknown used up. */
+  /**
+   * Removes duplicates, and configurations that equal another except that more operations of unknown outcome
+   * have taken effect.
+   */
   #least(all: readonly Configuration[]): Configuration[] {
     if (all.length < 2) return [...all];
     const seen = new Seen();
@@ -334,7 +346,7 @@ export class RegisterSearch {
     return `${describeOperation(lost.op)} and ${describeOperation(step.op)} cannot both be placed: what the one found is overwritten before the other can happen, and not set again`;
   }
 
-  /** After a failure nothing is looked at any more. */
+  /** Discards all pending operations, because nothing is checked after a failure. */
   #drop(): void {
     this.#queue = [];
     this.#incoming = [];

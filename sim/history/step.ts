@@ -1,27 +1,35 @@
-/** An operation as the search sees it: what must be there for it to happen, and what is there afterwards. */
+/**
+ * An operation as the linearizability search sees it: its condition on the register's value, and the value
+ * afterwards.
+ */
 import type { Operation } from './operation.ts';
 import type { Value, Values } from './values.ts';
 
 export interface Step {
   readonly op: Operation;
-  /** Must be there. */
+  /** The value that the register must have, or null if any will do. */
   readonly sees: Value | null;
-  /** Must not be there. */
+  /** The value that the register must not have (for a failed compare-and-set), or null. */
   readonly misses: Value | null;
-  /** Is there afterwards; null: what was. */
+  /** The value that the register has afterwards, or null if it is unchanged. */
   readonly sets: Value | null;
   readonly call: number;
-  /** Infinity: may happen late, or never. */
+  /** The return time. It is Infinity if the operation may take effect arbitrarily late, or never. */
   readonly end: number;
-  /** Its number among the operations that are open at the same time. */
+  /** The step's number among the operations that are open at the same time. */
   slot: number;
-  /** Whether `sees.seen` counts it. */
+  /** Whether this step is included in the counter `sees.seen`. */
   counted: boolean;
-  /** Latest time at which what it sets can still be there, as far as is known. */
+  /**
+   * The latest time at which the register can still have the value that this step sets, as far as is known.
+   */
   gone: number;
 }
 
-/** What an operation demands of the register; null: nothing, whatever its outcome. */
+/**
+ * Converts an operation to a step. Returns null if it neither constrains nor changes the register, whatever
+ * its outcome.
+ */
 export function toStep(op: Operation, values: Values): Step | null {
   if (op.return !== null && !(op.return >= op.call)) {
     throw new RangeError(
@@ -59,7 +67,9 @@ export function canHappen(step: Step, state: Value): boolean {
   return (step.sees === null || step.sees === state) && step.misses !== state;
 }
 
-/** It can happen now, and nobody will ever notice when it did: it may as well happen at once. */
+/**
+ * Returns whether the step can happen now without changing the value, so that it may as well happen at once.
+ */
 export function isInert(step: Step, state: Value): boolean {
   return canHappen(step, state) && (step.sets === null || (step.sets === state && step.sees !== null));
 }

@@ -1,23 +1,26 @@
 /**
- * The values of one register, each as one object: equal values are the same object, so the search compares by
- * identity. Objects and arrays are equal when their JSON with sorted keys is; undefined and null are both
- * "nothing there".
+ * Interns the values of one register, so that the linearizability search can compare them by identity.
+ * Objects and arrays are equal if their JSON with sorted keys is equal. Undefined and null both mean an empty
+ * register.
  */
 import type { Step } from './step.ts';
 
 /**
- * A value, and what is still to come of it: all counts are of operations that are known and have not
- * returned.
+ * An interned value, with counts of its remaining uses. The counts include only operations that are known and
+ * have not returned yet.
  */
 export interface Value {
   readonly shown: unknown;
-  /** Operations that must find it, among those whose end is known. */
+  /** The number of operations that must see this value and whose end is known. */
   seen: number;
-  /** Operations to which it matters whether it is there: those that found it, or did not. */
+  /**
+   * The number of operations that depend on this value: those that saw it, and compare-and-sets that failed
+   * to.
+   */
   mentions: number;
-  /** Operations that set it. */
+  /** The number of operations that set this value. */
   sources: number;
-  /** Begun operations of unknown outcome that may set it, oldest first. */
+  /** The started operations of unknown outcome that may set this value, oldest first. */
   readonly unknowns: Step[];
 }
 
@@ -44,7 +47,7 @@ export class Values {
     return this.#known(this.#primitive, shown, shown);
   }
 
-  /** Forgets all values of which nothing is to come, except those in `kept`. */
+  /** Forgets all values that no remaining operation uses, except those in `kept`. */
   sweep(kept: ReadonlySet<Value>): void {
     for (const map of [this.#primitive, this.#composed]) {
       for (const [key, value] of map as Map<unknown, Value>) {

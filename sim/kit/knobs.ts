@@ -1,8 +1,9 @@
 /**
- * Draws for a simulation, all from one seed: the same seed and the same calls give the same answers. For
- * swarm testing (Groce et al., "Swarm Testing", ISSTA 2012) every fault's knob is drawn anew for each run and
- * may be off altogether, so that faults do not hide one another. Nothing here reads a clock or any other
- * chance.
+ * A seeded random generator for simulations. The same seed and the same calls give the same results, and
+ * nothing here reads a clock or another source of randomness.
+ *
+ * It supports swarm testing (Groce et al., "Swarm Testing", ISSTA 2012): the rate ("knob") of every fault is
+ * chosen at random for each run and may be zero, so that faults do not hide one another.
  */
 import { seededRandom } from '../../src/consensus/testing/virtual-env.ts';
 
@@ -10,14 +11,14 @@ export class Knobs {
   /** Uniform in [0, 1). */
   readonly random: () => number;
 
-  /** @param seed 32 bits are used */
+  /** @param seed Only its low 32 bits are used. */
   constructor(seed: number) {
     this.random = seededRandom(seed);
   }
 
   /**
-   * True with probability `p`. Draws even when the answer is certain, so that a changed knob moves no other
-   * draw.
+   * Returns true with probability `p`. It consumes a random number even if `p` is 0 or 1, so that changing
+   * `p` does not shift later results.
    */
   chance(p: number): boolean {
     return this.random() < p;
@@ -33,18 +34,23 @@ export class Knobs {
     return low + Math.floor(this.random() * (high - low + 1));
   }
 
-  /** `draw()` with probability `p`, else `off`: the switch of a swarm's knob. */
+  /**
+   * Returns `draw()` with probability `p`, and otherwise `off`. This switches a feature on or off for a run.
+   */
   maybe<T>(p: number, draw: () => T, off: T): T {
     return this.chance(p) ? draw() : off;
   }
 
-  /** One of `items`. @throws RangeError when there is none */
+  /**
+   * Returns a random item.
+   * @throws RangeError if `items` is empty.
+   */
   pick<T>(items: readonly T[]): T {
     if (items.length === 0) throw new RangeError('pick: expected at least one item');
     return items[Math.floor(this.random() * items.length)]!;
   }
 
-  /** All of `items` in a drawn order (Fisher and Yates). */
+  /** Returns the items in random order (Fisher-Yates shuffle). */
   shuffle<T>(items: readonly T[]): T[] {
     const drawn = [...items];
     for (let i = drawn.length - 1; i > 0; i--) {
@@ -54,12 +60,18 @@ export class Knobs {
     return drawn;
   }
 
-  /** Exponential with this mean, at most `limit`: waits between events that do not know of one another. */
+  /**
+   * Returns an exponentially distributed number with this mean, capped at `limit`. It models the time between
+   * independent events.
+   */
   exponential(mean: number, limit = 20 * mean): number {
     return Math.min(limit, -mean * Math.log(1 - this.random()));
   }
 
-  /** Draws of their own for one part of a run: what that part asks for does not move what others get. */
+  /**
+   * Returns a separate generator for one part of a run, so that its use does not change the numbers that
+   * other parts get.
+   */
   fork(): Knobs {
     return new Knobs(Math.floor(this.random() * 2 ** 32));
   }

@@ -1,11 +1,11 @@
 /**
- * Coverage marks: how often a run reached a state that is rare and worth reaching. A test that never gets
- * there proves nothing about it, so the names are declared up front and the table shows zeros.
+ * Coverage marks, which count how often a run has reached each rare state. A test proves nothing about a
+ * state that it never reaches, so the names are declared in advance and the table also shows zeros.
  */
 export class Marks<Name extends string = string> {
   readonly #counts = new Map<Name, number>();
 
-  /** @param names all that can be reached, in the order of the table */
+  /** @param names All marks that can be reached, in the order in which the table lists them. */
   constructor(names: readonly Name[]) {
     for (const name of names) this.#counts.set(name, 0);
   }
@@ -34,7 +34,7 @@ export class Marks<Name extends string = string> {
     return [...this.#counts].filter(([, count]) => count === 0).map(([name]) => name);
   }
 
-  /** One line a mark: count, name. */
+  /** Returns one line per mark, with its count and its name. */
   table(): string {
     const width = Math.max(...[...this.#counts.values()].map((count) => String(count).length), 1);
     return [...this.#counts].map(([name, count]) => `${String(count).padStart(width)}  ${name}`).join('\n');

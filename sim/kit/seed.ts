@@ -1,6 +1,8 @@
-/** How a seed is written and read: hexadecimal in what is printed, either way in what is asked. */
+/**
+ * Formats, parses and derives seeds. They are printed in hexadecimal, and accepted in decimal or hexadecimal.
+ */
 
-/** @param seed a whole number; 32 bits of it count */
+/** @param seed An integer. Only its low 32 bits are used. */
 export function formatSeed(seed: number): string {
   return `0x${(seed >>> 0).toString(16).padStart(8, '0')}`;
 }
@@ -14,7 +16,10 @@ export function parseSeed(text: string): number {
   return seed;
 }
 
-/** The seed of the `nth` run after `base`: spread, so that neighbours share nothing (splitmix32). */
+/**
+ * Returns the seed of the `nth` run after `base`. It is scrambled with splitmix32, so that consecutive runs
+ * are unrelated.
+ */
 export function nthSeed(base: number, nth: number): number {
   let z = (base + Math.imul(nth + 1, 0x9e3779b9)) >>> 0;
   z = Math.imul(z ^ (z >>> 16), 0x21f0aaad);
@@ -22,7 +27,7 @@ export function nthSeed(base: number, nth: number): number {
   return (z ^ (z >>> 15)) >>> 0;
 }
 
-/** A seed of its own for each name, from a run's (FNV-1a over 32 bits). */
+/** Derives a separate seed for a name from the seed of a run (32-bit FNV-1a). */
 export function seedOf(seed: number, name: string): number {
   let hash = (0x811c9dc5 ^ seed) >>> 0;
   for (let i = 0; i < name.length; i += 1) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193) >>> 0;

@@ -1,6 +1,6 @@
 /**
- * What a run did, in short lines. Only the last ones are kept, all of them go into the hash: two runs that
- * differ in one line differ in their hash. Memory is bounded, however long the run.
+ * The trace of a simulation run, as short lines. Only the last lines are kept, so memory stays bounded. All
+ * lines go into a hash, so two runs that differ in any line have different hashes.
  */
 import { crc32 } from 'node:zlib';
 
@@ -13,8 +13,8 @@ export class Trace {
   #count = 0;
 
   /**
-   * @param keep lines remembered, at least 1
-   * @param sink sees each line as it comes
+   * @param keep The number of lines to keep, at least 1.
+   * @param sink Called with each new line.
    */
   constructor(keep = 200, sink: ((line: string) => void) | null = null) {
     this.#keep = keep;
@@ -22,11 +22,13 @@ export class Trace {
   }
 
   /**
-   * @param at_ms virtual time; `who` a member or part; `what` a few words, the same in every run of the seed
+   * @param at_ms The virtual time.
+   * @param who The member or component that the line is about.
+   * @param what A short text, which must be the same in every run of the seed.
    */
   add(at_ms: number, who: string, what: string): void {
     const line = `${at_ms.toFixed(0).padStart(7)} ${who} ${what}`;
-    // Two sums that start apart: 64 bits, so that runs of a long soak do not meet by chance.
+    // Two 32-bit hashes give 64 bits, so that the many runs of a long soak test do not collide by chance.
     this.#a = crc32(line, this.#a);
     this.#b = Math.imul(this.#b ^ this.#a, 0x01000193) >>> 0;
     this.#ring[this.#count % this.#keep] = line;
@@ -34,12 +36,12 @@ export class Trace {
     this.#sink?.(line);
   }
 
-  /** Lines so far. */
+  /** The number of lines added so far. */
   get count(): number {
     return this.#count;
   }
 
-  /** 16 hexadecimal digits over all lines in order. */
+  /** The hash of all lines in order, as 16 hexadecimal digits. */
   get hash(): string {
     return this.#a.toString(16).padStart(8, '0') + this.#b.toString(16).padStart(8, '0');
   }

@@ -1,6 +1,6 @@
 /**
- * The model's agents: they renew, pause, kill, resume and start, each check and its act in one moment. For
- * tests.
+ * The agents of the lease model (run-history.ts). They renew leases, and pause, kill, resume and start
+ * guests. Each check and the action that follows from it happen at the same instant. This is test code.
  */
 
 import { leaseIsLive, nextLease } from '../../src/keeper/fence-action.ts';
@@ -101,7 +101,7 @@ export function pull(w: World, h: Host): void {
   w.at(w.now + lag, () => w.onAgent(h, applied, life));
 }
 
-/** Pause, kill, resume, start: what the agent owes its guests, each check and act in one moment. */
+/** Pauses, kills, resumes and starts the host's guests as its lease and its state require. */
 export function guard(w: World, h: Host): void {
   const lease = h.lease.lease;
   const stage = stageOf(w.clock(h), lease);

@@ -1,4 +1,7 @@
-/** What goes wrong in the model: cuts, freezes, deaths, reboots, elections out of turn. For tests. */
+/**
+ * The faults of the lease model (run-history.ts): cut links, freezes, crashes, reboots and unexpected
+ * elections. This is test code.
+ */
 import { no_lease } from '../../src/keeper/fence-action.ts';
 import { no_node_lease } from '../../src/node/cluster/lease/node-lease.ts';
 import { endGuest, look, settle } from './keeper.ts';
@@ -47,7 +50,7 @@ export function freezeKeeper(w: World, h: Host, wanted_ms: number): void {
   const { kill_ms } = model_ha;
   if (h.keeper_frozen_until > w.now || (!h.watchdog && h.keeper_freezes > 0)) return;
   h.keeper_freezes += 1;
-  // Without a watchdog W is the time in which the keeper itself is trusted to act.
+  // Without a watchdog, the fencing rules assume that the keeper is never frozen for twice `kill_ms`.
   const ms = h.watchdog ? wanted_ms : Math.min(wanted_ms, 1.9 * kill_ms);
   h.keeper_frozen_until = w.now + ms;
   w.mark('keeper frozen', `${h.id} ${Math.round(ms)}`);
@@ -86,8 +89,8 @@ export function cutOff(w: World, h: Host, time_ms: number): void {
 }
 
 /**
- * A guest waits for a device that does not answer, and its host is cut off, as where the network is both; or
- * its agent stands still.
+ * Blocks a guest on a device that does not answer. At the same time, either its host is cut off, as when
+ * storage and cluster share a network, or its agent is frozen.
  */
 export function stick(w: World, h: Host, time_ms: number): void {
   const guests = [...h.guests.values()];
@@ -103,7 +106,7 @@ export function stick(w: World, h: Host, time_ms: number): void {
   });
 }
 
-/** Everything on it stands still, its guests too; the watchdog does not. */
+/** Freezes the whole host, including its guests. Its watchdog keeps running. */
 export function freezeHost(w: World, h: Host, wanted_ms: number): void {
   if (!h.up || h.keeper_frozen_until > w.now) return;
   const { boot } = h;
@@ -120,8 +123,8 @@ export function freezeHost(w: World, h: Host, wanted_ms: number): void {
 }
 
 /**
- * Agent and keeper one after the other, as a stop of a service's whole process group or an overloaded host
- * does.
+ * Freezes the agent and then the keeper, as happens when a service's whole process group is stopped or a host
+ * is overloaded.
  */
 function freezeBoth(w: World, h: Host): void {
   w.trace(w.now, `agent and keeper frozen ${h.id}`);

@@ -1,6 +1,6 @@
 /**
- * The model's keepers and guests: the fence in front of every line, and what runs when, for the oracle. For
- * tests.
+ * The keepers and guests of the lease model (run-history.ts). A keeper checks the lease before it handles
+ * each message. Every start and stop of a guest is recorded for the oracle. This is test code.
  */
 import { fenceAction } from '../../src/keeper/fence-action.ts';
 import { watchdogAction } from '../../src/keeper/watchdog.ts';
@@ -30,7 +30,10 @@ export function endGuest(w: World, h: Host, guest: Guest): void {
   if (guest.given_up) release(w, h, guest);
 }
 
-/** The promise first; then whoever leads hears of it, if it can. */
+/**
+ * Records that the keeper will never start this epoch again, and then reports that to a leader as soon as one
+ * is reachable.
+ */
 function release(w: World, h: Host, { instance, epoch }: Guest): void {
   if (!h.up) return;
   if (w.variant !== 'started-after-its-release') h.released.set(instance, epoch);
@@ -60,7 +63,7 @@ export function look(w: World, h: Host): void {
   for (const name of actions.kill) {
     w.mark('keeper killed', h.id);
     const guest = h.guests.get(name)!;
-    // An agent that is here says what it needs to itself.
+    // The keeper releases the guest only if no agent runs. A running agent reports for itself.
     guest.given_up = !w.agentRuns(h);
     if (guest.given_up && w.variant === 'released-before-it-is-gone') release(w, h, guest);
     endGuest(w, h, guest);
@@ -79,8 +82,8 @@ export function look(w: World, h: Host): void {
 }
 
 /**
- * The keeper's look at its watchdog, several times within one W. Between the look and the pet it may stand
- * still: then it pets once, late.
+ * The keeper's periodic check of its watchdog, several times per watchdog timeout. The keeper may freeze
+ * between deciding to pet the watchdog and doing so, and then pets it once, too late.
  */
 export function tendWatchdog(w: World, h: Host, reset: () => void): void {
   const guests = [...h.guests.values()];
@@ -94,10 +97,10 @@ export function tendWatchdog(w: World, h: Host, reset: () => void): void {
     return;
   }
   if (found === 'starve') w.mark('watchdog starved', h.id);
-  // An idle one is started by this look.
+  // An idle watchdog is started by this check, even if it is to be starved afterwards.
   if (found === 'starve' && h.reset_at !== null && w.variant !== 'petted-past-the-end') return;
   const { kill_ms } = model_ha;
-  // Worst where it is the last pet that the rules allow.
+  // A freeze is most dangerous before the last pet that the rules allow, so it is most likely there.
   const { deadline_ms, guard_slack_ms } = h.fence;
   const last = guarded.unproven > 0 && w.clock(h) > deadline_ms + guard_slack_ms - kill_ms / 4;
   if (w.random() < (last ? 0.7 : 0.02)) h.keeper_frozen_until = w.now + w.between(0.7, 0.98) * kill_ms;
@@ -110,7 +113,10 @@ export function tendWatchdog(w: World, h: Host, reset: () => void): void {
   });
 }
 
-/** A line to the keeper: kept in order, and the fence is looked at before it is served. */
+/**
+ * Sends a message to the keeper. Messages stay in order, and the keeper checks the lease before and after
+ * each one.
+ */
 export function tell(w: World, h: Host, line: () => void): void {
   h.pipe_at = Math.max(h.pipe_at, w.now + w.between(0, 5));
   const { boot } = h;

@@ -1,6 +1,6 @@
 /**
- * The model's leaders: they show the real decider what they know and turn what it wants into entries. For
- * tests.
+ * The leaders of the lease model (run-history.ts). They pass their view of the cluster to the real HA
+ * decision code, and turn its decisions into Raft entries. This is test code.
  */
 import { decide, evidenceOn, type HaWorld, observe } from '../../src/node/cluster/ha/decide.ts';
 import { propose } from './raft.ts';
@@ -80,7 +80,7 @@ export function lead(w: World, h: Host, duty: Lead): void {
   }
 }
 
-/** The job of a repair: looks at the evidence again in the moment of the proposal. */
+/** Models the failover job of a repair. It checks the evidence again at the moment of its proposal. */
 export function failover(w: World, h: Host, duty: Lead, instance: string, target: string | null): void {
   if (h.lead !== duty) return;
   const owner = w.stateOf(h).owners.get(instance)!;

@@ -1,6 +1,6 @@
-/** Chance and time of the model: a generator and a priority queue. For tests. */
+/** The random generator and the event queue of the lease model (run-history.ts). This is test code. */
 
-/** Marsaglia-style 32-bit mixer (mulberry32): one seed, one history. */
+/** A seeded 32-bit random generator (mulberry32). The same seed gives the same sequence. */
 export function randomFrom(seed: number): () => number {
   let a = seed >>> 0;
   return () => {
@@ -12,7 +12,7 @@ export function randomFrom(seed: number): () => number {
   };
 }
 
-/** Events in order of time, then of their making. */
+/** A queue of events, ordered by time and then by insertion. */
 export class Queue {
   readonly #heap: { at: number; order: number; fn: () => void }[] = [];
   #order = 0;

@@ -1,6 +1,7 @@
 /**
- * Raft as far as leases rely on it: terms, quorum rounds, commits, and proposals that may outlive their
- * leader. Log matching is taken for granted: what is committed is one list. For tests.
+ * A model of the parts of Raft that leases rely on: terms, quorum rounds, commits, and proposals that may
+ * outlive their leader. It assumes log matching, so the committed entries are a single list. This is test
+ * code.
  */
 
 import { no_memory } from '../../src/node/cluster/ha/observe.ts';
@@ -119,7 +120,8 @@ export function elect(w: World, h: Host): void {
       }
       for (const proposal of w.in_flight) {
         if (proposal.term >= term) continue;
-        // This term's own entry is committed now: what is not below it in this log never will be.
+        // The new leader's own entry is now committed, so an earlier proposal is either committed with it or
+        // lost forever.
         w.in_flight.delete(proposal);
         if (proposal.term < w.established_term || w.random() < 0.5) continue;
         w.mark('adopted', JSON.stringify(proposal.entry));

@@ -1,7 +1,8 @@
 /**
- * A small discrete-event model for tests: hosts with drifting clocks, agents, keepers and watchdogs, a
- * network that delays and cuts, and a Raft reduced to what leases rely on. The lease, fence and repair rules
- * in it are the real code; `variant` leaves one rule out. The same seed gives the same history.
+ * A small discrete-event model that tests the lease protocol. It has hosts with drifting clocks, agents,
+ * keepers and watchdogs, a network with delays and cuts, and a Raft that is reduced to what leases rely on.
+ * The lease, fencing and repair rules are the real code, and a `variant` omits one of them. The same seed
+ * gives the same history.
  */
 import { tick } from './agent.ts';
 import { fault, reboot } from './faults.ts';
@@ -13,7 +14,7 @@ import { type History, type Trace, type Variant, World } from './world.ts';
 const length_ms = 26_000;
 const tick_ms = 250;
 
-/** @param trace told what happens, for a failure's replay. */
+/** @param trace Called for each event, to examine the replay of a failure. */
 export function runHistory(seed: number, variant: Variant, trace: Trace = () => undefined): History {
   const w = new World(seed, variant, trace);
   for (const h of w.hosts) {

@@ -1,6 +1,6 @@
 /**
- * The replicated state of the lease model, and its translation into the real configuration objects that the
- * decider looks at. For tests.
+ * The replicated state of the lease model, and its conversion to the real configuration objects that the HA
+ * decision code reads. This is test code.
  */
 import type { Cluster, HaParams, Instance, Node, NodeHealth, Owner } from '../../src/config/model.ts';
 
@@ -8,7 +8,7 @@ export interface ModelState {
   readonly owners: ReadonlyMap<string, Owner>;
   readonly boots: ReadonlyMap<string, number>;
   readonly health: ReadonlyMap<string, NodeHealth>;
-  /** Epochs that their owners have given up. */
+  /** The epoch that the owner's keeper has released, by instance. */
   readonly released: ReadonlyMap<string, number>;
 }
 
@@ -34,13 +34,13 @@ export const model_ha: HaParams = {
   lease_ms: 2000,
   guard_slack_ms: 500,
   kill_ms: 1000,
-  // Less than anybody is given: the rules must hold without it.
+  // Smaller than the margin of any real cluster, because the rules must hold without it.
   margin_ms: 100,
   drift: 0.01,
   autorepair: 'failover',
 };
 
-/** Conditional, as the real commands are: a refused entry changes nothing. */
+/** Applies an entry if its condition holds, as with the real commands. A refused entry changes nothing. */
 export function applyEntry(state: ModelState, entry: ModelEntry): ModelState {
   switch (entry.type) {
     case 'owner': {

@@ -1,6 +1,7 @@
 /**
- * The model's hosts, its one true clock, its network, and who gets to act when: a frozen agent or keeper
- * finds its work when it comes to itself, a dead one loses it. For tests.
+ * The hosts, the true time and the network of the lease model (run-history.ts). It also schedules the work of
+ * agents and keepers: the work of a frozen process is delayed until it thaws, and that of a dead one is
+ * dropped. This is test code.
  */
 
 import { type FenceLease, no_lease } from '../../src/keeper/fence-action.ts';
@@ -11,7 +12,7 @@ import { type NodeLeaseMemory, no_node_lease } from '../../src/node/cluster/leas
 import { Queue, randomFrom } from './queue.ts';
 import type { ModelEntry, ModelState } from './state.ts';
 
-/** Rules left out, one at a time. */
+/** Each variant omits one safety rule. `none` keeps them all. */
 export type Variant =
   | 'none'
   | 'grant-without-round'
@@ -32,16 +33,16 @@ export interface Guest {
   stopped: boolean;
   proven: boolean;
   frozen: boolean;
-  /** A resume waits in the monitor of a frozen guest. */
+  /** Whether a resume command is queued in the monitor of the frozen guest. */
   resume_queued: boolean;
   running: boolean;
   /**
-   * It waits for a device: neither stops nor dies. Only on hosts with a watchdog: elsewhere nothing helps
-   * against it.
+   * Whether the guest is blocked on a device, so that it can be neither paused nor killed. This happens only
+   * on hosts with a watchdog, because nothing else protects against it.
    */
   stuck: boolean;
   dying: boolean;
-  /** By the keeper, while there was no agent. */
+  /** Whether the keeper has killed the guest while no agent was running, and so has to release it. */
   given_up: boolean;
 }
 
@@ -75,16 +76,18 @@ export interface Host {
   leader: Host | null;
   lead: Lead | null;
   keeper_freezes: number;
-  /** By instance: the highest epoch that its keeper never starts again in this boot. */
+  /**
+   * The highest released epoch, by instance. The keeper never starts it or a lower one again in this boot.
+   */
   readonly released: Map<string, number>;
-  /** When its watchdog resets it; null: it is idle. */
+  /** The time at which the watchdog resets the host, or null if it is idle. */
   reset_at: number | null;
   readonly guests: Map<string, Guest>;
 }
 
 export interface History {
   readonly events: readonly RunEvent[];
-  /** Rare states that were reached: a test that never gets there proves nothing. */
+  /** How often each rare state was reached. A test proves nothing about a state that it never reaches. */
   readonly marks: ReadonlyMap<string, number>;
 }
 
@@ -98,16 +101,17 @@ export class World {
   readonly random: () => number;
   readonly hosts: readonly Host[];
   readonly majority: number;
-  /** How soon a leader without a majority notices, per election tick. */
+  /** The probability per election tick that a leader without a majority steps down. */
   readonly step_down: number;
   readonly events: RunEvent[] = [];
   readonly marks = new Map<string, number>();
-  /** `from to` → cut until. */
+  /** The time until which each link is cut, by the key `from to`. */
   readonly cut = new Map<string, number>();
-  /** states[i]: after entry i; committed for ever. */
+  /** `states[i]` is the state after entry `i`. All of these entries are committed. */
   readonly states: ModelState[];
   /**
-   * Proposed and not known to be committed. A later leader may have them in its log, unless one came between.
+   * The proposals that are not known to be committed. The next leader may have them in its Raft log, but
+   * later ones do not.
    */
   readonly in_flight = new Set<{ readonly entry: ModelEntry; readonly term: number }>();
   readonly #queue = new Queue();
@@ -220,7 +224,7 @@ export class World {
     else fn();
   }
 
-  /** Mostly quick, sometimes very late, never twice. */
+  /** Sends a message. It is usually quick, sometimes very late, and never duplicated. */
   send(from: Host, to: Host, fn: () => void): void {
     if (!this.linked(from, to)) return;
     const late = this.random() < 0.06 ? this.between(200, 2500) : this.between(1, 20);

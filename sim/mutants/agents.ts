@@ -1,6 +1,6 @@
 /**
- * Mutants of what is built on consensus: leases, ownership, jobs. The simulator of whole agents must kill
- * them.
+ * Mutants (deliberate bugs) in the layers above consensus: leases, ownership and jobs. The cluster simulator
+ * and its scenarios must detect each of them.
  */
 import type { Mutant } from './mutant.ts';
 

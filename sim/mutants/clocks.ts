@@ -1,4 +1,7 @@
-/** Mutants that let the wall clock decide, which O28 or O3 must detect. */
+/**
+ * Mutants (deliberate bugs) that make the code trust the wall clock. Oracle O28 (lifetimes) or O3 (no
+ * acknowledged change is lost) must detect each of them.
+ */
 import type { Edit, Mutant } from './mutant.ts';
 
 const lifetime = 'src/config/lifetimes/lifetime.ts';

@@ -1,4 +1,7 @@
-/** Mutants of the rules that tell a reboot from a copy of a host's disks. */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the rules that distinguish a rebooted host from a
+ * clone of it.
+ */
 import type { Edit, Mutant } from './mutant.ts';
 
 const admission = 'src/node/cluster/membership/host-admission.ts';

@@ -1,4 +1,7 @@
-/** Mutants of how a member with damaged storage is dealt with (docs/internals/consensus.md). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the handling of a Raft member with damaged
+ * storage (docs/internals/consensus.md).
+ */
 import { consensus, type Mutant } from './mutant.ts';
 
 export const damage_mutants: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** Mutants of DRBD disks. */
+/** Mutants (deliberate bugs that a simulator must detect) in the handling of DRBD disks. */
 import type { Edit, Mutant } from './mutant.ts';
 
 const inLoop = (name: string, find: string, replace: string): Edit => ({

@@ -1,4 +1,4 @@
-/** Mutants of elections, terms and votes. */
+/** Mutants (deliberate bugs that a simulator must detect) in Raft's elections, terms and votes. */
 import { consensus, type Mutant } from './mutant.ts';
 
 export const election_mutants: readonly Mutant[] = [

@@ -1,4 +1,7 @@
-/** Mutants of the rules for new addresses and for reinstalled hosts. */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the handling of new addresses and reinstalled
+ * hosts.
+ */
 import type { Edit, Mutant } from './mutant.ts';
 
 const reinstall = 'src/config/nodes/apply-reinstall.ts';

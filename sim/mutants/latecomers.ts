@@ -1,4 +1,7 @@
-/** Mutants that go by what is over: an old boot, step, lease or generation. */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) that act on outdated information: an old boot, step,
+ * lease or generation.
+ */
 import type { Mutant } from './mutant.ts';
 
 export const latecomer_mutants: readonly Mutant[] = [

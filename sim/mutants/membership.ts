@@ -1,4 +1,4 @@
-/** Mutants of changes of the configuration. */
+/** Mutants (deliberate bugs that a simulator must detect) in Raft's membership changes. */
 import { consensus, type Mutant } from './mutant.ts';
 
 export const membership_mutants: readonly Mutant[] = [

@@ -1,4 +1,7 @@
-/** Mutants of mirrored disks (docs/internals/mirror.md). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the handling of mirrored disks
+ * (docs/internals/mirror.md).
+ */
 import type { Mutant } from './mutant.ts';
 
 export const mirror_mutants: readonly Mutant[] = [

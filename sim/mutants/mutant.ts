@@ -1,7 +1,7 @@
 /**
- * A mutant: a wrong variant of the source, as texts to find and what to put in their place. The source knows
- * nothing of it. A text that is not there exactly once is an error, so that no mutant quietly becomes the
- * real code.
+ * Defines mutants for mutation testing. A mutant is a deliberate bug, given as texts to find in the source
+ * and their replacements, so the source needs no hooks for it. Each text must occur exactly once. Otherwise
+ * it is an error, so that a mutant never silently equals the real code.
  */
 
 export type SimulatorName =
@@ -20,7 +20,7 @@ export type SimulatorName =
   | 'xen';
 
 export interface Edit {
-  /** From the project's root, with forward slashes. */
+  /** The path from the project's root, with forward slashes. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
@@ -30,23 +30,26 @@ export interface Mutant {
   readonly name: string;
   /** Why it is dangerous, in one sentence. */
   readonly danger: string;
-  /** The simulator that must kill it. */
+  /** The simulator that must detect ("kill") the mutant. */
   readonly simulator: SimulatorName;
-  /** The scenario that is known to kill it, which is played first. */
+  /** A scenario that is known to detect the mutant. It is played first. */
   readonly scenario?: string;
-  /** More than one: assertions and second copies that would hide the fault go with it. */
+  /** Several edits are needed if assertions or redundant checks would otherwise hide the bug. */
   readonly edits: readonly Edit[];
   /**
-   * Why it may survive: it is proven equivalent, or names what no simulator does yet. Absent: it must be
-   * killed.
+   * The reason why the mutant may go undetected: it is proven equivalent to the real code, or no simulator
+   * covers it yet. If this is undefined, it must be detected.
    */
   readonly survives?: string;
 }
 
-/** A mutant that cannot be made. */
+/** Thrown if a mutant's edits cannot be applied. */
 export class PatchError extends Error {}
 
-/** `source` of `file` with all of `edits` that are for it. @throws PatchError */
+/**
+ * Returns the `source` of `file` with those of `edits` applied that belong to it.
+ * @throws PatchError if a text to find does not occur exactly once.
+ */
 export function patched(file: string, source: string, edits: readonly Edit[]): string {
   let text = source;
   for (const edit of edits) {

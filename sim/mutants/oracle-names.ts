@@ -1,4 +1,7 @@
-/** Which oracle a breach is of, from its first line: what a table has room for. */
+/**
+ * Maps the first line of a violation's message to a short name of the oracle that reported it, for the table
+ * of mutants.
+ */
 
 const names: readonly (readonly [RegExp, string])[] = [
   [/^(O\d+)[: ]/, '$1'],

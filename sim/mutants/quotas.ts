@@ -1,4 +1,4 @@
-/** Mutants of the quotas of projects, which O18 must detect. */
+/** Mutants (deliberate bugs) in the quotas of projects. The quota oracle O18 must detect each of them. */
 import type { Edit, Mutant } from './mutant.ts';
 
 const quota = 'src/config/projects/quota.ts';

@@ -1,4 +1,7 @@
-/** Mutants of relays (docs/internals/consensus.md). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the relaying of Raft entries to learners
+ * (docs/internals/consensus.md).
+ */
 import { consensus, type Mutant } from './mutant.ts';
 
 export const relay_mutants: readonly Mutant[] = [

@@ -1,6 +1,6 @@
 /**
- * Mutants of what the cluster repairs before anything is lost: ailing hosts, hosts that are shut down in
- * order.
+ * Mutants (deliberate bugs that a simulator must detect) in the preventive repairs: those for degraded hosts
+ * and for hosts that are shut down as planned.
  */
 import type { Mutant } from './mutant.ts';
 

@@ -1,4 +1,6 @@
-/** Mutants of replication, commitment, reads and proposals. */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in Raft's replication, commits, reads and proposals.
+ */
 import { consensus, type Mutant } from './mutant.ts';
 
 export const replication_mutants: readonly Mutant[] = [

@@ -1,4 +1,7 @@
-/** Mutants of the rules for a data directory that has gone back in time (docs/internals/consensus.md). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the handling of a data directory that was
+ * restored from a backup (docs/internals/consensus.md).
+ */
 import { consensus, type Edit, type Mutant } from './mutant.ts';
 
 const inFile =

@@ -1,8 +1,10 @@
 /**
- * One log on one disk that decays: after some life a byte of what was synced is flipped, or a power cut
- * spoils the sectors that were being written, then or in the next life. In between its beginning is let go
- * of, as after an image was written. The log must then be what was promised, or say that it is damaged; a
- * power cut alone must never make it damaged.
+ * Tests the Raft log store on a disk that decays. The store is written, compacted and reopened several times.
+ * In between, either a synced bit is flipped, or a power cut spoils the sectors that were being written,
+ * possibly only after a restart of the process.
+ *
+ * After each reopening, the log must contain everything that it has acknowledged, or report that it is
+ * damaged. A power cut alone must never damage it.
  */
 import {
   bootstrapLog,
@@ -20,7 +22,10 @@ import { termAt, WatchedLog } from '../raft/watched-log.ts';
 
 const lives = 4;
 const small_segments: LogStoreOptions = { segment_bytes: 9000, reserve_bytes: 0 };
-/** No time passes, so every batch that fits the room is written without its slot. */
+/**
+ * The timer never fires, so all appends form one burst. Every batch that fits into the preallocated space
+ * (`room_bytes`) is written without updating the segment's header slot.
+ */
 const one_burst: LogStoreOptions = {
   segment_bytes: 20_000,
   reserve_bytes: 0,
@@ -37,7 +42,10 @@ function watch(store: DiskLogStore): WatchedLog {
   return new WatchedLog(store, { entry: nothing, replaced: nothing, boundary: nothing });
 }
 
-/** Appends, now and then over a tail, now and then of a later term. @param compacts how often, from 0 to 1 */
+/**
+ * Appends random entries. Some overwrite the tail of the log, and some have a later term.
+ * @param compacts The probability of a compaction before each append.
+ */
 async function live(log: WatchedLog, knobs: Knobs, before: HardState, compacts: number): Promise<HardState> {
   let state = before;
   let last = log.given.base.index + log.given.slots.length;
@@ -89,7 +97,8 @@ async function decay(knobs: Knobs, options: LogStoreOptions): Promise<void> {
   let state: HardState = { term: 1, vote: 1, commit: 0 };
   for (let life = 0; life < lives; life++) {
     state = await live(log, knobs, state, 0.1);
-    // Whether or not it is closed, what was promised is on the disk: no call is under way.
+    // No call is in progress, so everything that was acknowledged must be on the disk, even if the log is not
+    // closed.
     if (knobs.chance(0.5)) await log.close();
     const where = life === lives - 1 ? await flip(world, knobs) : '';
     if (where === '') disk.crash(knobs);
@@ -109,7 +118,10 @@ interface Lived {
   readonly options: LogStoreOptions;
 }
 
-/** A life that ends while something is being written. @param compacts as of `live` */
+/**
+ * Runs the log store until it is interrupted in the middle of a write.
+ * @param compacts The probability of a compaction before each append.
+ */
 async function cutOff(knobs: Knobs, compacts: number, options: LogStoreOptions): Promise<Lived> {
   const disk = new SimDisk();
   let left = Number.POSITIVE_INFINITY;
@@ -118,13 +130,13 @@ async function cutOff(knobs: Knobs, compacts: number, options: LogStoreOptions):
   const log = watch(await openLogStore(world, options));
   const state = await live(log, knobs, { term: 1, vote: 1, commit: 0 }, 0);
   left = knobs.integer(0, compacts > 0 ? 24 : 8);
-  // Its end is not waited for: it may never come.
+  // This is not awaited, because the interrupted call never returns.
   void live(log, knobs, state, compacts);
   for (let turn = 0; turn < 400; turn++) await null;
   return { disk, log, options };
 }
 
-/** Another start of it; nothing may be lost or damaged. */
+/** Reopens the log, and checks that nothing is lost or damaged. */
 async function next({ disk, log, options }: Lived): Promise<Lived> {
   const again = watch(
     await openLogStore(
@@ -139,7 +151,7 @@ async function next({ disk, log, options }: Lived): Promise<Lived> {
   return { disk, log: again, options };
 }
 
-/** The power goes, and the sector under way is spoilt whole; again and again. */
+/** Repeatedly cuts the power, which may spoil the whole sector that is being written. */
 async function powerCuts(knobs: Knobs, compacts: number, options: LogStoreOptions): Promise<void> {
   let now = await cutOff(knobs, compacts, options);
   for (let life = 0; life < lives; life++) {
@@ -150,8 +162,8 @@ async function powerCuts(knobs: Knobs, compacts: number, options: LogStoreOption
 }
 
 /**
- * Only the process ends: the next finds all that it wrote, synced or not, relies on it, and then the power
- * goes.
+ * Kills only the process. The next one sees all that was written, synced or not, and relies on it. Then the
+ * power is cut.
  */
 async function killThenPowerCut(knobs: Knobs, options: LogStoreOptions): Promise<void> {
   const killed = await next(await cutOff(knobs, 0, options));
@@ -159,7 +171,7 @@ async function killThenPowerCut(knobs: Knobs, options: LogStoreOptions): Promise
   await next(killed);
 }
 
-/** @throws Error for a breach */
+/** @throws Error if the log store loses data or misreports damage. */
 export async function rotOnce(seed: number): Promise<void> {
   const knobs = new Knobs(seed);
   for (let n = 0; n < 7; n++) {

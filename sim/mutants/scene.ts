@@ -1,16 +1,16 @@
 /**
- * What scenes have in common: a small group of cores in which member 1 leads, and how long to wait for
- * anything.
+ * The types and helpers that all scenes share. A scene is a short scripted test with a known outcome
+ * (scenes.ts). Most start with a small group of Raft cores that member 1 leads.
  */
 import assert from 'node:assert/strict';
 import type { MemberId } from '../../src/consensus/index.ts';
 import { seededRandom, TestCluster } from '../../src/consensus/testing/cluster.ts';
 
-/** @throws Error when what must happen does not */
+/** @throws Error if the expected outcome does not occur. */
 export type Scene = (seed: number) => void | Promise<void>;
 export type Scenes = Readonly<Record<string, Scene>>;
 
-/** Of the cores below. */
+/** The election timeout of the cores that `group` creates. */
 export const election_ticks = 10;
 export const patience = 8 * election_ticks;
 

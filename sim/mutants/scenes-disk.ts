@@ -1,14 +1,14 @@
 /**
- * Replicas and their disks: writes that are overtaken, snapshots that come late, terms that never reached the
- * log.
+ * Scenes (scripted tests) of Raft replicas and their disks: writes that are overtaken, snapshots that arrive
+ * late, and terms that never reach the log.
  */
 import assert from 'node:assert/strict';
 import { Cluster, type ListMachine, type Member } from '../../src/consensus/testing/replicas.ts';
 import { decodeFrame } from '../../src/consensus/wire.ts';
 import { group, patience, type Scenes } from './scene.ts';
 
-const patience_ms = 60_000;
-/** So that a member which lags by a few entries needs a snapshot. */
+const timeout_ms = 60_000;
+/** Compact often, so that a member which lags by a few entries needs a snapshot. */
 const often = { compaction: { every_entries: 5, keep_entries: 1 } };
 
 const never = () => new Promise<never>(() => undefined);
@@ -20,7 +20,7 @@ async function propose(cluster: Cluster, at: number, values: readonly string[]):
 const numbered = (text: string, count: number): readonly string[] =>
   Array.from({ length: count }, (_, i) => `${text} ${i}`);
 
-/** The machine's image is replaced when `release` is called, not before. */
+/** Delays the state machine's restore from a snapshot until `release` is called. */
 function holdRestore(machine: ListMachine): { begun: () => boolean; release: () => void } {
   const { promise, resolve } = Promise.withResolvers<void>();
   const restore = machine.restore.bind(machine);
@@ -58,7 +58,7 @@ export const disk_scenes: Scenes = {
       'it knows that an entry is committed which it has not on disk',
     );
     cluster.syncOne(3);
-    // It applies what its disk has, or the cluster says so.
+    // The member may apply only entries that are on its disk. The test cluster throws otherwise.
     cluster.pump(3);
     assert.equal(cluster.status(3).applied, commit, 'what it has applied');
     cluster.stalled.delete(3);
@@ -67,7 +67,8 @@ export const disk_scenes: Scenes = {
     assert.equal(cluster.status(3).applied, cluster.status(cluster.leader()).commit);
   },
 
-  // The state of a term arrives while the disk still writes that the term has begun, and the power goes.
+  // A snapshot of a new term is installed while the write of that term to the log is still pending, and then
+  // the power is cut.
   'a term that never reached the log': async (seed) => {
     const cluster = await Cluster.of(3, seed, often);
     await propose(cluster, 1, ['before']);
@@ -82,7 +83,7 @@ export const disk_scenes: Scenes = {
     cluster.network.heal();
     cluster.network.reset(2, 3, 10);
     const restored = () => late.machine.stable.image.meta.term === term;
-    await cluster.until(restored, patience_ms, 'its image is of the later term');
+    await cluster.until(restored, timeout_ms, 'its image is of the later term');
     const image = late.machine.stable.image.meta;
     const again = await cluster.restart(cluster.kill(3));
     assert.ok(again.replica.status().term >= image.term, 'it begins in a term before that of its image');
@@ -91,25 +92,25 @@ export const disk_scenes: Scenes = {
     await cluster.end();
   },
 
-  // The one that sends a snapshot is lost, and its successor has all entries: log and commit pass the
-  // snapshot by.
+  // The sender of a snapshot dies, and the next leader has all entries. The receiver's log and commit index
+  // then overtake the snapshot.
   'a log that outgrew its snapshot': async (seed) => {
     const cluster = await Cluster.of(3, seed, often);
-    // Its image is never written, so its log goes back to the beginning.
+    // Member 2 never writes its image, so its log is never compacted.
     cluster.member(2).machine.flush = never;
     cluster.network.isolate(3);
     await propose(cluster, 1, numbered('value', 20));
     const late = cluster.member(3);
     const restore = holdRestore(late.machine);
     cluster.network.heal();
-    await cluster.until(restore.begun, patience_ms, 'a snapshot is being installed');
+    await cluster.until(restore.begun, timeout_ms, 'a snapshot is being installed');
     cluster.kill(1);
     await cluster.settled(2);
     await propose(cluster, 2, ['one more', 'and one']);
     const { last_index } = cluster.replica(2).status();
-    await cluster.until(() => late.replica.status().commit >= last_index, patience_ms, 'it has all entries');
+    await cluster.until(() => late.replica.status().commit >= last_index, timeout_ms, 'it has all entries');
     restore.release();
-    await cluster.until(() => appliedBy(late) >= last_index, patience_ms, 'it has applied all');
+    await cluster.until(() => appliedBy(late) >= last_index, timeout_ms, 'it has applied all');
     await cluster.clock.run(100);
     const again = await cluster.restart(cluster.kill(3));
     assert.ok(again.replica.status().last_index >= last_index, 'what it had acknowledged is gone');
@@ -118,8 +119,8 @@ export const disk_scenes: Scenes = {
     for (const node of cluster.all) assert.equal(node.fatal_reason, null, cluster.trace(node.name));
   },
 
-  // The same, but the member hears of no commit: its answer commits entries, and it dies before it can write
-  // any again.
+  // As above, but the receiver learns of no commit. Its acknowledgement lets the leader commit entries, and
+  // it dies before it can write any of them again.
   'a tail behind a snapshot': async (seed) => {
     const cluster = await Cluster.of(3, seed, often);
     cluster.member(2).machine.flush = never;
@@ -135,23 +136,23 @@ export const disk_scenes: Scenes = {
     const restore = holdRestore(late.machine);
     cluster.network.heal();
     cluster.network.reset(1, 3, 10);
-    await cluster.until(restore.begun, patience_ms, 'a snapshot is being installed');
+    await cluster.until(restore.begun, timeout_ms, 'a snapshot is being installed');
     cluster.kill(1);
     const commit = () => cluster.replica(2).status().commit;
-    await cluster.until(() => commit() > known + 1, patience_ms, 'its answer commits an entry');
+    await cluster.until(() => commit() > known + 1, timeout_ms, 'its answer commits an entry');
     assert.equal(late.replica.status().commit, known);
     late.replica.on('applied', () => {
       late.disk.faults.before = never;
     });
     restore.release();
-    await cluster.until(() => appliedBy(late) > known, patience_ms, 'the snapshot is installed');
+    await cluster.until(() => appliedBy(late) > known, timeout_ms, 'the snapshot is installed');
     cluster.network.isolate(3);
     const again = await cluster.restart(cluster.kill(3));
     assert.ok(again.replica.status().last_index >= commit(), 'what it had acknowledged is gone');
   },
 
-  // Its disk stands still, so that the leader takes it for one that needs a snapshot; then it is quicker than
-  // that.
+  // A member's disk hangs, so the leader offers it a snapshot. The member then catches up from the log before
+  // the snapshot arrives.
   'a snapshot of what is over': async (seed) => {
     const cluster = await Cluster.of(3, seed, often);
     const late = cluster.member(3);
@@ -166,11 +167,11 @@ export const disk_scenes: Scenes = {
       return !(held && to === 3 && type === 'snapshot-chunk');
     };
     cluster.network.reset(1, 3, 10);
-    await cluster.until(() => offered, patience_ms, 'a snapshot is offered');
+    await cluster.until(() => offered, timeout_ms, 'a snapshot is offered');
     disk.resolve();
     await propose(cluster, 1, numbered('later', 3));
     const { last_index } = cluster.replica(1).status();
-    await cluster.until(() => appliedBy(late) >= last_index, patience_ms, 'it has applied all');
+    await cluster.until(() => appliedBy(late) >= last_index, timeout_ms, 'it has applied all');
     held = false;
     await cluster.clock.run(5000);
     const values = [...numbered('value', 12), ...numbered('later', 3)];

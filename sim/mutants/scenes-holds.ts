@@ -1,6 +1,6 @@
 /**
- * Scenes of held guests whose timing is too narrow for a scenario. The real fencer acts on a host that a
- * scene describes.
+ * Scenes (scripted tests) of guests that the keeper holds frozen, for races that are too narrow for a
+ * scenario. The real fencing code runs against a fake host that each scene describes.
  */
 import assert from 'node:assert/strict';
 import type { GuestInfo, HypervisorDriver } from '../../src/drivers/hypervisor/types.ts';
@@ -25,7 +25,7 @@ const held: GuestInfo = { ...running, state: 'paused', held: true };
 
 interface Host {
   readonly instance?: object;
-  /** What the pass has listed, and what a second list shows. */
+  /** The guest as the lease guard's pass has listed it. `now` is what a second listing shows. */
   readonly listed: GuestInfo;
   readonly now?: GuestInfo;
   readonly is_paused_by_administrator?: boolean;

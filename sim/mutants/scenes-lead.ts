@@ -1,4 +1,7 @@
-/** Who must keep the lead, who must give it up, and what a leader may rely on. */
+/**
+ * Scenes (scripted tests) of Raft leadership: when a leader must stay, when it must step down, and what it
+ * may rely on.
+ */
 import assert from 'node:assert/strict';
 import { Cluster, election_ms } from '../../src/consensus/testing/replicas.ts';
 import { election_ticks, group, patience, type Scenes, stillLeads } from './scene.ts';
@@ -73,7 +76,7 @@ export const lead_scenes: Scenes = {
     );
   },
 
-  // Two candidates ask in the same term, and between the two the voter loses power.
+  // Two candidates ask for votes in the same term, and the voter loses power between the two requests.
   'a voter comes back': (seed) => {
     const cluster = group(seed, 5);
     const term = cluster.status(1).term + 1;
@@ -107,8 +110,7 @@ export const lead_scenes: Scenes = {
     const successor = () => cluster.leaders().find((member) => member.id !== old.id);
     await cluster.until(() => successor() !== undefined, 20 * election_ms, 'a successor');
     const { term } = successor()!.replica.status();
-    // The first thing that happens in a process that goes on may be a question, before any frame that waits
-    // is read.
+    // A thawed process may be asked for its status before it has read any of the waiting frames.
     const now = old.replica.status();
     old.node.thaw();
     assert.ok(now.role !== 'leader' || now.term >= term, 'it says that it leads');

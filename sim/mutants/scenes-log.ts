@@ -1,4 +1,7 @@
-/** Logs, snapshots, and damage: who must get all entries, and what counts as a copy. */
+/**
+ * Scenes (scripted tests) of Raft logs, snapshots and damaged storage: which members must get all entries,
+ * and which copies count towards a commit.
+ */
 import assert from 'node:assert/strict';
 import { bootstrapLog, configurationOf, type Message, openLogStore } from '../../src/consensus/index.ts';
 import { Compactor, compactor_limits } from '../../src/consensus/snapshot/compactor.ts';
@@ -23,8 +26,8 @@ export const log_scenes: Scenes = {
     for (const id of [1, 2, 3]) assert.equal(cluster.commands(id).length, 40, `what member ${id} has`);
   },
 
-  // What a leader of a later term sends that probes while its window is full. It has other entries where 3
-  // has its tail.
+  // A leader of a later term sends an empty append, as it does when it probes with a full window. Its entries
+  // differ from the tail of member 3.
   'an append without entries': (seed) => {
     const cluster = group(seed, 3);
     const { commit, term } = cluster.status(1);
@@ -44,13 +47,13 @@ export const log_scenes: Scenes = {
     assert.equal(cluster.status(3).commit, commit, 'taken for committed');
   },
 
-  // Figure 3.7 of the thesis, (c): an entry of an earlier term reaches a majority, and a rival's may take its
-  // place yet.
+  // Figure 3.7 (c) of the Raft thesis: an entry of an earlier term reaches a majority, but a rival's entry
+  // may still replace it.
   'an entry of an earlier term': (seed) => {
     const cluster = group(seed, 3);
     const { commit, term } = cluster.status(1);
     cluster.cut = (m) => m.from === 1;
-    // As large as an append may be: what comes after it travels in the next one.
+    // This entry fills a whole append, so the next entry travels in a separate one.
     const index = cluster.propose(1, 'x'.repeat(65));
     cluster.settle();
     const others = [2, 3];
@@ -67,7 +70,7 @@ export const log_scenes: Scenes = {
     cluster.ticks(3);
     assert.equal(cluster.status(third).last_index, index, 'a majority has it');
     assert.equal(cluster.status(1).commit, commit, 'committed by the number of its copies');
-    // Nobody has called it committed, so the rival may replace it.
+    // The entry was never committed, so the rival may replace it.
     cluster.cut = (m) => m.from === 1 || m.to === 1;
     cluster.crash(1);
     cluster.ticksUntil(() => cluster.leader() > 1, 'another leads', 8 * patience);

@@ -1,4 +1,7 @@
-/** Changes of the members: who must not decide alone. */
+/**
+ * Scenes (scripted tests) of Raft membership changes. They check that no incomplete quorum can commit an
+ * entry or elect a leader.
+ */
 import assert from 'node:assert/strict';
 import { configurationOf, encodeConfiguration } from '../../src/consensus/core/configuration.ts';
 import { createCore } from '../../src/consensus/core/core.ts';
@@ -10,7 +13,10 @@ import { election_ticks, group, patience, type Scenes } from './scene.ts';
 const isOld = (id: MemberId): boolean => id === 2 || id === 3;
 const isNew = (id: MemberId): boolean => id === 4 || id === 5;
 
-/** 1 leads 2 and 3, and begins to put 4 and 5 in their place while `cut` holds. */
+/**
+ * Member 1 leads members 2 and 3, and starts to replace them with 4 and 5. Messages that match `cut` are
+ * dropped.
+ */
 function joining(seed: number, cut: (m: Message) => boolean): { cluster: TestCluster; before: number } {
   const cluster = group(seed, 3);
   const before = cluster.status(1).commit;
@@ -30,7 +36,7 @@ function joining(seed: number, cut: (m: Message) => boolean): { cluster: TestClu
 }
 
 export const member_scenes: Scenes = {
-  // A joint configuration needs a majority of either half (thesis, section 4.3).
+  // A joint configuration needs a majority of both the old and the new voters (Raft thesis, section 4.3).
   'the new half alone': (seed) => {
     const { cluster, before } = joining(seed, (m) => isOld(m.from) !== isOld(m.to));
     assert.equal(cluster.status(1).commit, before, 'committed by the new half alone');
@@ -47,8 +53,8 @@ export const member_scenes: Scenes = {
     assert.equal(cluster.status(1).commit, before, 'committed by the old half alone');
   },
 
-  // It has given up its log to follow a recovery, and got back only the beginning, in which it founded the
-  // group.
+  // The founder has discarded its log to follow a recovery. So far it has got back only the first entry, in
+  // which it is the only voter.
   'a founder that follows a recovery': (seed) => {
     const limits = {
       max_append_bytes: 1024,
@@ -125,7 +131,8 @@ export const member_scenes: Scenes = {
     );
   },
 
-  // The counterexample to changes of one voter each (raft-dev, 2015): two leaders change the same base.
+  // The counterexample to single-voter changes (raft-dev mailing list, 2015): two leaders each change the
+  // same configuration.
   'a change by a new leader': (seed) => {
     const cluster = group(seed, 4);
     cluster.add(5);
@@ -149,7 +156,7 @@ export const member_scenes: Scenes = {
     for (let tick = 0; tick < 2 * patience && !rival(); tick++) cluster.ticks(1);
   },
 
-  // A relay's report says what its sender could have got wrong; only the member's own answer is a copy.
+  // A relay's report about a member may be wrong. Only the member's own answer may count towards a commit.
   'a report of a relay': (seed) => {
     const options = { random: seededRandom(seed), relays: { over: 1, fan_out: 2 } };
     const cluster = new TestCluster([1, 2, 3], { seed, learners: [4, 5, 6, 7], options });
@@ -172,7 +179,8 @@ export const member_scenes: Scenes = {
     cluster.core(1).step({ type: 'heartbeat-reply', from: via, to: 1, term, round, reports });
     assert.ok(cluster.core(1).proposeChange([{ type: 'add-voter', id }]).ok);
     assert.equal(cluster.progress(1).find((of) => of.id === id)?.match, index, 'the report was taken');
-    // One of four has it besides the leader, and the newcomer only as it was reported.
+    // Of the four voters, only the leader and member 2 have confirmed the entry. The new voter has it only
+    // according to the relay.
     const copy = { ok: true, index, hint_index: 0, hint_term: 0 } as const;
     cluster.core(1).step({ type: 'append-reply', from: 2, to: 1, term, ...copy });
     cluster.settle();

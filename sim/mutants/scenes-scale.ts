@@ -17,11 +17,11 @@ import { election_ticks, patience, type Scenes } from './scene.ts';
 interface RelayedGroup {
   readonly cluster: TestCluster;
   readonly child: MemberId;
-  /** Undefined while the leader feeds the child itself. */
+  /** Returns the child's relay, or undefined while the leader sends to the child directly. */
   parent(): MemberId | undefined;
 }
 
-/** A group in which a learner has just stopped hearing its relay. */
+/** Returns a group in which a learner has just stopped receiving messages from its relay. */
 function cutFromRelay(seed: number): RelayedGroup {
   const options = { random: seededRandom(seed), relays: { over: 1, fan_out: 3 }, adaptive: () => true };
   const cluster = new TestCluster([1, 2, 3], { seed, learners: [4, 5, 6, 7], options });

@@ -1,4 +1,7 @@
-/** Scenes of two bounded waits: for the duties of a new leader, and for an agent that gets no processor. */
+/**
+ * Scenes (scripted tests) of two bounded waits: a caller's wait for a new leader to start its work, and the
+ * keeper's wait for an agent that gets no CPU time.
+ */
 import assert from 'node:assert/strict';
 import { agent_timeout_ms } from '../../src/keeper/fence-action.ts';
 import { most_excused_ms, ProcessorWait } from '../../src/keeper/processor-wait.ts';
@@ -6,7 +9,8 @@ import { callNewLeader } from '../../src/node/cluster/leader/testing/new-leader.
 import type { Scenes } from './scene.ts';
 
 /**
- * When the keeper replaces an agent that waits for a processor during the first `starved_ms` of its silence.
+ * Returns the time after which the keeper replaces an unresponsive agent that spends the first `starved_ms`
+ * waiting for a CPU.
  */
 function replacedAfterMs(waited_before_ms: number, starved_ms: number): number {
   let now_ms = 0;

@@ -1,7 +1,8 @@
 /**
- * Scenes: what no swarm judges, because in general it is no promise. In each, a few members are brought into
- * one situation in which the answer is known: who must keep the lead, who must give it up, who must get all
- * entries. The seed draws the election timers.
+ * Plays all scenes. A scene is a short scripted test of a property that random simulation cannot check,
+ * because it holds only in certain situations. Each brings a few members into such a situation, in which it
+ * is known who must stay leader, who must step down, or who must get all entries. The seed determines the
+ * election timers.
  */
 import type { Scenes } from './scene.ts';
 import { disk_scenes } from './scenes-disk.ts';
@@ -22,7 +23,10 @@ const all: Scenes = {
   ...hold_scenes,
 };
 
-/** Plays every scene. @throws Error naming the one that went wrong */
+/**
+ * Plays every scene.
+ * @throws Error that names the scene that has failed.
+ */
 export async function playAll(seed: number): Promise<void> {
   for (const [name, scene] of Object.entries(all)) {
     try {

@@ -1,14 +1,14 @@
 /**
- * The simulators as one function each: a run from a seed that throws for a breach. They are loaded when asked
- * for, so that a mutant can be put in place first.
+ * Wraps each simulator as one function that runs a seed and throws on a violation. The simulators are
+ * imported on demand, so that a mutant can be applied to the source first.
  */
 import type { Turn } from '../cluster/virtual-time.ts';
 import type { SimulatorName } from './mutant.ts';
 
-/** @param nth of its seeds, from 0 */
+/** @param nth The zero-based number of this run among the simulator's runs. */
 export type Simulator = (seed: number, nth: number) => Promise<void>;
 
-/** Virtual time under faults, a run. */
+/** The virtual time with faults in each run. */
 const raft_ms = 30_000;
 const cluster_minutes = 5;
 const xen_runs = 50;
@@ -62,7 +62,7 @@ async function sites(turn: Turn): Promise<Simulator> {
   };
 }
 
-/** Each "seed" is one scope: the exploration draws nothing that matters. */
+/** Each run explores one scope, chosen by `nth`. The seed has no effect on the exploration. */
 async function explore(): Promise<Simulator> {
   const { createCore } = await import('../../src/consensus/core/core.ts');
   const exploring = await import('../explore/explore.ts');
@@ -85,7 +85,10 @@ async function explore(): Promise<Simulator> {
   };
 }
 
-/** Each "seed" is one folder of sim/scenarios: its rules and expectations count, its log does not. */
+/**
+ * Each run plays one folder of sim/scenarios, chosen by `nth`. The oracles and the scenario's expectations
+ * are checked, but its golden log is not.
+ */
 async function scenarios(turn: Turn): Promise<Simulator> {
   const { loadScenario, scenarioNames } = await import('../run-scenarios.ts');
   const { playScenario } = await import('../scenarios/play.ts');
@@ -116,7 +119,9 @@ async function xen(turn: Turn): Promise<Simulator> {
   };
 }
 
-/** `turn`: one turn of the event loop, for the agents' promises. */
+/**
+ * The loader of each simulator. `turn` yields to the event loop once, so that the agents' promises can run.
+ */
 export const simulators: Readonly<Record<SimulatorName, (turn: Turn) => Promise<Simulator>>> = {
   raft,
   scenes,

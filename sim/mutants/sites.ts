@@ -1,4 +1,7 @@
-/** Mutants of replication between sites. Each comment names the oracle that those below it are meant for. */
+/**
+ * Mutants (deliberate bugs) in the replication between sites. The comments in the list name the oracle that
+ * should detect the mutants that follow.
+ */
 import type { Mutant } from './mutant.ts';
 
 const mutant = (name: string, danger: string, file: string, find: string, replace: string): Mutant => ({
@@ -13,7 +16,7 @@ const last_transfer =
   "const { id: point, live } = await sendPoint(ctx, facts.uuid, 'last', { wait_s, stop_token });";
 
 export const site_mutants: readonly Mutant[] = [
-  // O19
+  // O19: a guest starts only on its own disks, or on disks that equal one captured instant.
   mutant(
     'site-increment-on-any-base',
     'A guest that is promoted from an older point starts on a mixture of two.',
@@ -21,7 +24,7 @@ export const site_mutants: readonly Mutant[] = [
     'is_forward && keepsLayout(instance, disks) ? from : null',
     'ids[ids.indexOf(point.id) - 1] ?? null',
   ),
-  // O20
+  // O20: without a forced promotion, a guest starts with its last write.
   mutant(
     'site-last-transfer-before-stop',
     "A planned switch loses the guest's last writes.",
@@ -36,7 +39,7 @@ export const site_mutants: readonly Mutant[] = [
     'const { role, handover, epoch } = report;',
     'const { role, handover, epoch } = report;\nif (replica.applied) return promoted(replica, true);',
   ),
-  // O21
+  // O21: a guest runs at both sites only after a forced promotion, and not for long.
   mutant(
     'site-promotes-on-silence',
     'A cut link is enough to run a guest at both sites.',
@@ -60,7 +63,7 @@ export const site_mutants: readonly Mutant[] = [
     'standing(site).answered_at !== null',
     'true',
   ),
-  // O22
+  // O22: diverged disks are not overwritten before the operator releases them.
   mutant(
     'site-divergence-overwritten',
     'The only copy of the writes before a promotion is overwritten.',
@@ -68,7 +71,7 @@ export const site_mutants: readonly Mutant[] = [
     '{ ...after, was_running }',
     '{ ...released(after), was_running }',
   ),
-  // O23
+  // O23: a rehearsal does not write to the disks of a replicated instance.
   mutant(
     'site-rehearsal-writes-standby',
     'A standby no longer equals the base of its next increment.',
@@ -76,7 +79,7 @@ export const site_mutants: readonly Mutant[] = [
     'instance: instance.uuid,',
     'instance: given.instance_uuid,',
   ),
-  // O24
+  // O24: a recovery point is not deleted early.
   mutant(
     'site-points-pushed-out',
     'A site deletes the older points of the other by sending many new ones.',
@@ -84,7 +87,7 @@ export const site_mutants: readonly Mutant[] = [
     'keep_until - time <= ages[at]! && ',
     '',
   ),
-  // O16
+  // O16: no job delays a repair.
   mutant(
     'site-transfer-delays-repair',
     'A crashed guest stays down for as long as its transfer lasts.',
@@ -92,7 +95,7 @@ export const site_mutants: readonly Mutant[] = [
     "effectOnGuest: () => 'none'",
     "effectOnGuest: () => 'ownership'",
   ),
-  // O8
+  // O8: the sites converge after the faults end.
   mutant(
     'site-receive-not-resubmitted',
     'A former primary never becomes a standby that can be used.',
@@ -100,7 +103,7 @@ export const site_mutants: readonly Mutant[] = [
     '...receives(view, locked), ',
     '',
   ),
-  // O29
+  // O29: no guest runs at both sites once the link and the hosts work again.
   mutant(
     'site-removal-forgets-role',
     'A guest that was promoted, removed and restored runs at both sites.',
@@ -115,7 +118,7 @@ export const site_mutants: readonly Mutant[] = [
     'if (!replica) return given;',
     'return given;',
   ),
-  // O30
+  // O30: a standby counts as removed exactly if its original is gone.
   mutant(
     'site-removal-not-reported',
     'A promotion starts a guest that was removed.',

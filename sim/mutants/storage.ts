@@ -1,4 +1,7 @@
-/** Mutants of the log on disk and of snapshots. */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the storage of the Raft log and in Raft
+ * snapshots.
+ */
 import { consensus, type Mutant } from './mutant.ts';
 
 export const storage_mutants: readonly Mutant[] = [

@@ -1,6 +1,6 @@
 /**
- * All mutants of the source. Those of the lease model's rules are its parameters (sim/lease), and counted
- * apart.
+ * The list of all mutants that patch the source. The variants of the lease model (sim/lease) are parameters
+ * of that model instead, and are counted separately.
  */
 
 import { agent_mutants } from './agents.ts';

@@ -1,4 +1,7 @@
-/** Mutants of adaptive timing: the early replacement of a leader, and what its successor concludes. */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in adaptive timing: the early replacement of a
+ * leader, and what its successor infers about earlier leases.
+ */
 import { consensus, type Mutant } from './mutant.ts';
 
 export const timing_mutants: readonly Mutant[] = [

@@ -1,8 +1,8 @@
 /**
- * Frames that arrive altered. The transport authenticates (see `Transport`), so that a frame as such carries
- * no checksum: here are only the changes that must be noticed all the same. A frame that ends early, goes on
- * after its end or is of another version is refused as a whole; a changed piece of a snapshot is found by the
- * hash over all of them.
+ * Corrupts Raft frames in transit. The real transport authenticates frames (see `Transport`), so they carry
+ * no checksum. This file therefore makes only those changes that the receiver must detect anyway. A frame
+ * that is truncated, has trailing bytes or has another version is refused. A changed chunk of a snapshot is
+ * detected by the hash over all chunks.
  */
 import { decodeFrame, encodeFrame, WireError } from '../../src/consensus/wire.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -12,7 +12,10 @@ export interface Altered {
   readonly what: 'frame' | 'chunk';
 }
 
-/** The byte that tells the type of a frame: it is a short list of head, version, type and fields. */
+/**
+ * Returns the byte that encodes a frame's type. A frame is a list that starts with a header byte, the version
+ * and the type.
+ */
 export function typeByte(bytes: Uint8Array): number {
   return bytes[2] ?? 0;
 }
@@ -42,7 +45,7 @@ export function altered(bytes: Uint8Array, draws: Knobs): Altered {
   if (shape === 0) return { bytes: bytes.slice(0, draws.integer(0, bytes.length - 1)), what: 'frame' };
   const copy = new Uint8Array(bytes.length + (shape === 1 ? draws.integer(1, 20) : 0));
   copy.set(bytes);
-  // The version stands right after the head of the list.
+  // The version follows the list's header byte.
   if (shape === 2) copy[1] = 2 + draws.integer(0, 100);
   return { bytes: copy, what: 'frame' };
 }

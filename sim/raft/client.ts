@@ -1,14 +1,15 @@
 /**
- * Clients: each asks one thing after the other, of whom it takes for the leader, and records what it saw. No
- * answer, or one that says "unknown", is an operation that may take effect at any later time; only what was
- * refused for sure is called failed. Values are unique.
+ * The clients of the Raft simulation. Each sends one request at a time to the member that it believes to be
+ * the leader, and records the result. An operation without an answer, or with the answer "unknown", may take
+ * effect at any later time. Only an operation that was certainly refused counts as failed. All written values
+ * are unique.
  */
 import type { Knobs } from '../kit/knobs.ts';
 import { type Command, encodeCommand, type Value } from './kv.ts';
 import type { Answer, Member } from './member.ts';
 import type { World } from './world.ts';
 
-/** Runs until the world is over. */
+/** Runs one client until the run ends. */
 export async function runClient(w: World, client: number, draws: Knobs): Promise<void> {
   let target: Member | null = null;
   while (!w.over) {
@@ -23,7 +24,10 @@ export async function runClient(w: World, client: number, draws: Knobs): Promise
   }
 }
 
-/** One operation. Whom to ask next: the member's number, 0 for anybody. */
+/**
+ * Performs one operation. Returns the ID of the member to ask next, 0 for any member, or 'stay' for the same
+ * one.
+ */
 async function operate(w: World, client: number, draws: Knobs, target: Member): Promise<number | 'stay'> {
   const { registers, lists } = w.knobs;
   const is_list = draws.chance(0.3);

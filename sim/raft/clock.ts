@@ -1,7 +1,7 @@
 /**
- * Virtual time for processes that can be frozen, slowed, skewed and killed. Events run one at a time in the
- * order of their moments, ties in the order they were asked for; between two of them promises get their
- * turns. It never runs an event of a process that is dead, and none of a frozen one before the thaw.
+ * Virtual time for simulated processes, which can be frozen, slowed, given a drifting clock, and killed.
+ * Events run one at a time in time order, and in the order of scheduling if their times are equal. Promises
+ * run between two events. Events of a dead process never run, and those of a frozen one wait for the thaw.
  */
 import type { ReplicaEnv } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -10,33 +10,33 @@ interface Timer {
   at_ms: number;
   order: number;
   readonly owner: SimProcess | null;
-  /** null: cancelled, or it ran. */
+  /** Null once the timer has been canceled or has run. */
   fn: (() => void) | null;
 }
 
 /**
- * Promises' turns between two events; a chain that is longer goes on after the next event, as on a busy
- * machine. Most events stir nothing (a tick sets the next one and is over): they get few, and nobody looks at
- * what they did.
+ * The number of microtask turns between two events. A longer promise chain continues after the next event, as
+ * on a busy machine. Most events only set another timer, so they get just `quiet_turns` and no checks run
+ * after them.
  */
 const turns_per_event = 24;
 const quiet_turns = 6;
 const turns_when_idle = 10_000;
-/** Where the clocks of processes begin: not at zero, which code may take for "never". */
+/** The initial value of the processes' clocks. It is not zero, because code may treat zero as "never". */
 const epoch_ms = 1_000_000;
 
 export class SimClock {
   now_ms = 0;
-  /** Events that ran. */
+  /** The number of events that have run. */
   events = 0;
   #order = 0;
-  /** Whose doings are to be looked at when the event under way is over. */
+  /** The processes to check after the current event. */
   #stirred: SimProcess[] = [];
   readonly #heap: Timer[] = [];
 
   /**
-   * In the event under way `process` does more than to set a timer: it sends, writes, applies, is asked or
-   * answers.
+   * Marks `process` as active in the current event: it sends, writes, applies, is asked or answers, instead
+   * of only setting a timer.
    */
   stir(process: SimProcess): void {
     if (!this.#stirred.includes(process)) this.#stirred.push(process);
@@ -57,14 +57,14 @@ export class SimClock {
   }
 
   /**
-   * Runs events until `done` or `end_ms`. After each, `ran` is told who did more than to set a timer; it may
-   * throw to end the run.
-   * @returns whether `done` held
+   * Runs events until `done` is true or `end_ms` is reached. After each event, `ran` is called for every
+   * process that {@link stir} has marked. It may throw to end the run.
+   * @returns Whether `done` became true.
    */
   async run(end_ms: number, done: () => boolean, ran: (process: SimProcess) => void): Promise<boolean> {
     for (let turn = 0; turn < turns_per_event; turn++) await null;
     while (!done()) {
-      // Without an event that could go on with them, promises get all the turns they want.
+      // If no event is queued, give pending promises many more turns, because they may still schedule one.
       for (let turn = 0; this.#heap.length === 0 && turn < turns_when_idle; turn++) await null;
       const timer = this.#heap[0];
       if (timer === undefined || timer.at_ms > end_ms) {
@@ -89,7 +89,7 @@ export class SimClock {
     return true;
   }
 
-  /** Puts an event off to `at_ms`, behind what is there already. */
+  /** Postpones an event to `at_ms`, after the events that are already scheduled for that time. */
   defer(timer: Timer, at_ms: number): void {
     timer.at_ms = at_ms;
     timer.order = this.#order++;
@@ -133,7 +133,7 @@ function before(a: Timer, b: Timer): boolean {
 export type LogSink = (level: string, message: string, fields: Record<string, unknown>) => void;
 
 export interface ProcessOptions {
-  /** Its clock gains (above 1) or loses. */
+  /** The speed of the process's clock. Above 1 it gains time, and below 1 it loses time. */
   readonly rate: number;
   /** Time that each event takes. */
   readonly cost_ms: number;
@@ -142,7 +142,7 @@ export interface ProcessOptions {
   readonly fatal: (reason: string, cause: unknown) => void;
 }
 
-/** One life of one process; the environment of its replica. */
+/** One run of a simulated process, from start to exit. It is the environment of its Raft replica. */
 export class SimProcess implements ReplicaEnv {
   readonly id: number;
   readonly #clock: SimClock;
@@ -185,7 +185,7 @@ export class SimProcess implements ReplicaEnv {
     if (this.#state !== 'stopped') this.#options.fatal(reason, cause);
   }
 
-  /** SIGSTOP: what comes in, and the timers, wait. */
+  /** Freezes the process like SIGSTOP. Its timers and incoming events wait for the thaw. */
   freeze(): void {
     if (this.#state === 'running') this.#state = 'frozen';
   }
@@ -196,18 +196,21 @@ export class SimProcess implements ReplicaEnv {
     for (const timer of this.#held.splice(0)) this.#clock.defer(timer, this.#clock.now_ms);
   }
 
-  /** Its event loop gets no turn for `duration_ms`. */
+  /** Blocks the process's event loop for `duration_ms`. */
   block(duration_ms: number): void {
     this.#busy_until_ms = Math.max(this.#busy_until_ms, this.#clock.now_ms + duration_ms);
   }
 
-  /** SIGKILL. */
+  /** Kills the process like SIGKILL. */
   stop(): void {
     this.#state = 'stopped';
     this.#held = [];
   }
 
-  /** For the clock: true when `timer` must not run now; it is kept for later, or dropped. */
+  /**
+   * Called by the clock. Returns true if `timer` must not run now, in which case it has been postponed or
+   * dropped.
+   */
   defers(timer: Timer): boolean {
     if (this.#state === 'stopped') return true;
     if (this.#state === 'frozen') {

@@ -1,4 +1,7 @@
-/** Disks that are slow, fail or are full, and recover. What damages bytes at rest is in rot.ts. */
+/**
+ * Faults that make a member's disk slow, failing or full for a while. Faults that corrupt stored bytes are in
+ * rot.ts.
+ */
 import type { Knobs } from '../kit/knobs.ts';
 import { victim } from './process-faults.ts';
 import type { World } from './world.ts';
@@ -20,9 +23,9 @@ export async function failDisk(w: World, draws: Knobs): Promise<void> {
 
 export async function fillDisk(w: World, draws: Knobs): Promise<void> {
   const member = victim(w, draws);
-  const room_bytes = draws.integer(0, 20_000);
-  w.fault('disk full', `${room_bytes} bytes left`, member);
-  member.storage.disk.capacity_bytes = member.storage.disk.used_bytes + room_bytes;
+  const free_bytes = draws.integer(0, 20_000);
+  w.fault('disk full', `${free_bytes} bytes left`, member);
+  member.storage.disk.capacity_bytes = member.storage.disk.used_bytes + free_bytes;
   await w.sleep(draws.range(1000, 10_000));
   member.storage.disk.capacity_bytes = Number.POSITIVE_INFINITY;
 }

@@ -1,8 +1,10 @@
 /**
- * A disk that a crash treats as badly as a real one may: of what was not synced each 512-byte sector survives
- * or not, in any order, and of names a prefix of the changes. What was synced stays. Latency and errors come
- * from outside, per operation. The bytes are kept once, with an undo record for each write since the last
- * sync. What is at rest changes only when asked to: a rotten place, a write that goes astray.
+ * A simulated disk that loses as much in a crash as a real one may. Each unsynced 512-byte sector survives or
+ * is lost independently, and only a prefix of the unsynced directory changes survives. Synced data stays.
+ *
+ * The caller injects latency and errors for each operation. The bytes are stored once, with an undo record
+ * for each write since the last sync. Stored data is corrupted only on request, by bit rot or by a
+ * misdirected write.
  */
 import type { LogDisk, LogFile } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -22,7 +24,7 @@ export type DiskOperation =
 
 interface Pending {
   readonly offset: number;
-  /** null: a truncation to `offset`. */
+  /** The written bytes, or null for a truncation to `offset`. */
   readonly bytes: Uint8Array | null;
   readonly before: Uint8Array;
   readonly size_before: number;
@@ -34,7 +36,9 @@ interface Inode {
   pending: Pending[];
 }
 
-/** What of a disk holds the log; the rest is its reserve, and what was set aside. */
+/**
+ * Matches the files that hold the Raft log. The others are its reserve file and files that were set aside.
+ */
 const log_file = /^(segment|snapshot)-/;
 
 /** An error as the operating system would give it. */
@@ -43,19 +47,21 @@ export function diskError(code: 'EIO' | 'ENOSPC' | 'ENOENT', what: string): Erro
 }
 
 export class SimDisk {
-  /** Bytes that fit. */
   capacity_bytes = Number.POSITIVE_INFINITY;
   used_bytes = 0;
-  /** Asked with the size of a log file for each write to it: where else it goes, null: where it should. */
+  /**
+   * If set, it is called for each write to a log file, with the file's size. It returns a wrong offset for
+   * the write, or null to keep the right one.
+   */
   astray: ((name: string, offset: number, size: number) => number | null) | null = null;
   #names = new Map<string, Inode>();
   #durable_names = new Map<string, Inode>();
-  /** Changes of names since the directory was synced. */
+  /** The directory changes since the directory was last synced. */
   #name_changes: ((names: Map<string, Inode>) => void)[] = [];
 
   /**
-   * The disk as one process sees it.
-   * @param before awaited before each operation; throws what the operation fails with
+   * Returns the view that one process has of the disk.
+   * @param before Is awaited before each operation. It may throw to make the operation fail.
    */
   attach(before: (operation: DiskOperation, name: string) => Promise<void> | null): LogDisk {
     const enter = async (operation: DiskOperation, name: string): Promise<void> => {
@@ -100,14 +106,14 @@ export class SimDisk {
     };
   }
 
-  /** Something would be at risk if the power went now. */
+  /** Whether a power cut now could lose any change. */
   get dirty(): boolean {
     if (this.#name_changes.length > 0) return true;
     for (const inode of this.#names.values()) if (inode.pending.length > 0) return true;
     return false;
   }
 
-  /** The power goes and comes back: what was not synced survives in part. */
+  /** Simulates a power cut. Only a random part of the unsynced changes survives. */
   crash(draws: Knobs): void {
     const names = new Map(this.#durable_names);
     const kept = draws.integer(0, this.#name_changes.length);
@@ -121,15 +127,15 @@ export class SimDisk {
   }
 
   /**
-   * Changes one place of what is at rest in the log: a bit, or a few bytes in a row. What the operating
-   * system holds is what a later start reads.
-   * @returns which; null: there is no log yet
+   * Corrupts one bit, or a few consecutive bytes, of a log file. The change is made in the current content,
+   * which the next start reads.
+   * @returns A description of the damage, or null if there is no log yet.
    */
   rot(draws: Knobs): string | null {
     const files = [...this.#names].filter(([name, { size }]) => log_file.test(name) && size > 0);
     if (files.length === 0) return null;
     const [name, inode] = draws.pick(files);
-    // Mostly where something is: much of a segment is blank.
+    // Prefer a non-zero byte, because much of a segment is blank.
     let at = draws.integer(0, inode.size - 1);
     for (let tries = 0; tries < 6 && inode.content[at] === 0; tries++) at = draws.integer(0, inode.size - 1);
     const length = draws.chance(0.7) ? 1 : Math.min(draws.integer(2, 64), inode.size - at);
@@ -166,7 +172,7 @@ export class SimDisk {
         await file.write(offset, bytes);
         const own = inode.pending.at(-1);
         await enter('sync', name);
-        // Earlier writes stay at risk.
+        // Only this write becomes durable. Earlier ones can still be lost.
         inode.pending = inode.pending.filter((pending) => pending !== own);
       },
       truncate: async (size) => {
@@ -181,7 +187,7 @@ export class SimDisk {
         this.#measure();
       },
       sync: async () => {
-        // Only what was written before it began.
+        // A sync covers only the writes that came before it began.
         const covered = inode.pending.length;
         await enter('sync', name);
         inode.pending.splice(0, covered);
@@ -224,7 +230,7 @@ function place(inode: Inode, offset: number, bytes: Uint8Array): void {
   inode.content.set(bytes, offset);
 }
 
-/** Takes back what was not synced, then lets part of it happen after all. */
+/** Undoes a file's unsynced changes, and then reapplies a random part of them. */
 function tear(inode: Inode, draws: Knobs): void {
   const pending = inode.pending;
   inode.pending = [];

@@ -1,9 +1,10 @@
 /**
- * What clients saw, in the order they saw it. Every call and every return has a time of its own, so that
- * "before" is never in doubt: what happened in one moment of virtual time stands a microsecond apart.
- * Registers go to the linearizability checker; lists are checked here: appends of unique values make a list
- * whose every state is a prefix of the last one, which tells the whole order (as in Elle, Kingsbury and
- * Alvaro, VLDB 2020).
+ * Records the clients' operations and their results. Every call and every return gets a unique timestamp, so
+ * their order is always clear: events at the same virtual time are a microsecond apart.
+ *
+ * Operations on registers go to the linearizability checker, and those on lists are checked here. Since
+ * unique values are appended, every state of a list is a prefix of its final state, which reveals the whole
+ * order (as in Elle; Kingsbury and Alvaro, VLDB 2020).
  */
 import type { Operation } from '../history/check.ts';
 import type { Value } from './kv.ts';
@@ -17,9 +18,9 @@ export interface Op {
   readonly key: string;
   readonly value: number | null;
   readonly expected: number | null;
-  /** Both in microseconds. */
+  /** The call time. This and `return` are in microseconds. */
   readonly call: number;
-  /** 0 while it is under way. */
+  /** The return time, or 0 while the operation is in progress. */
   return: number;
   outcome: Outcome;
   result: Value | boolean;
@@ -27,12 +28,12 @@ export interface Op {
 
 export class History {
   readonly ops: Op[] = [];
-  /** By client and key: what its last read of a register saw. */
+  /** The value that each client last read from each register. */
   readonly #seen = new Map<string, number>();
   readonly #clock_us: () => number;
   #last_us = 0;
 
-  /** @param clock_us virtual time */
+  /** @param clock_us Returns the virtual time. */
   constructor(clock_us: () => number) {
     this.#clock_us = clock_us;
   }
@@ -69,12 +70,15 @@ export class History {
     return this.#last_us;
   }
 
-  /** What this client last saw in a register; null: nothing. */
+  /** Returns the value that this client last read from a register, or null if there is none. */
   lastSeen(client: number, key: string): number | null {
     return this.#seen.get(`${client} ${key}`) ?? null;
   }
 
-  /** The register operations; what failed for sure and reads without an answer are no part of it. */
+  /**
+   * The register operations for the checker, without those that have certainly failed and without unanswered
+   * reads.
+   */
   get operations(): readonly Operation[] {
     const kinds = { get: 'read', put: 'write', cas: 'cas' } as const;
     const list: Operation[] = [];
@@ -88,7 +92,9 @@ export class History {
     return list;
   }
 
-  /** What is wrong with the lists, given what they hold at the end; null: nothing. */
+  /**
+   * Checks the list operations against the final content of each list. Returns the first problem, or null.
+   */
   brokenLists(final: (key: string) => Value): string | null {
     const keys = new Set(this.ops.filter((op) => op.key.startsWith('list')).map((op) => op.key));
     for (const key of keys) {
@@ -106,7 +112,8 @@ export class History {
 function brokenList(ops: readonly Op[], final: readonly number[]): string | null {
   const place = new Map(final.map((value, i) => [value, i]));
   if (place.size !== final.length) return 'an append took effect twice';
-  // In the order of events: what must be in a list that is asked for now, and how long it was seen already.
+  // Go through all calls and returns in time order. `floor` is the list length that is known so far, which
+  // every later call must see.
   const events = ops
     .flatMap((op) => [
       { at: op.call, op, ended: false },
@@ -136,7 +143,7 @@ function brokenList(ops: readonly Op[], final: readonly number[]): string | null
       floor = Math.max(floor, seen.length);
     }
   }
-  // Nothing is seen before it was asked for.
+  // No read may see a value before its append was called.
   const called = new Map(ops.filter((op) => op.type === 'append').map((op) => [op.value, op.call]));
   for (const op of ops) {
     if (op.type !== 'get' || !Array.isArray(op.result)) continue;

@@ -1,8 +1,8 @@
 /**
- * The state machine of the simulation: registers (put, compare-and-set) and lists (append), with an image
- * that lags behind and may be all that a crash leaves. It carries a running hash over every entry applied, so
- * that two members at one index can be compared, and it is restored only from an image that hashes to what it
- * says.
+ * The state machine of the Raft simulation, with registers (put, compare-and-set) and lists (append). Its
+ * durable image lags behind, and is all that a crash leaves. It keeps a running hash of all applied entries,
+ * so that two members can be compared at the same index. The oracle also checks that hash for every image
+ * that is restored.
  */
 import { crc32 } from 'node:zlib';
 import type { Configuration } from '../../src/consensus/index.ts';
@@ -26,29 +26,29 @@ export type Command =
 
 export type Value = number | readonly number[] | null;
 
-/** The state as bytes, and the hash over all entries that made it. */
+/** The serialized state, and the hash of all entries that led to it. */
 export interface Image {
   readonly meta: SnapshotMeta;
   readonly hash: number;
   readonly state: string;
 }
 
-/** What of a member's state machine survives its process. */
+/** The part of a member's state machine that survives the end of its process. */
 export interface Stable {
   image: Image;
-  /** An image that is being written in the moment of a crash may be there or not. */
+  /** The image that is being written. After a crash, it may or may not be on the disk. */
   writing: Image | null;
 }
 
 export interface MachineEvents {
   readonly applied: (entry: Entry, state_hash: number) => void;
-  /** An image was taken or restored. */
+  /** Called when an image is taken or restored. */
   readonly image: (image: Image, restored: boolean) => void;
-  /** The chunks of a snapshot are no state. */
+  /** Called when the chunks of a snapshot cannot be parsed. */
   readonly unreadable: (index: number) => void;
   /** How long a flush or a restore takes. */
   readonly write_ms: () => number;
-  /** And for as long as this holds. */
+  /** While this returns true, no flush or restore completes. */
   readonly held: () => boolean;
   readonly sleep: (delay_ms: number) => Promise<void>;
 }
@@ -64,7 +64,7 @@ export function decodeCommand(data: Uint8Array): Command {
   return JSON.parse(decoder.decode(data)) as Command;
 }
 
-/** A hash over an entry, all of it. */
+/** Returns a hash of all fields of an entry. */
 export function entryHash(entry: Entry): number {
   return crc32(entry.data, crc32(`${entry.index} ${entry.term} ${entry.kind}`));
 }
@@ -138,7 +138,10 @@ export class KvMachine implements StateMachine {
     this.#hash = hash;
   }
 
-  /** What `snapshot` wrote. The replica has compared its hash, so that anything else is a breach. */
+  /**
+   * Parses what `snapshot` wrote. The replica has already verified the hash, so unreadable data is a
+   * violation.
+   */
   #read(meta: SnapshotMeta, bytes: Uint8Array): [hash: number, state: string] {
     try {
       return JSON.parse(decoder.decode(bytes)) as [number, string];
@@ -148,7 +151,7 @@ export class KvMachine implements StateMachine {
     }
   }
 
-  /** The state as of now. */
+  /** Returns an image of the current state. */
   image(): Image {
     const image = { meta: this.#meta, hash: this.#hash, state: JSON.stringify([...this.#values]) };
     this.#events.image(image, false);

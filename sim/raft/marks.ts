@@ -1,4 +1,7 @@
-/** The rare states that a swarm of runs must reach, and the kinds of faults that are counted as delivered. */
+/**
+ * The names of the rare states that the Raft simulation should reach over many runs, and of the faults whose
+ * injections are counted.
+ */
 
 export const mark_names = [
   'leader died while its configuration was joint',

@@ -1,7 +1,7 @@
 /**
- * What of a member outlives its processes: its disk, its image, and the faults of both. Opening the log
- * checks that the disk kept every promise of the life before; what it lost without having been damaged ends
- * the run.
+ * The storage of one Raft member, which outlives its processes: its disk, its state image, and the faults of
+ * both. Opening the log checks that the disk still has everything that the previous process was told is
+ * durable. A loss without injected damage fails the run.
  */
 import {
   bootstrapLog,
@@ -22,23 +22,29 @@ import type { World } from './world.ts';
 export class MemberStorage {
   readonly stable: Stable = emptyStable();
   readonly disk = new SimDisk();
-  /** The disk does nothing before this moment. */
+  /** The disk completes no write or sync before this time. */
   stalled_until_ms = 0;
-  /** No write of an image ends meanwhile. */
+  /** While this is true, no write of an image completes. */
   image_held = false;
-  /** Writes and syncs that fail. */
+  /** The fraction of writes and syncs that fail. */
   error_rate = 0;
-  /** What happened to its log at rest; null: nothing, or nothing that its next start minded. */
+  /**
+   * A description of the injected damage to the stored log. Null if there is none, or if the next start was
+   * not affected by it.
+   */
   damage: string | null = null;
-  /** Its log was found damaged: it listens and does not count. */
+  /**
+   * Whether a start has found the log damaged. The member then only receives entries, and does not count
+   * towards a quorum.
+   */
   faulty = false;
   readonly #world: World;
   readonly #id: MemberId;
   readonly #configuration: Configuration;
   #founded = false;
-  /** As the last life knew it. */
+  /** The log as the previous process knew it. */
   #log: WatchedLog | null = null;
-  /** The last life ended in a power cut: what was last written may not be noted as durable. */
+  /** Whether the last process ended in a power cut. Its last write may then not be marked as durable. */
   #torn = false;
 
   constructor(world: World, id: MemberId, configuration: Configuration) {
@@ -48,8 +54,8 @@ export class MemberStorage {
   }
 
   /**
-   * The log, and where snapshots wait, for the process `env`.
-   * @throws whatever opening a log store does, errors that were injected too
+   * Opens the log and the spool for snapshots for the process `env`.
+   * @throws Any error of opening a log store, including injected ones.
    */
   async open(
     env: SimProcess,
@@ -60,7 +66,7 @@ export class MemberStorage {
     const was_damaged = this.damage !== null;
     if (!this.#founded) {
       await bootstrapLog(disk, this.#configuration).catch((error: unknown) => {
-        // A life before this one got further than it lived to say.
+        // An earlier process may have created the log and died before `#founded` was set.
         if (!(error instanceof LogExistsError)) throw error;
       });
       this.#founded = true;
@@ -73,27 +79,34 @@ export class MemberStorage {
     const log = new WatchedLog(store, events);
     this.#judgeStart(log, was_damaged);
     this.#log = log;
-    // A few chunks a file, so that most snapshots take several.
+    // Each spool file holds only a few chunks, so that most snapshots need several files.
     return { log, spool: diskSpool(disk, 4 * chunk_bytes) };
   }
 
-  /** A process ended. @param machine its state machine; null: it was not open */
+  /**
+   * Called when the member's process has ended.
+   * @param machine Its state machine, or null if that was not open yet.
+   */
   ended(power_cut: boolean, machine: KvMachine | null): void {
     const { draws, knobs } = this.#world;
     const { stable } = this;
-    // The image may hold more than was flushed: nothing keeps a data base from writing early.
+    // The image may contain more than was flushed, because a database is free to write early.
     const ahead = machine !== null && stable.writing === null && draws.chance(knobs.image_ahead);
     if (stable.writing !== null && draws.chance(0.5)) stable.image = stable.writing;
     else if (ahead) stable.image = machine.image();
     stable.writing = null;
-    // One fault at a time: damage right behind a power cut may look as a write that the cut tore, which
-    // nobody was promised (docs/internals/consensus.md).
+    // Never combine a torn write with damage. Damage right after a power cut can look like a torn write that
+    // was never acknowledged (docs/internals/consensus.md).
     this.#torn = power_cut && this.damage === null;
     if (this.#torn) this.disk.crash(draws);
     this.disk.astray = null;
   }
 
-  /** One place of the log rots. @param open whether a process has it open @returns whether it did */
+  /**
+   * Corrupts one place in the log.
+   * @param open Whether a process has the log open.
+   * @returns Whether anything was corrupted.
+   */
   rot(draws: Knobs, open: boolean): boolean {
     if (this.#torn && !open) return false;
     this.damage = this.disk.rot(draws);
@@ -101,7 +114,7 @@ export class MemberStorage {
   }
 
   /**
-   * The next write to the log goes to another sector of the same file, once, in a moment in which it `may`.
+   * Sends one write to the log to another sector of the same file: the next one for which `may` returns true.
    */
   misdirect(draws: Knobs, may: () => boolean, done: () => void): void {
     this.disk.astray = (name, offset, size) => {
@@ -116,7 +129,7 @@ export class MemberStorage {
     };
   }
 
-  /** Its faults end. What is damaged stays so. */
+  /** Ends all faults of the storage. Damage that was already done remains. */
   calm(): void {
     this.stalled_until_ms = 0;
     this.image_held = false;
@@ -125,7 +138,10 @@ export class MemberStorage {
     this.disk.capacity_bytes = Number.POSITIVE_INFINITY;
   }
 
-  /** What a start finds is what was promised; or it is damaged, says so, and there is a reason. */
+  /**
+   * Checks a newly opened log. It must contain everything that was acknowledged, or report damage that was
+   * really injected.
+   */
   #judgeStart(log: WatchedLog, was_damaged: boolean): void {
     const w = this.#world;
     const { fault } = log.initial;
@@ -166,7 +182,9 @@ export class MemberStorage {
   }
 }
 
-/** Whoever waited for this goes on: more happens than a timer's end. */
+/**
+ * Sleeps in a process. It marks the process as active afterwards, because the waiting code then continues.
+ */
 export function sleep(clock: SimClock, env: SimProcess, delay_ms: number): Promise<void> {
   return new Promise((resolve) => {
     env.after(delay_ms, () => {
@@ -176,7 +194,7 @@ export function sleep(clock: SimClock, env: SimProcess, delay_ms: number): Promi
   });
 }
 
-/** Whether a disk failed because it was told to. */
+/** Returns whether an error is an injected disk error. */
 export function isInjected(error: unknown): boolean {
   return error instanceof Error && 'code' in error && (error.code === 'EIO' || error.code === 'ENOSPC');
 }

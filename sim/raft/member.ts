@@ -1,7 +1,7 @@
 /**
- * One member: its storage, which outlives processes, and the process that runs the real replica on it. A
- * member that ends itself for any other reason than a disk error that was injected has broken an invariant,
- * and the run ends.
+ * One member of the simulated Raft group: its storage, which outlives processes, and the process that runs
+ * the real replica on it. If a member exits for any reason other than an injected disk error, it has broken
+ * an invariant, and the run fails.
  */
 import {
   type Configuration,
@@ -23,10 +23,10 @@ export type Ending = 'power' | 'kill' | 'disk';
 export type Answer<T> =
   | { readonly type: 'ok'; readonly value: T }
   | { readonly type: 'refused'; readonly error: ConsensusError }
-  /** No answer: the process died or took too long. */
+  /** There was no answer, because the process died or took too long. */
   | { readonly type: 'silence' };
 
-/** What runs once a member is open. */
+/** The components of a member that has finished starting. */
 export interface Running {
   readonly replica: ReplicaApi;
   readonly log: WatchedLog;
@@ -37,18 +37,18 @@ interface Life {
   readonly env: SimProcess;
   readonly rate: number;
   running: Running | null;
-  /** It is being closed in order: it answers nothing any more. */
+  /** Whether the replica is being closed cleanly. It then answers no more requests. */
   closing: boolean;
-  /** Whoever waits for an answer of this process. */
+  /** The callbacks of the callers that wait for an answer from this process. */
   readonly waiting: Set<() => void>;
 }
 
 export class Member {
   readonly id: MemberId;
   readonly storage: MemberStorage;
-  /** As of its last event; null while it is not open. */
+  /** The replica's status after its last event, or null while it is not open. */
   status: ReplicaStatus | null = null;
-  /** Removed for good, or never to be restarted. */
+  /** Whether the member is permanently gone and must not be restarted. */
   destroyed = false;
   readonly #world: World;
   #life: Life | null = null;
@@ -75,7 +75,7 @@ export class Member {
     return this.#life?.running ?? null;
   }
 
-  /** What its clock shows, which gains or loses a little. */
+  /** The time on the member's clock, which drifts a little. */
   get now_ms(): number {
     return this.#life?.env.now_ms() ?? 0;
   }
@@ -108,7 +108,6 @@ export class Member {
     });
   }
 
-  /** Ends the process, as `how` says. */
   end(how: Ending): void {
     const life = this.#life;
     if (life === null) return;
@@ -122,11 +121,12 @@ export class Member {
     this.storage.ended(how === 'power', life.running?.machine ?? null);
     w.network.leave(this.id, how !== 'power');
     for (const tell of [...life.waiting]) tell();
-    // What was under way when the faults ended still kills; nothing stays down then.
+    // A fault that was already in progress can kill a member after all faults have ended. Restart the member
+    // in that case.
     if (w.calm) w.clock.after(100, () => this.start());
   }
 
-  /** Closes it as an orderly shutdown does; its process ends when that is done. */
+  /** Closes the replica cleanly, and then ends the process. */
   stop(): void {
     const life = this.#life;
     if (life === null || life.running === null) return;
@@ -146,24 +146,24 @@ export class Member {
     });
   }
 
-  /** Gone for good. */
+  /** Powers the member off permanently. */
   destroy(): void {
     this.destroyed = true;
     this.end('power');
   }
 
-  /** Bytes are on their way to its disk and not synced. */
+  /** Whether the member has written data that is not synced yet. */
   get writing(): boolean {
     return this.#life?.running != null && this.storage.disk.dirty;
   }
 
-  /** Its faults end. */
+  /** Ends the member's faults. */
   calm(): void {
     this.storage.calm();
     this.env?.thaw();
   }
 
-  /** Asks something of the running member, as an event of its process. */
+  /** Runs `question` against the running member, as an event of its process. */
   ask<T>(question: (running: Running) => Promise<T>, timeout_ms: number): Promise<Answer<T>> {
     const life = this.#life;
     if (life === null) return Promise.resolve({ type: 'silence' });

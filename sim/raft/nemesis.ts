@@ -1,6 +1,6 @@
 /**
- * The faults of a run: one loop for each kind that the seed turned on. Each fault ends by itself after a
- * while, and all are counted when they are delivered.
+ * Injects the faults of a Raft run, with one loop for each kind that the seed has enabled. Each fault ends by
+ * itself after a while, and is counted when it is injected.
  */
 import type { Knobs } from '../kit/knobs.ts';
 import { failDisk, fillDisk, stall } from './disk-faults.ts';
@@ -54,7 +54,7 @@ async function repeat(w: World, draws: Knobs, mean_ms: number, fault: Fault): Pr
   }
 }
 
-/** Whatever is down comes back. */
+/** Restarts every member that is down, after a random delay. */
 async function keepRestarting(w: World, draws: Knobs): Promise<void> {
   const due = new Map<Member, number>();
   while (!w.over) {
@@ -69,7 +69,7 @@ async function keepRestarting(w: World, draws: Knobs): Promise<void> {
       due.set(member, at_ms);
       if (w.clock.now_ms < at_ms || w.over) continue;
       member.start();
-      // Recovery is interrupted too.
+      // Sometimes crash the member again during its recovery.
       if (!draws.chance(0.15)) continue;
       w.clock.after(draws.exponential(20), () => {
         if (!w.over && member.up) {

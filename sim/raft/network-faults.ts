@@ -1,6 +1,6 @@
 /**
- * What goes wrong between members. Whatever is cut here is healed here; frames are counted by the network
- * itself.
+ * The network faults of the Raft simulation. Each fault here also heals what it has cut. The network itself
+ * counts the affected frames.
  */
 import type { MemberId } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -45,7 +45,7 @@ function drawPartition(
       // One member sees both halves, which do not see each other.
       return { name: 'partition: bridge', links: between(half.slice(1), rest(half)) };
     case 4: {
-      // Each sees only its neighbours.
+      // Each member reaches only its two neighbours.
       const near = (i: number, j: number) => [0, 1, ids.length - 1].includes(Math.abs(i - j));
       const links = ids.flatMap((from, i) =>
         ids.flatMap((to, j) => (near(i, j) ? [] : [[from, to] as const])),
@@ -60,8 +60,8 @@ function drawPartition(
 }
 
 /**
- * The leader is cut off and does not notice; the others do, at once, and may elect another while it still
- * leads.
+ * Cuts the leader off without its noticing. The others notice at once, and may elect a new leader while the
+ * old one still acts as such.
  */
 export async function depose(w: World, draws: Knobs): Promise<void> {
   const id = w.leader?.id;
@@ -79,7 +79,8 @@ export async function depose(w: World, draws: Knobs): Promise<void> {
 }
 
 /**
- * What the leader is told comes late: answers to rounds of its own arrive when another leads and has written.
+ * Delays the messages to the leader, so that the answers to its heartbeat rounds arrive after another member
+ * has become leader and written entries.
  */
 async function deposeSlowly(
   w: World,
@@ -90,7 +91,7 @@ async function deposeSlowly(
   w.fault('leader deposed, answers late', String(id));
   const duration_ms = draws.range(0.4, 0.9) * w.election_ms;
   const { status: before } = w.member(id);
-  // Its last rounds still reach the others, and their answers wait.
+  // The leader's last rounds still reach the others, but their answers are held back.
   for (const other of others) w.network.clog(other, id, duration_ms);
   await w.sleep(draws.range(0.05, 0.2) * duration_ms);
   if (w.over) return;
@@ -123,7 +124,10 @@ export async function flap(w: World, draws: Knobs): Promise<void> {
   }
 }
 
-/** As FoundationDB does: a subset is clogged one by one, and freed in another order. */
+/**
+ * Holds back the traffic of some members one by one, and releases it in another order (FoundationDB's
+ * "swizzle-clogging").
+ */
 export async function swizzle(w: World, draws: Knobs): Promise<void> {
   const ids = w.network.ids;
   const subset = draws.shuffle(ids).slice(0, draws.integer(1, ids.length));
@@ -155,7 +159,7 @@ export function reset(w: World, draws: Knobs): void {
   w.network.reset(a, b, draws.exponential(300));
 }
 
-/** A member hears nothing for so long that the log it needs is gone. */
+/** Blocks all messages to a member until the entries that it needs have been compacted away. */
 export async function laggard(w: World, draws: Knobs): Promise<void> {
   const member = draws.pick(w.alive);
   w.fault('member laggard', '', member);

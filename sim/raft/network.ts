@@ -1,7 +1,7 @@
 /**
- * A network between processes that delays, loses, repeats, reorders and alters frames, swallows those of
- * blocked links, holds those of clogged ones, and tells processes of connections that came up or closed. No
- * frame outlives the process that it was meant for.
+ * The network of the Raft simulation. It delays, loses, duplicates, reorders and corrupts frames. It drops
+ * the frames of blocked links, holds back those of clogged links, and notifies processes when connections
+ * open or close. A frame is never delivered to a later process of the same member.
  */
 import type { MemberId, Transport } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -9,14 +9,17 @@ import { isChunk } from './alter.ts';
 import type { SimClock, SimProcess } from './clock.ts';
 
 export interface NetworkKnobs {
-  /** One way: at least this, and on the average so much more. */
+  /** The minimum one-way delay. `jitter_ms` is the mean of the random delay that is added. */
   readonly delay_ms: number;
   readonly jitter_ms: number;
-  /** Shares of the frames. */
+  /** The fractions of frames that are lost, duplicated and reordered. */
   readonly loss: number;
   readonly duplicate: number;
   readonly reorder: number;
-  /** Pieces of snapshots ten times as often: they are rare. */
+  /**
+   * The fraction of frames that are corrupted. It is ten times as high for snapshot chunks, because they are
+   * rare.
+   */
   readonly alter: number;
 }
 
@@ -32,16 +35,16 @@ export type NetworkFault =
 export interface NetworkEvents {
   readonly sent: (process: SimProcess, to: MemberId, bytes: Uint8Array) => void;
   readonly fault: (kind: NetworkFault) => void;
-  /** What arrives in the place of an altered frame. */
+  /** Returns the corrupted version of a frame. */
   readonly altered: (bytes: Uint8Array) => Uint8Array;
 }
 
 export type LinkName = readonly [from: MemberId, to: MemberId];
 
 interface Link {
-  /** Faults that swallow its frames. */
+  /** The number of active faults that drop the link's frames. */
   blocks: number;
-  /** What waits in it while it is clogged. */
+  /** The frames that are held back while the link is clogged, or null if it is not. */
   clogged: Uint8Array[] | null;
   last_arrival_ms: number;
   in_flight: number;
@@ -55,7 +58,7 @@ interface End {
 
 export class SimNetwork {
   knobs: NetworkKnobs;
-  /** The most frames ever on their way in one link. */
+  /** The highest number of frames that were ever in flight on one link. */
   peak_in_flight = 0;
   #calm = false;
   readonly #clock: SimClock;
@@ -63,7 +66,7 @@ export class SimNetwork {
   readonly #events: NetworkEvents;
   readonly #ends = new Map<MemberId, End>();
   readonly #links = new Map<number, Link>();
-  /** Connections that are up, by their link from the lower to the higher number. */
+  /** The open connections, each keyed by the link from the lower to the higher member ID. */
   readonly #up = new Set<number>();
 
   constructor(clock: SimClock, draws: Knobs, knobs: NetworkKnobs, events: NetworkEvents) {
@@ -103,14 +106,17 @@ export class SimNetwork {
     };
   }
 
-  /** A process is gone. `told`: its host lives and closes the connections; otherwise peers learn nothing. */
+  /**
+   * Removes a process from the network. If `told` is true, its host is still up and closes the connections.
+   * Otherwise the peers are not notified.
+   */
   leave(id: MemberId, told: boolean): void {
     this.#ends.delete(id);
     for (const other of this.#ends.keys()) this.#disconnect(id, other, told);
     for (const [name, link] of this.#links) if (name % 65_536 === id) link.in_flight = 0;
   }
 
-  /** A connection breaks, both ends see it; it is up again after `again_ms`. */
+  /** Closes a connection, which both ends notice. It reopens after `again_ms`. */
   reset(a: MemberId, b: MemberId, again_ms: number): void {
     if (!this.#up.has(pair(a, b))) return;
     this.#events.fault('reset');
@@ -119,27 +125,27 @@ export class SimNetwork {
   }
 
   /**
-   * Everybody but `id` is told that its connection to it closed, as when its host is cut off and resets come
-   * back.
+   * Tells all other members that their connection to `id` has closed, without telling `id`. This happens when
+   * its host is cut off and the others get TCP resets.
    */
   forsake(id: MemberId, again_ms: number): void {
     for (const [other, end] of this.#ends) {
       if (other === id || !this.#up.has(pair(id, other))) continue;
-      this.#tell(end, id, false);
+      this.#notifyPeer(end, id, false);
       this.#clock.after(again_ms, () => {
-        if (this.#ends.get(other) === end && this.#up.has(pair(id, other))) this.#tell(end, id, true);
+        if (this.#ends.get(other) === end && this.#up.has(pair(id, other))) this.#notifyPeer(end, id, true);
       });
     }
   }
 
-  /** These links swallow everything until the returned function is called. */
+  /** Drops all frames on these links until the returned function is called. */
   block(links: readonly LinkName[]): () => void {
     const blocked = links.map(([from, to]) => this.#link(from, to));
     for (const link of blocked) link.blocks++;
     const was_calm = this.#calm;
     let over = false;
     return () => {
-      // The end of all faults has lifted it: what blocks these links now is somebody else's.
+      // `calm` has already lifted this block. Any current block on these links belongs to another caller.
       if (this.#calm !== was_calm) return;
       if (!over) for (const link of blocked) link.blocks = Math.max(0, link.blocks - 1);
       over = true;
@@ -147,8 +153,8 @@ export class SimNetwork {
   }
 
   /**
-   * Frames of a link wait for so long, or until it is unclogged; then all come, in order. Never once all
-   * faults ended.
+   * Holds a link's frames back for `duration_ms` or until `unclog`, and then delivers them in order. Does
+   * nothing after all faults have ended.
    */
   clog(from: MemberId, to: MemberId, duration_ms: number): void {
     if (this.#calm) return;
@@ -218,7 +224,7 @@ export class SimNetwork {
     if (end === undefined) return;
     link.in_flight++;
     this.peak_in_flight = Math.max(this.peak_in_flight, link.in_flight);
-    // An event of the receiver: while that is frozen the frame lies in its socket.
+    // The arrival is an event of the receiver, so the frame waits while that process is frozen.
     const arrive = () => {
       link.in_flight--;
       if (this.#ends.get(to) !== end) return;
@@ -232,8 +238,8 @@ export class SimNetwork {
     const ends = [this.#ends.get(a), this.#ends.get(b)] as const;
     if (a === b || ends[0] === undefined || ends[1] === undefined || this.#up.has(pair(a, b))) return;
     this.#up.add(pair(a, b));
-    this.#tell(ends[0], b, true);
-    this.#tell(ends[1], a, true);
+    this.#notifyPeer(ends[0], b, true);
+    this.#notifyPeer(ends[1], a, true);
   }
 
   #disconnect(a: MemberId, b: MemberId, told: boolean): void {
@@ -243,11 +249,11 @@ export class SimNetwork {
       [b, a],
     ] as const) {
       const end = this.#ends.get(id);
-      if (end !== undefined) this.#tell(end, peer, false);
+      if (end !== undefined) this.#notifyPeer(end, peer, false);
     }
   }
 
-  #tell(end: End, peer: MemberId, up: boolean): void {
+  #notifyPeer(end: End, peer: MemberId, up: boolean): void {
     this.#clock.after(this.knobs.delay_ms, () => end.onPeer(peer, up), end.process);
   }
 

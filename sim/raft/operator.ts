@@ -1,6 +1,7 @@
 /**
- * The operator: changes who belongs to the group, under faults, and moves the lead about. Numbers are never
- * used twice. A member is taken off for good only when its removal is committed.
+ * The simulated operator of the Raft group. It changes the membership and transfers the leadership while
+ * faults happen. Member IDs are never reused. A member is destroyed only after its removal has been
+ * committed.
  */
 import type { MemberChange, MemberId } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -61,7 +62,7 @@ export async function moveLead(w: World, draws: Knobs): Promise<void> {
     w.fault('lead: transfer', `to ${to}`, leader);
     const { term } = leader.status;
     if (draws.chance(0.2)) tellLate(w, draws, leader, to);
-    // The moment in which a transfer is most at risk.
+    // Sometimes kill the target at the moment in which a transfer is most at risk.
     if (draws.chance(0.15)) w.clock.after(draws.range(0, 100), () => w.members.get(to)?.end('kill'));
     const answer = await leader.ask(({ replica }) => replica.transferLeadership(to), timeout_ms);
     if (answer.type === 'refused' && answer.error.outcome === 'not-proposed') {
@@ -74,13 +75,15 @@ export async function moveLead(w: World, draws: Knobs): Promise<void> {
   }
 }
 
-/** The order to campaign is held up until another leads: it must not be followed any more. */
+/**
+ * Delays the leader's order to start an election until another member leads. The target must then ignore it.
+ */
 function tellLate(w: World, draws: Knobs, leader: Member, to: MemberId): void {
   if (to === 0 || to === leader.id) return;
   w.fault('lead: transfer told late', `to ${to}`, leader);
   const { election_ms } = w;
   w.network.clog(leader.id, to, draws.range(0.5, 3) * election_ms);
-  // Its successor is found at once: the connections to it close.
+  // Killing the leader closes its connections, so that a successor is elected at once.
   w.clock.after(draws.range(0, 0.3) * election_ms, () => {
     if (!w.over && draws.chance(0.7)) leader.end('kill');
   });
@@ -91,16 +94,20 @@ interface Plan {
   readonly changes: readonly MemberChange[];
 }
 
-/** A change that makes sense in the leader's own view; null: none does. */
+/**
+ * Returns a random change that is valid for the leader's configuration, or null if the chosen kind is not
+ * possible.
+ */
 function planned(w: World, draws: Knobs, leader: Member): Plan | null {
   const { voters, learners } = leader.status!.configuration;
   const others = voters.filter((id) => id !== leader.id);
   const members = voters.length + learners.length;
   const fresh = () => spare(w, voters, learners, draws);
-  const room = members < w.knobs.max_members;
+  const can_grow = members < w.knobs.max_members;
   const shrink = voters.length > 3;
   const plans: (() => Plan | null)[] = [
-    () => (room ? { name: 'members: add learner', changes: [{ type: 'add-learner', id: fresh() }] } : null),
+    () =>
+      can_grow ? { name: 'members: add learner', changes: [{ type: 'add-learner', id: fresh() }] } : null,
     () =>
       learners.length > 0 && voters.length < 7
         ? { name: 'members: promote', changes: [{ type: 'add-voter', id: draws.pick(learners) }] }
@@ -137,8 +144,8 @@ function planned(w: World, draws: Knobs, leader: Member): Plan | null {
 }
 
 /**
- * While somebody is damaged only that is changed: it is removed, with a whole learner in its place where
- * there is one.
+ * Returns the only change that is made while a member is damaged: it is removed, and may be replaced by an
+ * undamaged learner.
  */
 function repaired(w: World, draws: Knobs, leader: Member): Plan | null {
   const { voters, learners } = leader.status!.configuration;
@@ -152,15 +159,13 @@ function repaired(w: World, draws: Knobs, leader: Member): Plan | null {
   return { name: 'members: replace by new number', changes };
 }
 
-/**
- * Changes that must be refused: one that leaves no voter, one that leaves the joint configuration too early.
- */
+/** Returns a change that must be refused, because it removes all voters. */
 function nonsense(leader: Member): Plan {
   const { voters } = leader.status!.configuration;
   return { name: 'members: remove', changes: voters.map((id) => ({ type: 'remove', id })) };
 }
 
-/** A member that waits to be added, an existing one or a new one. */
+/** Returns a member that has never been in the group: either one that already exists, or a new one. */
 function spare(w: World, voters: readonly MemberId[], learners: readonly MemberId[], draws: Knobs): MemberId {
   const waiting = w.existing.filter(
     ({ id }) => !voters.includes(id) && !learners.includes(id) && !w.ever_members.has(id),
@@ -169,7 +174,7 @@ function spare(w: World, voters: readonly MemberId[], learners: readonly MemberI
   return found.id;
 }
 
-/** Members whose removal is committed go for good, some time later. */
+/** Destroys members whose removal is committed, after a random delay. */
 function takeOff(w: World, draws: Knobs): void {
   const { voters, voters_outgoing, learners, learners_next } = w.oracle.configuration;
   const current = new Set([...voters, ...voters_outgoing, ...learners, ...learners_next]);

@@ -1,8 +1,10 @@
 /**
- * What must hold at all times (thesis, figure 3.2, and what the replica's own interface promises), judged
- * from outside: from the calls to each member's disk, the frames it sends, the entries it applies and the
- * status it shows. It keeps the one true log as soon as anybody calls an entry committed, and never forgets
- * it. The first breach ends the run.
+ * The safety oracle of the Raft simulation. It checks the properties in figure 3.2 of the Raft thesis and the
+ * guarantees of the replica's interface. It observes only each member's disk calls, sent frames, applied
+ * entries and reported status.
+ *
+ * As soon as any member treats an entry as committed, the oracle adds it to a reference log, which never
+ * changes. The first violation ends the run.
  */
 import type {
   Configuration,
@@ -18,34 +20,37 @@ import { type LogModel, lastIndex, termAt, type WatchedLog } from './watched-log
 interface Committed {
   readonly term: number;
   readonly hash: number;
-  /** The term of whoever was first seen to know: not below the term in which it was committed. */
+  /**
+   * The term of the first member that was seen to know of the commit. It is at least the term in which the
+   * entry was committed.
+   */
   readonly known_in_term: number;
-  /** Of the state machine, once somebody applied it. */
+  /** The state machine's hash after this entry, or null until a member has applied it. */
   state_hash: number | null;
 }
 
 export class Oracle {
-  /** What went wrong first. */
+  /** The first violation, or null. */
   breach: string | null = null;
   /** The configuration of the highest applied config entry. */
   configuration: Configuration = configurationOf([]);
   configuration_index = 0;
-  /** The highest index at which anybody ever had a config entry in its log. */
+  /** The highest index at which any member has ever had a configuration entry in its log. */
   change_seen_index = 0;
   /** The highest index with an acknowledged write. */
   acked_index = 0;
   readonly #log: Committed[] = [];
   readonly #leaders = new Map<number, MemberId>();
-  /** By term and index: an entry's hash and the term of the one before it. */
+  /** The hash of each entry and the term of its predecessor, keyed by term and index. */
   readonly #entries = new Map<number, { readonly hash: number; before: number | undefined }>();
-  /** Where each command took effect. */
+  /** The index at which each command took effect, by command ID. */
   readonly #effects = new Map<number, number>();
-  /** Commands whose client was told that nothing happened. */
+  /** The commands whose client was told that they had no effect. */
   readonly #denied = new Set<number>();
   /** All committed configurations, oldest first. */
   readonly #configurations: { readonly index: number; readonly text: string }[] = [];
   readonly #images = new Map<number, string>();
-  /** Where images were restored. */
+  /** The indices at which images were restored. */
   readonly #restored = new Set<number>();
 
   /** The highest index known to be committed. */
@@ -53,7 +58,7 @@ export class Oracle {
     return this.#log.length;
   }
 
-  /** The leaders of all terms so far. */
+  /** The number of terms that have had a leader. */
   get terms_led(): number {
     return this.#leaders.size;
   }
@@ -63,8 +68,8 @@ export class Oracle {
   }
 
   /**
-   * Log matching, by induction: one content and one predecessor for each index and term (thesis, section
-   * 3.5).
+   * Checks log matching by induction: each index and term has one content and one predecessor (Raft thesis,
+   * section 3.5).
    */
   entry(id: MemberId, entry: Entry, hash: number, before: number | undefined): void {
     if (entry.kind === 'config') this.change_seen_index = Math.max(this.change_seen_index, entry.index);
@@ -84,7 +89,7 @@ export class Oracle {
     }
   }
 
-  /** A member applied an entry; `state_hash` is that of all it ever applied. */
+  /** Checks an entry that a member has applied. `state_hash` covers all entries up to this one. */
   applied(id: MemberId, entry: Entry, hash: number, state_hash: number, term: number): void {
     const at = entry.index;
     this.#commit(id, at, entry.term, hash, term);
@@ -111,7 +116,7 @@ export class Oracle {
   }
 
   /**
-   * A boundary of a log, or what a snapshot stands for: it names the configuration that was committed at its
+   * Checks that a snapshot, or the start of a compacted log, has the configuration that was committed at its
    * index.
    */
   boundary(id: MemberId, { index, configuration }: SnapshotMeta): void {
@@ -122,14 +127,17 @@ export class Oracle {
       );
   }
 
-  /** Nobody holds a change of the members that may still be committed, and none is half done. */
+  /**
+   * Whether no membership change is in progress: the configuration is not joint, and no member holds a change
+   * that could still be committed.
+   */
   get settled(): boolean {
     const { configuration, change_seen_index } = this;
     if (configuration.voters_outgoing.length > 0) return false;
     return change_seen_index === this.configuration_index || this.stateHash(change_seen_index) !== null;
   }
 
-  /** An image taken or restored: its state is the one that everybody has at that index. */
+  /** Checks that an image that was taken or restored has the same state as all members have at its index. */
   image(id: MemberId, { meta, hash, state }: Image, restored: boolean): void {
     if (restored) this.#restored.add(meta.index);
     const known = this.#log[meta.index - 1];
@@ -145,7 +153,10 @@ export class Oracle {
     else if (other !== state) this.fail(`member ${id} has another state at index ${meta.index}`);
   }
 
-  /** @returns whether it became the leader of its term in this moment */
+  /**
+   * Checks a member's new status.
+   * @returns Whether the member has just become the leader of its term.
+   */
   status(id: MemberId, before: ReplicaStatus | null, now: ReplicaStatus, log: WatchedLog): boolean {
     if (before !== null) {
       if (now.term < before.term) this.fail(`member ${id}: term went from ${before.term} to ${now.term}`);
@@ -154,8 +165,7 @@ export class Oracle {
       if (now.applied < before.applied)
         this.fail(`member ${id}: applied went from ${before.applied} to ${now.applied}`);
     }
-    // While the log is replaced by a snapshot that is restored already, its commit index is still the old
-    // one.
+    // After a snapshot is restored, the commit index keeps its old value until the log has been replaced.
     if (now.applied > now.commit && !this.#restored.has(now.applied))
       this.fail(`member ${id}: applied ${now.applied} beyond commit ${now.commit}`);
     this.#commits(id, now, log);
@@ -168,7 +178,7 @@ export class Oracle {
     return true;
   }
 
-  /** A client was told that command `id` failed for sure. */
+  /** Records that a client was told that command `id` has certainly failed. */
   denied(id: number): void {
     const at = this.#effects.get(id);
     if (at !== undefined)
@@ -183,7 +193,7 @@ export class Oracle {
     this.acked_index = Math.max(this.acked_index, index);
   }
 
-  /** Whether somebody is known to have called this entry committed. */
+  /** Returns whether any member is known to have treated this entry as committed. */
   isCommitted(index: number, term: number): boolean {
     return this.#log[index - 1]?.term === term;
   }
@@ -196,7 +206,7 @@ export class Oracle {
     return this.#log[index - 1]?.state_hash ?? null;
   }
 
-  /** Everything that became committed is what it always was. */
+  /** Checks the member's newly committed entries against the reference log. */
   #commits(id: MemberId, { commit, term }: ReplicaStatus, log: WatchedLog): void {
     const { base, slots } = log.given;
     const to = Math.min(commit, lastIndex(log.given));
@@ -221,7 +231,9 @@ export class Oracle {
     }
   }
 
-  /** A leader has every entry that was committed in an earlier term (thesis, section 3.6.3). */
+  /**
+   * Checks that a leader has every entry that was committed in an earlier term (Raft thesis, section 3.6.3).
+   */
   #completeness(id: MemberId, term: number, log: LogModel): void {
     for (let i = this.#log.length; i > log.base.index; i--) {
       const known = this.#log[i - 1]!;
@@ -235,7 +247,7 @@ export class Oracle {
 
 const decoder = new TextDecoder();
 
-/** A configuration as text that is the same for equal ones. */
+/** Returns a text form of a configuration that is the same for equal configurations. */
 export function textOf(configuration: Configuration): string {
   return decoder.decode(encodeConfiguration(configuration));
 }

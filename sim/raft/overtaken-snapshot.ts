@@ -1,7 +1,8 @@
 /**
- * A snapshot that entries overtake: while a member writes the image that one leader sent, the next leader,
- * which does not know yet that all of it is committed, sends the same as entries, and more. The member
- * acknowledges them, so that the snapshot must not take them away. Chance alone does not get there.
+ * A scripted fault in which log entries overtake a snapshot. While a member writes the snapshot that one
+ * leader has sent, the next leader sends it the same entries and more, without knowing yet that they are
+ * committed. The member acknowledges them, so installing the snapshot must not discard them. Random faults
+ * never reach this state.
  */
 import type { Knobs } from '../kit/knobs.ts';
 import type { Member } from './member.ts';
@@ -9,9 +10,12 @@ import { part } from './schism.ts';
 import { lastIndex } from './watched-log.ts';
 import type { World } from './world.ts';
 
-const patience_ms = 15_000;
+const timeout_ms = 15_000;
 
-/** For three voters: there the next leader commits nothing without the member that was behind. */
+/**
+ * Stages the fault. It needs exactly three voters, so that the next leader can commit nothing without the
+ * lagging member.
+ */
 export async function overtakeSnapshot(w: World, draws: Knobs): Promise<void> {
   const { leader } = w;
   if (leader?.status?.established !== true || w.damaged.length > 0) return;
@@ -25,7 +29,8 @@ export async function overtakeSnapshot(w: World, draws: Knobs): Promise<void> {
   const cut = (a: Member, b: Member) => heals[heals.push(part(w, [a.id], [b.id])) - 1]!;
   const commit = (member: Member) => member.status?.commit ?? 0;
   try {
-    // The heir keeps its log, while the leader lets go of what the late one needs.
+    // The next leader (`heir`) keeps its whole log, while the current one compacts away the entries that the
+    // lagging member (`late`) needs.
     heir.storage.image_held = true;
     const behind = [cut(late, leader), cut(late, heir)];
     const enough = commit(leader) + 2 * (w.knobs.compact_every + w.knobs.compact_keep);
@@ -38,7 +43,8 @@ export async function overtakeSnapshot(w: World, draws: Knobs): Promise<void> {
     cut(leader, late);
     const durable = () => (late.running === null ? 0 : lastIndex(late.running.log.promised));
     if (!(await moment(w, () => commit(late) < index() && index() < durable()))) return;
-    // Its answer gets out; that this commits the entries it does not hear.
+    // The lagging member's acknowledgement is delivered, but the member does not learn that it has committed
+    // the entries.
     heals.push(w.network.block([[heir.id, late.id]]));
     late.storage.image_held = false;
     const { env } = late;
@@ -52,9 +58,12 @@ export async function overtakeSnapshot(w: World, draws: Knobs): Promise<void> {
   }
 }
 
-/** Waits for the first event after which `holds`. False: patience or the faults ended first. */
+/**
+ * Waits for the first event after which `holds` is true. Resolves to false on a timeout, or if the faults end
+ * first.
+ */
 function moment(w: World, holds: () => boolean): Promise<boolean> {
-  const until_ms = w.clock.now_ms + patience_ms;
+  const until_ms = w.clock.now_ms + timeout_ms;
   return new Promise((resolve) => {
     w.ambushes.push(() => {
       const over = w.over || w.clock.now_ms > until_ms;

@@ -1,6 +1,6 @@
 /**
- * Processes that die, in any moment or in one that matters, stand still, or give the lead up. Nothing here
- * starts one.
+ * Faults that kill a Raft member, at a random or at a critical moment, freeze it, or make it step down as
+ * leader. Nothing here restarts a member.
  */
 import type { Knobs } from '../kit/knobs.ts';
 import type { Ending, Member } from './member.ts';
@@ -17,13 +17,13 @@ export function crashLeader(w: World, draws: Knobs): void {
   if (leader !== null) endBy(w, draws, leader);
 }
 
-/** Strikes in a moment that matters, whoever is in it first. */
+/** Picks a kind of critical moment, and kills the first member that reaches it. */
 export function ambush(w: World, draws: Knobs): void {
   const until_ms = w.clock.now_ms + 5000;
   const moments: readonly ((member: Member) => boolean)[] = [
     (member) => member.writing && draws.chance(0.05),
     (member) => member.storage.stable.writing !== null,
-    // A snapshot is restored, its log is not replaced yet.
+    // A snapshot has been restored, but the log has not been replaced yet.
     ({ running, storage }) =>
       running !== null && storage.stable.image.meta.index > lastIndex(running.log.given),
     (member) => member.status?.role === 'leader' && member.status.configuration.voters_outgoing.length > 0,
@@ -94,7 +94,7 @@ export function stepDown(w: World): void {
   leader.env?.after(0, () => leader.running?.replica.stepDown('asked to'));
 }
 
-/** The leader as often as all others together. */
+/** Picks a random member, but the leader at least half of the time. */
 export function victim(w: World, draws: Knobs): Member {
   return draws.chance(0.5) ? (w.leader ?? draws.pick(w.alive)) : draws.pick(w.alive);
 }

@@ -1,7 +1,7 @@
 /**
- * What a group without other faults owes its users, in one situation a run: each is a promise of
- * docs/internals/consensus.md that the faults before could not judge, since under them nobody can say who
- * should lead. The group is whole when this begins; what happens is drawn.
+ * Checks the liveness guarantees of docs/internals/consensus.md, in one randomly chosen situation at the end
+ * of each run. They cannot be checked during the random faults, because it is then unknown who should lead.
+ * The group is healthy when this check begins.
  */
 import type { MemberId } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -17,17 +17,17 @@ interface Lead {
   readonly election_ms: number;
 }
 
-/** Longer than any frame takes. */
+/** A time that is longer than the delay of any frame. */
 const settle_ms = 2500;
 
 type Situation = (w: World, draws: Knobs, lead: Lead) => Promise<void>;
 
-/** @throws Error naming the promise that was not kept */
+/** @throws Error that names the guarantee that was violated. */
 export async function keepPromises(w: World, draws: Knobs): Promise<void> {
   if (w.damaged.length > 0) return;
   w.network.knobs = quiet;
-  // What was asked for and sent before may still move the lead: a transfer that waits for its heir, a frame
-  // on its way.
+  // Wait first, because earlier requests may still change the leader: a transfer that waits for its target,
+  // or a frame in flight.
   await wait(w, 3 * w.election_ms + settle_ms);
   await until(w, 15 * w.election_ms, () => w.leader?.status?.established === true, 'a leader');
   const { leader } = w;
@@ -46,7 +46,7 @@ export async function keepPromises(w: World, draws: Knobs): Promise<void> {
   await draws.pick(situations)(w, draws, lead);
 }
 
-/** More appends than any window holds. */
+/** Checks that the leader commits more entries in a row than its window of unacknowledged appends holds. */
 async function manyEntries(w: World, draws: Knobs, { leader }: Lead): Promise<void> {
   const count = Math.min(w.knobs.flow.max_inflight, 64) + draws.integer(5, 20);
   for (let nth = 0; nth < count; nth++) {
@@ -65,7 +65,10 @@ async function manyEntries(w: World, draws: Knobs, { leader }: Lead): Promise<vo
   }
 }
 
-/** A member that was cut off disturbs nobody when it comes back (thesis, section 9.6). */
+/**
+ * Checks that a member that was cut off does not depose the leader when it returns (Raft thesis, section
+ * 9.6).
+ */
 async function oneComesBack(w: World, draws: Knobs, lead: Lead): Promise<void> {
   const one = draws.pick(lead.others);
   const heal = w.network.block(both([one], w.network.ids));
@@ -75,7 +78,9 @@ async function oneComesBack(w: World, draws: Knobs, lead: Lead): Promise<void> {
   leadsOn(lead, `member ${one} came back`);
 }
 
-/** A member that hears nobody, and is heard, takes the lead from nobody (thesis, section 4.2.3). */
+/**
+ * Checks that a member that can send but not receive does not depose the leader (Raft thesis, section 4.2.3).
+ */
 async function oneIsDeaf(w: World, draws: Knobs, lead: Lead): Promise<void> {
   const one = draws.pick(lead.others);
   const from = draws.chance(0.5) ? [lead.leader.id] : w.network.ids;
@@ -87,7 +92,7 @@ async function oneIsDeaf(w: World, draws: Knobs, lead: Lead): Promise<void> {
   leadsOn(lead, `member ${one} heard nothing for a while`);
 }
 
-/** A leader that nobody answers gives up, and another leads. */
+/** Checks that a leader that gets no answers steps down, and that another is elected. */
 async function leaderIsDeaf(w: World, _draws: Knobs, lead: Lead): Promise<void> {
   const { leader, others, election_ms, term } = lead;
   const heal = w.network.block(
@@ -99,7 +104,10 @@ async function leaderIsDeaf(w: World, _draws: Knobs, lead: Lead): Promise<void> 
   heal();
 }
 
-/** A member that can win is not kept from it by one that cannot, however often that asks. */
+/**
+ * Checks that a member that cannot win an election does not prevent others from winning, however often it
+ * asks for votes.
+ */
 async function deafAndLeaderless(w: World, draws: Knobs, lead: Lead): Promise<void> {
   const { leader, others, election_ms, term } = lead;
   if (others.length < 4) return;

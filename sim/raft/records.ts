@@ -1,7 +1,7 @@
 /**
- * A run's history as the records of docs/internals/testing.md, for other checkers. Registers only: the format
- * has no lists. It must say no more than the clients knew: what nobody heard the end of has no return, and
- * its client is not heard of again under that number.
+ * Converts a run's history to the record format of docs/internals/testing.md, for other checkers. It includes
+ * only registers, because the format has no lists. The records say no more than the clients knew: an
+ * operation with an unknown outcome has no return time, and its client continues under a new number.
  */
 import type { HistoryRecord } from '../history/jsonl.ts';
 import type { Op } from './history.ts';
@@ -9,7 +9,10 @@ import type { Op } from './history.ts';
 const kinds = { get: 'read', put: 'write', cas: 'cas' } as const;
 const outcomes = { ok: 'ok', failed: 'fail', unknown: 'unknown' } as const;
 
-/** In the order in which outcomes became known; what was still under way at the end comes last. */
+/**
+ * Returns the records in the order in which their operations ended. Those still in progress at the end of the
+ * run come last.
+ */
 export function recordsOf(ops: readonly Op[]): readonly HistoryRecord[] {
   const client_of = numbered(ops);
   const known = (op: Op) => (op.return === 0 ? Number.POSITIVE_INFINITY : op.return);
@@ -35,8 +38,8 @@ export function recordsOf(ops: readonly Op[]): readonly HistoryRecord[] {
 }
 
 /**
- * A client that was left without an outcome goes on under a number of its own: the operation may still be
- * under way.
+ * Assigns each operation a client number. After an unknown outcome, a client gets a new number, because that
+ * operation may still be in progress.
  */
 function numbered(ops: readonly Op[]): ReadonlyMap<Op, number> {
   let next = 1 + Math.max(0, ...ops.map(({ client }) => client));

@@ -1,7 +1,6 @@
 /**
- * Looks at relays (docs/internals/consensus.md): what one forwards is committed, wherever it is in its own
- * log, and the run's marks say how far relays met the faults. It judges frames only, and asks nobody but the
- * leader who hangs below whom.
+ * Checks that relays (docs/internals/consensus.md) forward only committed entries, and counts how often
+ * faults hit relays. It checks only the sent frames, and takes the relay tree from the leader.
  */
 import type { MemberId } from '../../src/consensus/index.ts';
 import { decodeFrame, encodeFrame } from '../../src/consensus/wire.ts';
@@ -12,7 +11,7 @@ import type { World } from './world.ts';
 const nothing = { prev_index: 0, prev_term: 0, entries: [], commit: 0 } as const;
 const append_type = typeByte(encodeFrame({ type: 'append', from: 1, to: 2, term: 1, ...nothing }));
 
-/** A frame that leaves a member that does not lead: if it carries entries, each must be committed. */
+/** Checks a frame that a non-leader sends. All entries that it relays must be committed. */
 export function judgeRelayed(w: World, sender: Member, bytes: Uint8Array): void {
   if (typeByte(bytes) !== append_type || sender.status?.role === 'leader') return;
   const frame = decodeFrame(bytes);
@@ -24,17 +23,20 @@ export function judgeRelayed(w: World, sender: Member, bytes: Uint8Array): void 
   w.once(frame.to, isRelay(w, frame.from) ? 'learner fed by a relay' : 'fed while it heard no leader');
 }
 
-/** The relay that feeds `id`, as the leader has it; 0: the leader itself, or there is none. */
+/**
+ * Returns the relay of member `id` according to the leader. Returns 0 if the leader sends to it directly, or
+ * if there is no leader.
+ */
 export function relayOf(w: World, id: MemberId): MemberId {
   return progress(w).find((of) => of.id === id)?.via ?? 0;
 }
 
-/** Whether others hang below `id`, as the leader has it. */
+/** Returns whether member `id` relays to others, according to the leader. */
 export function isRelay(w: World, id: MemberId): boolean {
   return progress(w).some(({ via }) => via === id);
 }
 
-/** Just before a process ends. */
+/** Counts the loss of a relay. Call this just before a member's process ends. */
 export function relayEnds(w: World, member: Member): void {
   if (isRelay(w, member.id)) w.marks.hit('relay lost');
 }

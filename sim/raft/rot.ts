@@ -1,17 +1,14 @@
 /**
- * Damage of logs at rest: bits that rot, writes that go astray. Of so few members that each majority keeps a
- * whole copy of everything (the fault atlas of TigerBeetle's simulator): otherwise no oracle could demand
- * anything.
+ * Faults that damage stored Raft logs: bit rot and misdirected writes. They hit so few members that every
+ * majority keeps an intact copy of everything (like the "fault atlas" of TigerBeetle's simulator). Otherwise
+ * the oracles could not require anything.
  */
 import type { MemberId } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { Member } from './member.ts';
 import type { World } from './world.ts';
 
-/**
- * A place of a log at rest changes, of so few members that each majority has a whole copy; its next start
- * tells.
- */
+/** Corrupts one place in a member's stored log, and restarts the member soon so that it finds the damage. */
 export async function rot(w: World, draws: Knobs): Promise<void> {
   const member = draws.pick(w.existing);
   if (draws.chance(0.4)) return await rotBehindTheLeader(w, draws);
@@ -21,8 +18,9 @@ export async function rot(w: World, draws: Knobs): Promise<void> {
 }
 
 /**
- * The worst moment for it: what the leader and this member acknowledged has not reached the others yet, and
- * then the leader is cut off. Whoever counts a damaged member now elects somebody who lacks it.
+ * Corrupts a log at the worst moment: entries that the leader and this member have acknowledged have not
+ * reached the others yet, and the leader is then cut off. If the damaged member's vote counted, a member
+ * without those entries would be elected.
  */
 async function rotBehindTheLeader(w: World, draws: Knobs): Promise<void> {
   const leader = w.leader;
@@ -55,7 +53,7 @@ function ends(a: MemberId, b: MemberId) {
   ] as const;
 }
 
-/** A write goes to another place than it should, and says that it went well. */
+/** Sends a write to the wrong place on the disk, while reporting success. */
 export async function misdirect(w: World, draws: Knobs): Promise<void> {
   const member = draws.pick(w.alive);
   const done = () => w.fault('misdirected write', member.storage.damage ?? '', member);
@@ -71,8 +69,8 @@ async function restartSoon(w: World, draws: Knobs, member: Member): Promise<void
 }
 
 /**
- * Whether one more damaged member leaves a majority of whole ones, now and in whatever configuration may come
- * to count: every committed entry is then in a log that nobody doubts.
+ * Returns whether damaging this member leaves a majority of intact voters, now and in any configuration that
+ * may take effect. Every committed entry is then still in an intact log.
  */
 function mayBeDamaged(w: World, member: Member): boolean {
   const { settled, configuration } = w.oracle;

@@ -1,6 +1,7 @@
 /**
- * One run: a group is founded as the product founds one, clients and faults do their worst for a while, then
- * all faults end and the group must come together and agree. A run is a function of its seed and its length.
+ * One run of the Raft simulation. It creates a group as the product does, runs clients and faults for a
+ * while, and then ends all faults. The group must then recover and agree. A run depends only on its seed and
+ * its length.
  */
 import { configurationOf } from '../../src/consensus/index.ts';
 import { checkHistory } from '../history/check.ts';
@@ -20,19 +21,24 @@ import { recordsOf } from './records.ts';
 import { World } from './world.ts';
 
 /**
- * Virtual time in which a group without faults must be whole again; from the longest pauses between snapshots
- * and the slowest disks.
+ * The virtual time in which the group must recover after the faults end. It allows for the longest pauses
+ * between snapshot transfers and for the slowest disks.
  */
 const recovery_limit_ms = 120_000;
 
 export interface RunOptions {
-  /** Virtual time under faults; calm swarms run longer, see `stretch`. */
+  /**
+   * The virtual time with faults. Runs with rare faults last longer, by the factor `stretch`
+   * (swarm-knobs.ts).
+   */
   readonly ms: number;
-  /** Five members without faults, and few operations: what the simulator itself costs. */
+  /**
+   * Runs five members without faults and with few operations, to measure the cost of the simulator itself.
+   */
   readonly calm?: boolean;
-  /** Sees each trace line. */
+  /** Called with each line of the trace. */
   readonly sink?: (line: string) => void;
-  /** Is given the history of the run at its end, a breach too. */
+  /** Called with the history at the end of the run, even after a violation. */
   readonly history?: (records: readonly HistoryRecord[]) => void;
 }
 
@@ -46,12 +52,15 @@ export interface RunResult {
   readonly operations: { readonly ok: number; readonly failed: number; readonly unknown: number };
   readonly committed: number;
   readonly terms: number;
-  /** From the end of the faults to everybody agreeing. */
+  /** The time from the end of the faults until all members agree. */
   readonly recovery_ms: number;
   readonly peak_in_flight: number;
 }
 
-/** @throws Error for a breach; its message says what, how to replay it, and what happened last */
+/**
+ * @throws Error for a violation. Its message has the description, the command to replay it, and the last
+ * lines of the trace.
+ */
 export async function runSeed(seed: number, options: RunOptions): Promise<RunResult> {
   const trace = new Trace(200, options.sink ?? null);
   const w = new World(seed, trace, options.calm === true);
@@ -108,14 +117,16 @@ async function found(w: World): Promise<void> {
   void first
     .ask(({ replica }) => replica.changeMembers(changes), 60_000)
     .then((answer) => {
-      // With slow disks it may lose the lead over this; the next leader finishes the change.
+      // With slow disks, the founder may lose the leadership during the change. The next leader then finishes
+      // it.
       added = answer.type === 'ok' ? () => true : countsAll;
     });
   if (!(await w.run(w.clock.now_ms + 60_000, () => added()))) throw new Error('the members cannot be added');
 }
 
 /**
- * All faults end, everybody comes back: the group elects, commits, and all of it agrees, within the limit.
+ * Ends all faults and restarts all members. Within the time limit, the group must elect a leader, commit an
+ * entry and agree on it. Returns the time that this took.
  */
 async function recover(w: World): Promise<number> {
   w.calm = true;
@@ -136,7 +147,7 @@ async function recover(w: World): Promise<number> {
   return w.clock.now_ms - begun_ms;
 }
 
-/** Proposes until a proposal of this time is committed. */
+/** Keeps proposing until a new proposal is committed. */
 async function prove(w: World, proven: (index: number) => void): Promise<void> {
   for (;;) {
     await w.sleep(200);
@@ -155,7 +166,8 @@ async function prove(w: World, proven: (index: number) => void): Promise<void> {
 }
 
 /**
- * Every member of the configuration has applied `index` and follows one leader, and no change is under way.
+ * Returns whether every member of the configuration has applied `index` and follows the same leader, and no
+ * membership change is in progress.
  */
 function isWhole(w: World, index: number): boolean {
   const leader = w.leader?.status;

@@ -1,7 +1,7 @@
 /**
- * Changes of the members in the moment in which they are most at risk: those who are to come and those who
- * are to go do not hear one another, and each side goes on as far as its rules let it. Two majorities without
- * a common member would commit different entries at one index.
+ * Faults that change the Raft membership in the riskiest way: the new and the old members are partitioned
+ * from each other, and each side proceeds as far as its rules allow. Two majorities without a common member
+ * would commit different entries at the same index.
  */
 import type { MemberChange, MemberId } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
@@ -12,8 +12,8 @@ import type { World } from './world.ts';
 const timeout_ms = 20_000;
 
 /**
- * The leader and new members on one side, all other voters on the other: by one change, or by several in a
- * row.
+ * Partitions the leader and the new members from all other voters, and then makes either one joint change or
+ * several single ones.
  */
 export async function schism(w: World, draws: Knobs): Promise<void> {
   const leader = w.leader;
@@ -35,8 +35,9 @@ export async function schism(w: World, draws: Knobs): Promise<void> {
 }
 
 /**
- * Two leaders change the same base, one voter each: the counterexample to changes before an entry of the own
- * term is committed (Ongaro, "bug in single-server membership changes", raft-dev, 2015).
+ * Makes two leaders each change one voter of the same configuration. This is the counterexample that shows
+ * why a leader must commit an entry of its own term before any change (Ongaro, "bug in single-server
+ * membership changes", raft-dev, 2015).
  */
 export async function rivals(w: World, draws: Knobs): Promise<void> {
   const old = w.leader;
@@ -60,7 +61,7 @@ export async function rivals(w: World, draws: Knobs): Promise<void> {
     return;
   }
   w.marks.hit('rival change of the members by a new leader');
-  // One of the others hears neither leader for a while: it is the one that both sides may win.
+  // One of the other voters is cut off from both leaders for a while. Either side may then win its vote.
   const third = draws.pick(others.filter((id) => id !== heir.id));
   const alone = part(
     w,
@@ -87,18 +88,18 @@ async function change(
   w: World,
   leader: Member,
   changes: readonly MemberChange[],
-  patience_ms: number,
+  wait_ms: number,
 ): Promise<void> {
   w.changing++;
   const answer = await leader.ask(
     ({ replica }) => replica.changeMembers(changes),
-    Math.min(patience_ms, timeout_ms),
+    Math.min(wait_ms, timeout_ms),
   );
   w.changing--;
   w.note(leader, `change: ${answer.type === 'refused' ? answer.error.message : answer.type}`);
 }
 
-/** Nobody of `a` and `b` hears the other side until the returned function is called. */
+/** Partitions `a` from `b` until the returned function is called. */
 export function part(w: World, a: readonly MemberId[], b: readonly MemberId[]): () => void {
   return w.network.block(
     a.flatMap((x) =>

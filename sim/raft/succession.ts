@@ -1,16 +1,16 @@
 /**
- * Checks what a new leader concludes about its predecessors: no read that an earlier leader confirmed was
- * requested after the moment that it names. Leases are granted by such reads, so the failover timeout may
- * count from that moment.
+ * Checks a new leader's claim about the last time at which its predecessors could have had a quorum. No read
+ * that an earlier leader confirmed may have been requested after that time. Leases are granted through such
+ * reads, so the failover timeout may count from it.
  */
 import type { MemberId, ReplicaApi, ReplicaStatus } from '../../src/consensus/index.ts';
 import type { World } from './world.ts';
 
 export class SuccessionOracle {
   readonly #world: World;
-  /** By term, in true time: when the last read that was confirmed in it was requested. */
+  /** For each term, the true time at which its last confirmed read was requested. */
   readonly #reads = new Map<number, number>();
-  /** By term, in true time: the moment that its leader names. */
+  /** For each term, the time that its leader claims for its predecessors, converted to true time. */
   readonly #claims = new Map<number, { readonly id: MemberId; readonly at_ms: number }>();
 
   constructor(world: World) {
@@ -33,10 +33,10 @@ export class SuccessionOracle {
     };
   }
 
-  /** @param now_ms on the leader's clock */
+  /** @param now_ms The current time on the leader's clock. */
   elected({ id, term, predecessors }: ReplicaStatus, now_ms: number): void {
     const { clock, knobs } = this.#world;
-    // The silence was measured on a voter's clock, which may be fast.
+    // The time since the last leader was measured on a voter's clock, which may be fast.
     const age_ms = (now_ms - (predecessors?.quorum_at_ms ?? now_ms)) * (1 - 2 * knobs.clock_drift);
     this.#claims.set(term, { id, at_ms: clock.now_ms - age_ms });
     for (const earlier of this.#reads.keys()) this.#compare(earlier, term);

@@ -1,6 +1,7 @@
 /**
- * The knobs of one run, all drawn from its seed. Ranges follow those that TigerBeetle's simulator uses
- * (src/vopr.zig); any fault may be wholly off, so that in some runs the others have room to do their worst.
+ * The settings ("knobs") of one Raft run, all chosen at random from its seed. The ranges follow those of
+ * TigerBeetle's simulator (src/vopr.zig). Any fault may be disabled completely, so that it does not mask the
+ * others in every run.
  */
 
 import type { RelayLimits } from '../../src/consensus/core/relay-types.ts';
@@ -8,20 +9,20 @@ import type { Timing } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { NetworkKnobs } from './network.ts';
 
-/** Mean time between two faults of a kind, over the whole group; 0: off. */
+/** The mean time in ms between two faults of a kind in the whole group. 0 disables the fault. */
 type Every = number;
 
 export interface SwarmKnobs {
-  /** How much rarer faults and operations are than in a storm. */
+  /** The factor by which faults and operations are rarer than in the most intense runs. */
   readonly pace: number;
-  /** How much longer the run is than asked for. */
+  /** The factor by which the run is longer than requested. */
   readonly stretch: number;
   readonly voters: number;
   readonly learners: number;
   readonly max_members: number;
   readonly timing: Timing;
   readonly adaptive: boolean;
-  /** Whether the log stores the batches of a burst without their slot. */
+  /** Whether the log store writes the batches of a burst without updating the segment's header slot. */
   readonly bursts: boolean;
   readonly network: NetworkKnobs;
   readonly clock_drift: number;
@@ -31,7 +32,7 @@ export interface SwarmKnobs {
   readonly lists: number;
   readonly think_ms: number;
   /**
-   * Share of the operations that are asked of whomever: so that an old leader is asked while a new one
+   * The fraction of operations that go to a random member, so that an old leader is asked while a new one
    * writes.
    */
   readonly wander: number;
@@ -46,13 +47,13 @@ export interface SwarmKnobs {
   readonly compact_every: number;
   readonly compact_keep: number;
   readonly chunk_bytes: number;
-  /** Of appends: see CoreOptions. */
+  /** The flow control of appends. See CoreOptions. */
   readonly flow: {
     readonly max_append_bytes: number;
     readonly max_inflight: number;
     readonly max_inflight_bytes: number;
   };
-  /** Of snapshots: see TransferLimits. */
+  /** The limits for snapshot transfers. See TransferLimits. */
   readonly transfer: {
     readonly resend_ms: number;
     readonly give_up_ms: number;
@@ -87,13 +88,13 @@ export interface SwarmKnobs {
   };
   readonly restart_ms: number;
   readonly stability_ms: number;
-  /** Who feeds learners; null: always the leader. */
+  /** The shape of the relay tree for learners. If null, the leader sends to all of them directly. */
   readonly relays: RelayLimits | null;
 }
 
 export function drawSwarm(k: Knobs): SwarmKnobs {
   const knobs = drawFaults(k);
-  // Four learners are the fewest below which two levels of relays hang.
+  // A relay tree with two levels needs at least four learners.
   const learners = k.integer(3, 6);
   if (!k.chance(0.3)) return knobs;
   return {
@@ -109,8 +110,8 @@ function drawFaults(k: Knobs): SwarmKnobs {
     ? { tick_ms: 50, election_ticks: 40, heartbeat_ticks: 8 }
     : { tick_ms: 100, election_ticks: 20, heartbeat_ticks: 4 };
   const quick = { tick_ms: 50, election_ticks: k.integer(10, 20), heartbeat_ticks: k.integer(2, 4) };
-  // Storms, in which a fault falls into the recovery from the one before, and long quiet stretches with rare
-  // ones.
+  // The pace ranges from runs in which a fault hits the recovery from the previous one, to long quiet runs
+  // with rare faults.
   const pace = k.pick([1, 1, k.range(1, 10), 10 ** k.range(0, 1.8)]);
   const every = (p: number, low: number, high: number) => k.maybe(p, () => pace * k.range(low, high), 0);
   const schism = every(0.3, 4000, 20_000);
@@ -118,7 +119,7 @@ function drawFaults(k: Knobs): SwarmKnobs {
   return {
     pace,
     stretch: Math.min(pace, 3),
-    // The counterexample to changes of one voter each needs four.
+    // The `rivals` fault (schism.ts) needs exactly four voters.
     voters: k.pick(rivals > 0 ? [4] : [3, 3, 4, 5, 5, 6, 7]),
     learners: Math.max(
       k.maybe(0.5, () => k.integer(1, 4), 0),
@@ -201,7 +202,10 @@ function drawFaults(k: Knobs): SwarmKnobs {
   };
 }
 
-/** Five voters, the product's timing, no faults, two clients that ask once a second. */
+/**
+ * Returns settings with five voters, the product's timing, no faults, and two clients that each send a
+ * request per second.
+ */
 export function calmed(knobs: SwarmKnobs): SwarmKnobs {
   const every = Object.fromEntries(Object.keys(knobs.every).map((name) => [name, 0])) as SwarmKnobs['every'];
   return {

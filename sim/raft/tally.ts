@@ -1,6 +1,7 @@
 /**
- * What many runs add up to, and that sum as text, so that a long budget can be spent in pieces. Reading is
- * strict: a text that is not a tally, or is of other runs, is an error, never a fresh beginning.
+ * The totals of many Raft runs, and their text form, so that a long test can be interrupted and resumed.
+ * Parsing is strict: an invalid text, or one from other runs, is an error and never silently starts a new
+ * tally.
  */
 import { Marks } from '../kit/marks.ts';
 import { type FaultName, fault_names, type MarkName, mark_names } from './marks.ts';
@@ -23,11 +24,11 @@ type Sum = (typeof sums)[number];
 
 export class Tally {
   readonly base: number;
-  /** Virtual time asked for, a run. */
+  /** The virtual time that is requested for each run. */
   readonly ms: number;
   readonly marks = new Marks<MarkName>(mark_names);
   readonly faults = new Marks<FaultName>(fault_names);
-  /** Seeds that broke a promise. */
+  /** The seeds that have found a violation. */
   readonly breaches: number[] = [];
   readonly sum: Record<Sum, number> = Object.fromEntries(sums.map((name) => [name, 0])) as Record<
     Sum,
@@ -52,7 +53,7 @@ export class Tally {
     sum.terms += result.terms;
   }
 
-  /** One JSON object. */
+  /** Serializes the tally as one JSON object. */
   toText(): string {
     const { base, ms, breaches, sum } = this;
     const counts = <Name extends string>(names: readonly Name[], marks: Marks<Name>) =>
@@ -62,7 +63,10 @@ export class Tally {
     return `${JSON.stringify({ version: 1, base, ms, ...sum, breaches, marks, faults }, null, 1)}\n`;
   }
 
-  /** @throws RangeError unless `text` is a tally. Names that are no longer counted are left out. */
+  /**
+   * Parses a tally. Marks and faults that no longer exist are ignored.
+   * @throws RangeError if `text` is not a tally.
+   */
   static of(text: string): Tally {
     const found = fieldsOf(JSON.parse(text));
     if (found.get('version') !== 1) throw new RangeError('a tally of another version');
@@ -79,7 +83,10 @@ export class Tally {
   }
 }
 
-/** A line a name: how often, how often in a simulated hour, and how often in `budget_s` at this pace. */
+/**
+ * Returns a table with one line per name: its count, its rate per simulated hour, and the count to expect in
+ * `budget_s` of real time.
+ */
 export function rates<Name extends string>(
   names: readonly Name[],
   marks: Marks<Name>,

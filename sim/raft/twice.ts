@@ -1,9 +1,12 @@
-/** A run made twice: a run is a function of its seed, or nothing that a seed shows can be shown again. */
+/**
+ * Checks that the simulation is deterministic by running a seed twice. Otherwise a failure could not be
+ * replayed.
+ */
 import { formatSeed } from '../kit/seed.ts';
 
 /**
- * @returns what the first run returned
- * @throws Error when the second was another; whatever a run throws
+ * @returns The result of the first run.
+ * @throws Error if the two runs have different traces. Errors of the runs are passed on.
  */
 export async function runTwice<Result extends { readonly trace_hash: string }>(
   run: (seed: number) => Promise<Result>,

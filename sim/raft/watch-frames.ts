@@ -1,7 +1,7 @@
 /**
- * Looks at the frames that members send: a promise leaves only when it is durable, who campaigns as if it was
- * told to was told to. Keeps which snapshots are on their way. It changes no frame, and decodes only those
- * that say something.
+ * Checks the frames that Raft members send. A vote or an acknowledgement may be sent only when it is durable,
+ * and a member that claims to campaign on the leader's order must have got that order. It also tracks the
+ * snapshot transfers in progress. It never changes a frame, and decodes only the types that it checks.
  */
 import { configurationOf, type MemberId } from '../../src/consensus/index.ts';
 import { decodeFrame, encodeFrame, type Frame } from '../../src/consensus/wire.ts';
@@ -40,13 +40,13 @@ interface Told {
 
 export class FrameWatch {
   readonly #world: World;
-  /** Who asked for votes, by term. */
+  /** The members that have asked for votes, by term. */
   readonly #candidates = new Map<number, Set<MemberId>>();
-  /** Whom each voted for, by number and term. */
+  /** The candidate that each member has voted for, keyed by member ID and term. */
   readonly #voted = new Map<string, MemberId>();
   readonly #split_terms = new Set<number>();
   readonly #transfers = new Map<number, Transfer>();
-  /** Who was told to campaign, by number and term. */
+  /** The members that a leader has told to start an election, as member ID and term. */
   readonly #told = new Set<string>();
   #tells: Told | null = null;
   #handed_over = false;
@@ -74,7 +74,8 @@ export class FrameWatch {
           this.#candidate(frame.from, frame.term);
           this.#votes(frame.from, frame.from, frame.term);
         }
-        // Whoever says that the leader sent it must have been sent, in that term (thesis, section 4.2.3).
+        // A candidate that claims a leadership transfer must have been told to campaign in the previous term
+        // (Raft thesis, section 4.2.3).
         if (frame.transfer && !this.#told.has(`${frame.from} ${frame.term - 1}`))
           w.oracle.fail(`member ${frame.from} campaigns in term ${frame.term} as if it was told to`);
         if (w.oracle.configuration_index > 0 && this.#isRemoved(frame.from))
@@ -94,14 +95,17 @@ export class FrameWatch {
     }
   }
 
-  /** Whether somebody was told to campaign since this was asked last. */
+  /** Returns whether any member was told to campaign since the last call. */
   takeHandedOver(): boolean {
     const handed_over = this.#handed_over;
     this.#handed_over = false;
     return handed_over;
   }
 
-  /** The term in which `id` told somebody to campaign since this was asked last; 0: it did not. */
+  /**
+   * Returns the term in which `id` has told another member to campaign since the last call, or 0 if it has
+   * not.
+   */
   takeTelling(id: MemberId): number {
     if (this.#tells?.from !== id) return 0;
     const { term } = this.#tells;
@@ -109,13 +113,13 @@ export class FrameWatch {
     return term;
   }
 
-  /** A snapshot is on its way from or to this member. */
+  /** Returns whether this member is sending or receiving a snapshot. */
   inTransfer(id: MemberId): boolean {
     for (const { from, to } of this.#transfers.values()) if (from === id || to === id) return true;
     return false;
   }
 
-  /** Just before a process ends: what it sent or received ends with it. */
+  /** Ends the snapshot transfers of a member. Call this just before its process ends. */
   ends(id: MemberId): void {
     for (const [transfer, { from, to }] of this.#transfers) {
       if (from !== id && to !== id) continue;
@@ -124,7 +128,7 @@ export class FrameWatch {
     }
   }
 
-  /** `id` leads from now on: what others sent is over. */
+  /** Called when `id` becomes the leader, which ends the snapshot transfers of all other senders. */
   leads(id: MemberId): void {
     for (const [transfer, { from }] of this.#transfers) {
       if (from === id) continue;
@@ -147,7 +151,8 @@ export class FrameWatch {
   }
 
   /**
-   * One vote a member and term, through all its lives (thesis, section 3.4). A candidate votes for itself.
+   * Checks that a member votes only once per term, even across restarts (Raft thesis, section 3.4). A
+   * candidate votes for itself.
    */
   #votes(id: MemberId, candidate: MemberId, term: number): void {
     const key = `${id} ${term}`;
@@ -163,8 +168,8 @@ export class FrameWatch {
   }
 
   /**
-   * Votes and acknowledgements are promises (thesis, figure 3.1: persistent state, updated before
-   * responding).
+   * Checks that a vote or an acknowledgement is durable before it is sent (Raft thesis, figure 3.1:
+   * persistent state, updated before responding).
    */
   #promiseIsDurable(frame: Frame, log: WatchedLog): void {
     const { promised } = log;

@@ -1,7 +1,7 @@
 /**
- * Looks at a run from outside: log lines, statuses, deaths (frames: watch-frames.ts). From them it hands the
- * oracle what must be judged of a member at any moment, writes the trace, and marks the rare states that were
- * reached.
+ * Observes the members of a Raft run through their log lines, statuses and exits. watch-frames.ts does the
+ * same for their frames. It passes these observations to the oracle, writes the trace, and counts the rare
+ * states that were reached.
  */
 import type { Configuration, Entry, MemberId, ReplicaStatus } from '../../src/consensus/index.ts';
 import { decodeCommand } from './kv.ts';
@@ -20,7 +20,7 @@ export class Watch {
   #leader: { readonly id: MemberId; readonly term: number } = { id: 0, term: 0 };
   #joint_at_leader = false;
   #down = 0;
-  /** By member: the configuration of its log that was compared last. */
+  /** For each member, the configuration of its log that was last compared with its status. */
   readonly #compared = new Map<MemberId, Configuration>();
   constructor(world: World) {
     this.#world = world;
@@ -28,7 +28,7 @@ export class Watch {
     this.succession = new SuccessionOracle(world);
   }
 
-  /** After every event of a member. */
+  /** Checks a member. Call this after each of its events. */
   member(member: Member): void {
     const { running, env } = member;
     if (running === null || env?.state !== 'running') return;
@@ -103,7 +103,7 @@ export class Watch {
     if (vote !== 0 && term > this.#leader.term) this.#mark('restarted with a vote in its term');
   }
 
-  /** Just before a process ends. */
+  /** Call this just before a member's process ends. */
   ends(member: Member): void {
     const { status, storage } = member;
     relayEnds(this.#world, member);
@@ -114,21 +114,21 @@ export class Watch {
   }
 
   /**
-   * In the moment in which a member goes on after having stood still: a leader goes before it does anything
-   * else.
+   * Called when a frozen member resumes. A leader that was frozen for longer than an election timeout must
+   * step down before it does anything else.
    */
-  thaws(member: Member, still_ms: number): void {
+  thaws(member: Member, frozen_ms: number): void {
     const { running, status } = member;
-    // One that is being closed says nothing any more.
+    // A replica that is being closed no longer updates its status.
     if (running === null || member.closing || status?.role !== 'leader') return;
     const { election_ticks, tick_ms } = this.#world.knobs.timing;
-    if (still_ms * (1 - this.#world.knobs.clock_drift) <= election_ticks * tick_ms) return;
+    if (frozen_ms * (1 - this.#world.knobs.clock_drift) <= election_ticks * tick_ms) return;
     this.#mark('frozen for longer than an election timeout while leading');
     if (running.replica.status().role === 'leader')
-      this.#world.oracle.fail(`member ${member.id} stood still for ${still_ms.toFixed(0)} ms and leads on`);
+      this.#world.oracle.fail(`member ${member.id} stood still for ${frozen_ms.toFixed(0)} ms and leads on`);
   }
 
-  /** Once in a while: states of the group as a whole. */
+  /** Counts rare states of the whole group. Call this periodically. */
   group(): void {
     const voters = this.#world.oracle.configuration.voters;
     const down = voters.filter((id) => this.#world.members.get(id)?.up !== true).length;
@@ -159,8 +159,9 @@ export class Watch {
   }
 
   /**
-   * A change of the members counts from its append on and is rolled back with its entry (thesis, section
-   * 4.1); what was acknowledged behind a snapshot stays on the disk.
+   * Checks that a member uses the last configuration in its log: a change takes effect when it is appended,
+   * and is rolled back with its entry (Raft thesis, section 4.1). Also checks that installing a snapshot has
+   * not discarded matching entries after it.
    */
   #followsItsLog(member: Member, before: ReplicaStatus | null, now: ReplicaStatus, log: WatchedLog): void {
     if (log.lost_to > 0)
@@ -175,7 +176,9 @@ export class Watch {
     }
   }
 
-  /** Whoever has the state of a term at its start has heard of that term, whatever its log says. */
+  /**
+   * Checks that a member starts in at least the term of its state image, even if its log has an earlier term.
+   */
   #beginsInItsTerm(member: Member, { term }: ReplicaStatus): void {
     const { meta } = member.storage.stable.image;
     if (term < meta.term)
@@ -185,8 +188,8 @@ export class Watch {
   }
 
   /**
-   * A leader that told another to take over may be superseded at once: its last quorum round is worth
-   * nothing.
+   * Checks that a leader that has told another member to take over no longer relies on its last quorum round,
+   * because it may be replaced at any moment.
    */
   #reliesOnNothing(member: Member, now: ReplicaStatus): void {
     const term = this.frames.takeTelling(member.id);

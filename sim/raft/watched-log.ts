@@ -1,7 +1,7 @@
 /**
- * A log store with a witness: it passes every call on and keeps a model of what was handed in and of what was
- * promised (an answered call is durable). After a crash the store must hold exactly what was promised, and
- * then a prefix of the calls that were under way; anything else is a broken promise.
+ * A wrapper that verifies a log store. It forwards every call, and keeps two models of the log: `given` has
+ * all calls so far, and `promised` has those that have completed and must be durable. After a crash, the
+ * store must contain exactly `promised`, plus a prefix of the calls that were in progress.
  */
 import {
   type Configuration,
@@ -20,7 +20,7 @@ export interface Slot {
   readonly kind: Entry['kind'];
 }
 
-/** A log as terms and hashes: `slots[0]` stands right after `base`. */
+/** A log that is reduced to terms and hashes. `slots[0]` is the entry right after `base`. */
 export interface LogModel {
   base: { index: number; term: number };
   slots: Slot[];
@@ -39,11 +39,13 @@ type Call =
   | { readonly type: 'reset'; readonly meta: SnapshotMeta; readonly hard_state: HardState };
 
 export interface LogEvents {
-  /** An entry was handed in; `before` is the term of the one before it, undefined if not known. */
+  /**
+   * Called for each appended entry. `before` is the term of its predecessor, or undefined if that is unknown.
+   */
   readonly entry: (entry: Entry, hash: number, before: number | undefined) => void;
-  /** This entry, not committed as far as this member knew, is replaced by another. */
+  /** Called when the entry at `index` is replaced by another. */
   readonly replaced: (index: number, slot: Slot) => void;
-  /** The log begins behind this from now on. */
+  /** Called when a compaction or a snapshot moves the start of the log to just after `meta`. */
   readonly boundary: (meta: SnapshotMeta) => void;
 }
 
@@ -62,15 +64,18 @@ export function termAt(model: LogModel, index: number): number | undefined {
 
 export class WatchedLog implements LogStore {
   readonly initial: LogStore['initial'];
-  /** Everything handed in so far. */
+  /** The log according to all calls so far, including those in progress. */
   readonly given: LogModel;
-  /** What must survive. */
+  /** The log according to the completed calls, which must survive a crash. */
   readonly promised: LogModel;
-  /** Up to here its committed entries were compared with everybody's. */
+  /** The index up to which the oracle has checked this log's committed entries. */
   checked = 0;
-  /** How far entries that matched reached behind a snapshot that replaced the log; 0: there were none. */
+  /**
+   * If a snapshot has replaced a log that matched it and had later entries: the last index of those discarded
+   * entries. Otherwise 0.
+   */
   lost_to = 0;
-  /** Config entries handed in, and the one behind the boundary. */
+  /** The configuration at the start of the log, followed by those of the appended configuration entries. */
   #configurations: { readonly index: number; readonly configuration: Configuration }[];
   readonly #under_way: Call[] = [];
   readonly #log: DiskLogStore;
@@ -88,14 +93,14 @@ export class WatchedLog implements LogStore {
   }
 
   /**
-   * The configuration that holds from its append on: that of the last config entry, else that of the
-   * boundary.
+   * The configuration in effect: that of the last configuration entry, or else the one at the start of the
+   * log.
    */
   get configuration(): Configuration {
     return this.#configurations.at(-1)!.configuration;
   }
 
-  /** The whole log is being replaced by a snapshot. */
+  /** Whether the whole log is being replaced by a snapshot. */
   get replacing(): boolean {
     return this.#under_way.some(({ type }) => type === 'reset');
   }
@@ -144,9 +149,9 @@ export class WatchedLog implements LogStore {
   }
 
   /**
-   * What is wrong with what was found after this life; null: every promise was kept. Of the calls under way a
-   * prefix may be there; of its terms and votes a longer prefix, since the store keeps those in a second
-   * place.
+   * Compares the log that was found after a restart with this model. Returns the difference, or null if
+   * nothing durable is lost. A prefix of the calls in progress may have taken effect. For terms and votes
+   * that prefix may be longer, because the store also keeps them in a second place.
    */
   broken(found: LogStore['initial']): string | null {
     const seen = modelOf(found);

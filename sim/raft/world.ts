@@ -1,4 +1,4 @@
-/** Everything of one run: time, network, members, what is recorded and who judges. */
+/** The state of one run of the Raft simulation: its clock, network, members, history, trace and oracles. */
 import { type Configuration, configurationOf, type MemberId } from '../../src/consensus/index.ts';
 import { Knobs } from '../kit/knobs.ts';
 import { Marks } from '../kit/marks.ts';
@@ -26,7 +26,7 @@ const network_faults: Readonly<Record<NetworkFault, FaultName>> = {
 export class World {
   readonly clock = new SimClock();
   readonly knobs: SwarmKnobs;
-  /** Of everything that has no draws of its own. */
+  /** The random generator for everything that has no separate one. */
   readonly draws: Knobs;
   readonly trace: Trace;
   readonly marks = new Marks<MarkName>(mark_names);
@@ -36,17 +36,17 @@ export class World {
   readonly network: SimNetwork;
   readonly watch: Watch;
   readonly members = new Map<MemberId, Member>();
-  /** Faults are over: nothing may be slow or lost any more. */
+  /** Whether the faults have ended, so that nothing may be slow or lost any more. */
   calm = false;
-  /** Partitions in force. */
+  /** The number of active partitions. */
   partitions = 0;
-  /** Changes of the members that were asked for and not answered yet. */
+  /** The number of membership changes that were requested and not answered yet. */
   changing = 0;
-  /** Whoever was in a committed configuration. */
+  /** The members that have ever been in a committed configuration. */
   readonly ever_members = new Set<MemberId>();
-  /** Asked after every event of a member; those that say true are done. */
+  /** Callbacks that run after every event of a member. One that returns true is removed. */
   ambushes: ((member: Member) => boolean)[] = [];
-  /** Ends clients, operator and faults. */
+  /** Setting this stops the clients, the operator and the faults. */
   over = false;
   readonly #noticed = new Set<string>();
 
@@ -64,7 +64,7 @@ export class World {
     });
   }
 
-  /** A new member, under a number that was never used; its process starts. */
+  /** Creates and starts a member with an ID that has never been used. */
   add(configuration: Configuration = configurationOf([])): Member {
     const id = this.members.size + 1;
     const member = new Member(this, id, configuration);
@@ -88,7 +88,7 @@ export class World {
     return [...this.members.values()].filter((member) => !member.destroyed);
   }
 
-  /** Whoever leads in the highest term, as far as it knows itself. */
+  /** The member with the highest term among those that consider themselves leader, or null. */
   get leader(): Member | null {
     let found: Member | null = null;
     for (const member of this.members.values()) {
@@ -98,7 +98,7 @@ export class World {
     return found;
   }
 
-  /** The shortest silence after which a follower asks for votes, on a clock that is right. */
+  /** The minimum election timeout, on a clock without drift. */
   get election_ms(): number {
     const { election_ticks, tick_ms } = this.knobs.timing;
     return election_ticks * tick_ms;
@@ -113,7 +113,7 @@ export class World {
     this.note(member, `! ${name} ${detail}`);
   }
 
-  /** Marks `name` once for `id`. */
+  /** Counts the mark `name`, but only once for each `id`. */
   once(id: number, name: MarkName): void {
     const key = `${id} ${name}`;
     if (this.#noticed.has(key)) return;
@@ -121,7 +121,7 @@ export class World {
     this.marks.hit(name);
   }
 
-  /** A leader was elected while an older one may still be relied on, by what its own status says. */
+  /** Records that a leader was elected while an older leader's status still shows a recent quorum. */
   relied(leader: Member, older: Member, age_ms: number): void {
     this.marks.hit('new leader while the old may still be relied on');
     this.note(
@@ -134,7 +134,7 @@ export class World {
     return this.clock.sleep(delay_ms);
   }
 
-  /** Members of which a bit rotted or a write went astray, found out or not. */
+  /** The members with bit rot or a misdirected write, whether or not they have detected it. */
   get damaged(): readonly Member[] {
     return this.existing.filter((member) => member.storage.damage !== null);
   }
@@ -151,7 +151,10 @@ export class World {
     if (this.ambushes.length > 0) this.ambushes = this.ambushes.filter((ambush) => !ambush(member));
   }
 
-  /** @throws Error with the first breach */
+  /**
+   * Runs events until `done` is true or `end_ms` is reached. Returns whether `done` became true.
+   * @throws Error with the first violation.
+   */
   async run(end_ms: number, done: () => boolean = () => false): Promise<boolean> {
     const held = await this.clock.run(end_ms, done, (who) => {
       const member = this.members.get(who.id);
@@ -163,5 +166,8 @@ export class World {
   }
 }
 
-/** A network in which nothing goes wrong: while the group is founded, and once all faults are over. */
+/**
+ * The settings of a network without faults. They apply while the group is created, and after all faults have
+ * ended.
+ */
 export const quiet: NetworkKnobs = { delay_ms: 1, jitter_ms: 0, loss: 0, duplicate: 0, reorder: 0, alter: 0 };

@@ -1,32 +1,62 @@
 /**
- * Conditions of scenarios in words, and what they mean in a simulated cluster:
+ * Parses the conditions that scenarios are written with, and evaluates them in a simulated cluster. In this
+ * list, `web` is an instance, `n1` to `n3` are hosts, and `make` is a request ID.
  *
- *   a node leads | n1 leads | n2|n3 leads           established, and not standing still
- *   web runs on n1 | web runs on n2|n3 | web runs nowhere      its virtual CPUs, as the hosts have it
- *   web belongs to n1 | web is gone | web is up | web is down | web migrates | web has template file    in the configuration
- *   web lacks memory                                it goes on after a migration, and part of its memory still follows
- *   web has 1024 to 2048 MiB                        its guest's size, as its host has it
- *   web has a balloon that is working               or another state, as its node reports it to the leader
- *   web is in sync                                  every copy of its mirrored disks counts
- *   web is switched                                 only its secondary replicas are in sync
- *   web has a copy on n3                            of its mirrored disks, whether it counts or not
- *   web has a replica kept on n3                    a replaced one, which is not deleted yet
- *   web writes | web has frozen writes | web has two primaries      of its first DRBD disk, as the hosts have it
- *   node n2 is member | lost | fenced | returning | drained | ailing | gone | vouched | disarmed      in the configuration
- *   node n2 is proven                               its label is `watchdog`, not `time only`
- *   n2 votes | n2 holds the address | n2 has power | n2 is in | n2 stands down
- *   n2 has rejoined                                 under a member number above those of the first joins
- *   n2 has a lease                                  by its own agent, which may start guests
- *   n2-copy has a lease | n2-copy knows the leader  the conditions of a host also apply to its clone
- *   n2 is heard in an old boot                      the leader goes by a report of a boot that the log says is over
- *   job make is running | ended | success | error | canceled | held   by request
- *   request make is taken                           a client was told of its job
- *   a copy is reported: TEXT                        the leader's health check finds a copy of a node, and says this
- *   all addresses are known                         no host's state has an outdated address of a host
- *   all is well                                     everything is as it should be
+ *     a node leads | n1 leads | n2|n3 leads
+ *         The leader has applied an entry of its own term, and is not frozen.
+ *     web runs on n1 | web runs on n2|n3 | web runs nowhere
+ *         Where the guest's virtual CPUs really run.
+ *     web belongs to n1 | web is gone | web is up | web is down
+ *     web migrates | web has template file
+ *         What the configuration says about the instance.
+ *     web lacks memory
+ *         The guest runs after a post-copy migration, and part of its memory is still to come.
+ *     web has 1024 to 2048 MiB
+ *         The guest's current size on its host.
+ *     web has a balloon that is working
+ *         This or another state of the balloon, as its node reports it to the leader.
+ *     web is in sync
+ *         All replicas of its mirrored disks are in sync.
+ *     web is switched
+ *         Only its secondary replicas are in sync.
+ *     web has a copy on n3
+ *         The node has a replica of its mirrored disks, whether or not that is in sync.
+ *     web has a replica kept on n3
+ *         The node has a replaced replica that is not deleted yet.
+ *     web writes | web has frozen writes | web has two primaries
+ *         The real state of its first DRBD disk on the hosts.
+ *     node n2 is member | lost | fenced | returning | drained | ailing | gone | vouched | disarmed
+ *         The node's state in the configuration. `ailing` means degraded, and `vouched` means
+ *         that an operator has confirmed that it is off.
+ *     node n2 is proven
+ *         Its fencing label is `watchdog`, not `time only`.
+ *     n2 votes | n2 holds the address | n2 has power
+ *         The host is a voter, has the master IP, or is powered on.
+ *     n2 is in | n2 stands down
+ *         Its agent runs as a member, or is inactive because the cluster was recovered without it.
+ *     n2 has rejoined
+ *         Its member ID is higher than those of the initial hosts.
+ *     n2 has a lease
+ *         Its own agent considers itself allowed to start guests.
+ *     n2-copy has a lease | n2-copy knows the leader
+ *         The conditions of a host also apply to its clone.
+ *     n2 is heard in an old boot
+ *         The leader's last report from the host is from an earlier boot than the configuration's.
+ *     n2 relays | n1 is connected to n2 | connections are bounded
+ *         The host relays Raft entries, two hosts have a connection, or no non-voter has too many.
+ *     job make is running | ended | success | error | canceled | held
+ *         The state of the request's job.
+ *     request make is taken
+ *         A client was told which job belongs to the request.
+ *     a copy is reported: TEXT
+ *         The leader's health check finds a clone of a node, and its message contains TEXT.
+ *     all addresses are known
+ *         No host's state has an outdated address of a host.
+ *     all is well
+ *         The cluster has converged.
  *
- * `not` before it turns it round. What is asked of the configuration is asked of the leader's; without one it
- * does not hold, turned round or not. They only look.
+ * A leading `not` negates a condition. Conditions on the configuration use the leader's state. Without a
+ * leader they are false, even if they are negated. Evaluating a condition changes nothing.
  */
 
 import type { StateView } from '../../src/config/api.ts';
@@ -45,10 +75,10 @@ import { notConverged } from '../cluster/oracles/convergence.ts';
 
 export type Condition = () => boolean;
 
-/** null: cannot be told now. */
+/** Evaluates a condition. Returns null if that is not possible at the moment. */
 type Look = () => boolean | null;
 
-/** @throws Error for words that mean nothing */
+/** @throws Error if the text is not a valid condition. */
 export function condition(cluster: SimCluster, words: string): Condition {
   const negated = words.startsWith('not ');
   const look = meaning(cluster, negated ? words.slice(4) : words);
@@ -218,7 +248,10 @@ function inState(cluster: SimCluster, judge: (state: StateView) => boolean): Loo
 const instanceOf = (state: StateView, name: string) =>
   state.list('instances').find((one) => one.name === name);
 
-/** The uuid outlives the configuration's knowledge of it, as long as somebody has seen it. */
+/**
+ * Remembers each instance's UUID by name, so that its guest can still be found after it has left the
+ * configuration.
+ */
 const seen = new WeakMap<SimCluster, Map<string, string>>();
 
 function uuidOf(cluster: SimCluster, name: string): string | undefined {

@@ -1,7 +1,7 @@
 /**
- * Compares the log of a scenario with the one that is kept. The texts must be the same, each as often; a time
- * may be off by a little, and the order of what is nearly simultaneous is free: an honest change to the agent
- * moves both.
+ * Compares a scenario's log with its golden log. Both must have the same lines, each the same number of
+ * times. Times may differ a little, and nearly simultaneous lines may be in any order, because harmless
+ * changes to the agent shift both.
  */
 
 export interface LogLine {
@@ -9,14 +9,14 @@ export interface LogLine {
   readonly text: string;
 }
 
-/** Seconds by which a line may be off, and the share of its time. */
+/** A line's time may differ by this many seconds, plus the fraction `slack_share` of that time. */
 const slack_s = 5;
 const slack_share = 0.1;
 
 export const formatLog = (lines: readonly LogLine[]): string =>
   lines.map(({ at_s, text }) => `${at_s.toFixed(0).padStart(5)} s  ${text}\n`).join('');
 
-/** @throws Error for a line of another form */
+/** @throws Error if a line does not have the expected format. */
 export function parseLog(text: string): readonly LogLine[] {
   return text
     .split('\n')
@@ -29,7 +29,10 @@ export function parseLog(text: string): readonly LogLine[] {
     });
 }
 
-/** What is different, one line each: `-` only in the kept log, `+` only in this one, `~` at another time. */
+/**
+ * Returns one line per difference: `-` if it is only in the golden log, `+` if it is only in the new one, and
+ * `~` if its time has changed.
+ */
 export function differences(kept: readonly LogLine[], found: readonly LogLine[]): readonly string[] {
   const byText = (lines: readonly LogLine[]) => Map.groupBy(lines, (line) => line.text);
   const [before, now] = [byText(kept), byText(found)];

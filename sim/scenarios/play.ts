@@ -1,7 +1,7 @@
 /**
- * Plays a scenario in virtual time. Guarantees: every oracle of sim/cluster is asked all along, and with
- * `heal` the convergence too; then the scenario's own expectations; the log is only what people compare
- * afterwards.
+ * Plays a scenario in virtual time. All oracles of sim/cluster are checked throughout. If `heal` is set, the
+ * cluster must then converge, and finally the scenario's own expectations are checked. The log is only
+ * returned, for the caller to compare.
  */
 
 import { type Act, Acts, waysBetween } from '../cluster/acts.ts';
@@ -17,21 +17,21 @@ import type { Scenario, ScenarioAct, Step } from './scenario.ts';
 
 export interface Played {
   readonly log: readonly LogLine[];
-  /** null: everything held. */
+  /** The first failure, or null if all checks have passed. */
   readonly failure: string | null;
   readonly simulated_s: number;
 }
 
-const look_every_ms = 100;
+const poll_ms = 100;
 const kept_lines = 60;
 const setup_s = 120;
 const settled_ms = 1000;
 const answer_ms = 30_000;
 
 export interface PlayOptions {
-  /** Sees each line of the trace. */
+  /** Called with each line of the trace. */
   readonly sink?: ((line: string) => void) | null;
-  /** How long everything may take to be well again after it is mended. */
+  /** The time limit for the cluster to converge after all faults have ended. */
   readonly most_settle_ms?: number;
 }
 
@@ -79,7 +79,7 @@ class Player {
     this.cluster.oracles.unfenced = this.#scenario.unfenced;
     const { steps, instances, rest_s, heal, expect, never, counts } = this.#scenario;
     const conditions = [...steps.flatMap((step) => ('until' in step ? step.until : [])), ...expect, ...never];
-    // Words that mean nothing fail before anything runs.
+    // Parse all conditions first, so that an invalid one fails before anything runs.
     for (const words of conditions) condition(cluster, words);
     const unknown = Object.keys(counts).find((name) => !mark_names.includes(name as Mark));
     if (unknown !== undefined) throw new Error(`"${unknown}" is no mark: see sim/cluster/mark-names.ts`);
@@ -94,7 +94,8 @@ class Player {
     this.#watch(forbidden);
     for (const step of steps) {
       const waits = this.#waitFor(step);
-      // What is due at once happens in the same turn, as the acts of a seed do.
+      // Do not yield before a step that is already due, so that it runs in the same turn, as the actions of a
+      // random run do.
       if (waits !== null) await waits;
       if ('act' in step) this.#do(step.act);
       if ('ask' in step) await this.#ask(step);
@@ -106,7 +107,7 @@ class Player {
       await settle(cluster, this.#acts, this.#most_settle_ms);
     } else this.#acts.registers.judge();
     await this.#until(expect, 0);
-    // The last looks of the timeline.
+    // Give the timeline time for its last samples.
     await cluster.run(settled_ms);
     for (const [name, wanted] of Object.entries(counts)) {
       const count = cluster.marks.count(name as Mark);
@@ -119,8 +120,8 @@ class Player {
   }
 
   /**
-   * Instances run, everything is well, and it is a whole second. Without instances acts begin at once, as in
-   * a seed.
+   * Creates the instances, and waits until they run, the cluster has converged and a whole second begins. A
+   * scenario without instances skips this and starts at once, like a random run.
    */
   async #setUp(acts: Acts): Promise<void> {
     const { cluster } = this;
@@ -136,10 +137,10 @@ class Player {
     return this.#from_ms === null ? -1 : (this.cluster.time.now_ms - this.#from_ms) / 1000;
   }
 
-  /** null: nothing to wait for. */
+  /** Returns a promise for the step's condition or due time, or null if it is already due. */
   #waitFor(step: Step): Promise<unknown> | null {
     if ('until' in step) return this.#until(step.until, step.within_s);
-    // Whole milliseconds: conditions come to hold at any time.
+    // Round to whole milliseconds, because an earlier wait for a condition may have ended at any time.
     const now_ms = this.cluster.time.now_ms;
     const due_ms =
       step.at_s === undefined
@@ -162,7 +163,10 @@ class Player {
       throw new Breach(`expected of ${ask} on ${host}: ${missing}; it says ${answer}`);
   }
 
-  /** `leader` becomes who leads now. @throws Breach when nobody does */
+  /**
+   * Converts a scenario's action to a simulator action. The host name `leader` stands for the current leader.
+   * @throws Breach if that name is used while there is no leader.
+   */
   #resolve(act: ScenarioAct): Act {
     const name = (text: string): string => {
       if (text !== 'leader') return text;
@@ -212,7 +216,7 @@ class Player {
     let next_look_ms = this.cluster.time.now_ms;
     const held = await this.cluster.run(within_s * 1000, () => {
       if (this.cluster.time.now_ms < next_look_ms) return false;
-      next_look_ms = this.cluster.time.now_ms + look_every_ms;
+      next_look_ms = this.cluster.time.now_ms + poll_ms;
       return missing().length === 0;
     });
     const left = held ? [] : missing();
@@ -223,7 +227,7 @@ class Player {
   #watch(forbidden: readonly { readonly words: string; readonly held: Condition }[]): void {
     const look = () => {
       const broken = forbidden.find(({ held }) => held());
-      if (broken === undefined) this.cluster.time.after(look_every_ms, look);
+      if (broken === undefined) this.cluster.time.after(poll_ms, look);
       else this.cluster.fail(`never was to be: ${broken.words}`);
     };
     if (forbidden.length > 0) look();
@@ -233,7 +237,9 @@ class Player {
     this.log.push({ at_s: this.#now_s, text });
   }
 
-  /** What chance decides is left out: which of several leads, in which term, under which job number. */
+  /**
+   * Logs a timeline entry without the details that depend on chance: which host leads, the term, and job IDs.
+   */
   #logEntry(entry: TimelineEntry): void {
     if (this.#from_ms === null) return;
     if (entry.kind === 'leader') {
@@ -249,7 +255,10 @@ class Player {
   }
 }
 
-/** @param where its node, or two, with a colon between them, on which its disk is mirrored */
+/**
+ * Returns the action that creates an instance.
+ * @param where Its node, or `primary:secondary` for an instance with replicated disks.
+ */
 export function createAct(instance_name: string, where: string, replicated: string): Act {
   const [pnode, snode] = where.split(':');
   const op = {

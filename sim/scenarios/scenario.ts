@@ -1,6 +1,6 @@
 /**
- * A scenario as it is written down: a cluster, steps one after the other, and what must hold. Read strictly:
- * a key that means nothing here is an error, since a misspelt expectation would pass for ever. Pure.
+ * The schema and parser of scenario.json: a cluster, a sequence of steps, and the expected results. Parsing
+ * is strict. An unknown key is an error, because a misspelled expectation would otherwise always pass.
  */
 
 import { z } from 'zod';
@@ -10,7 +10,7 @@ import { replica_changes } from '../cluster/host/replica-ages.ts';
 import { storage_faults } from '../cluster/host/stalled-storage.ts';
 import { timed_kinds } from '../cluster/oracles/lifetimes.ts';
 
-/** `all`: both ways between any two hosts. */
+/** Directions of links, such as `n1>n2 n2>n1`. `all` means both directions between all hosts. */
 const ways = z.string().regex(/^(all|(\w+>\w+)( \w+>\w+)*)$/);
 const host = z.string().min(1);
 const request = z.string().regex(/^[\w.:-]{8,}$/);
@@ -18,8 +18,8 @@ const ms = z.number().positive();
 const op = z.looseObject({ OP_ID: z.string() });
 
 /**
- * An act of sim/cluster/acts.ts, where a host may be `leader`; and `isolate` and `rejoin`, both ways with all
- * others.
+ * An action of sim/cluster/acts.ts, in which a host may also be named `leader`. In addition, `isolate` cuts a
+ * host off from all others in both directions, and `rejoin` undoes that.
  */
 const act = z.discriminatedUnion('do', [
   z.strictObject({
@@ -118,13 +118,16 @@ const act = z.discriminatedUnion('do', [
   }),
 ]);
 
-/** Conditions in words: see conditions.ts. */
+/** A list of conditions in the syntax of conditions.ts. */
 const words = z.array(z.string()).readonly();
 
 const step = z.union([
-  /** At `at_s` since the cluster is whole, or `after_s` after the step before; else at once. */
+  /**
+   * Performs an action `at_s` seconds after the setup has finished, or `after_s` seconds after the previous
+   * step. With neither, it is performed at once.
+   */
   z.strictObject({ at_s: z.number().min(0).optional(), after_s: z.number().min(0).optional(), act }),
-  /** Waits until all of it holds. */
+  /** Waits until all these conditions hold. */
   z.strictObject({ until: words, within_s: z.number().min(0).default(60) }),
   /** Calls a method of a host's API: its answer, as JSON, must contain each text of `says`. */
   z.strictObject({
@@ -142,7 +145,7 @@ const count_of = z.number().int().min(1);
 
 const cluster = z.strictObject({
   nodes: z.number().int().min(1).max(40),
-  /** For everything that is not said here. */
+  /** The seed for everything that the scenario does not specify. */
   seed: z.number().int().min(0),
   lease: z.enum(['default', 'scaled']).default('scaled'),
   drift: chance.default(0),
@@ -181,30 +184,36 @@ const cluster = z.strictObject({
     .prefault({}),
 });
 
-/** A count, or [least, most]. */
+/** An exact count, or a range `[min, max]`. */
 const count = z.union([z.number().int(), z.tuple([z.number().int(), z.number().int()])]);
 
 const scenario = z.strictObject({
   cluster,
-  /** Made before the first step, and up: node by instance. Their disks are shared; on `n1:n2` mirrored. */
+  /**
+   * The instances that are created and started before the first step, each with its node. Their disks are on
+   * shared storage, or replicated if the node is given as `n1:n2`.
+   */
   instances: z.record(z.string(), z.string()).default({}),
   /**
-   * A host that stood still past T goes on for a moment, as without a watchdog: that a guest runs twice is
-   * not judged.
+   * Disables the check that no guest runs twice. Set it if a host without a watchdog is frozen beyond the
+   * failover timeout, because its guests then briefly run again.
    */
   unfenced: z.boolean().default(false),
   steps: z.array(step),
-  /** Passes after the last step. */
+  /** The time that passes after the last step. */
   rest_s: z.number().min(0).default(0),
-  /** Whether everything is mended then and must converge. Without it the end is judged as it is. */
+  /**
+   * Whether all faults are ended after that, and the cluster must converge. Otherwise the final state is
+   * checked as it is.
+   */
   heal: z.boolean().default(true),
-  /** Must hold in the end. */
+  /** The conditions that must hold at the end. */
   expect: words.default([]),
-  /** Must not hold at any time between the first step and the end. */
+  /** The conditions that must not hold at any time between the first step and the end. */
   never: words.default([]),
-  /** Coverage marks of the whole run. */
+  /** The expected counts of coverage marks (sim/cluster/mark-names.ts) over the whole run. */
   counts: z.record(z.string(), count).default({}),
-  /** What the log shows beside the steps. */
+  /** The kinds of timeline entries that the log shows in addition to the steps. */
   log: z
     .array(z.enum(['leader', 'node', 'guest', 'cpus', 'job']))
     .default(['leader', 'node', 'guest', 'cpus', 'job']),
@@ -214,7 +223,7 @@ export type Scenario = z.output<typeof scenario>;
 export type ScenarioInput = z.input<typeof scenario>;
 export type Step = Scenario['steps'][number];
 export type ScenarioAct = z.output<typeof act>;
-/** @throws Error that names the key which is wrong */
+/** @throws Error that names the invalid key. */
 export function parseScenario(text: string): Scenario {
   const result = scenario.safeParse(JSON.parse(text));
   if (result.success) return result.data;

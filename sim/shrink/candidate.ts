@@ -1,6 +1,6 @@
 /**
- * A failing run as data: the cluster, what was done to it and when, and how it is written as a scenario.
- * Pure.
+ * A candidate of the shrinker: a failing run as plain data, with the cluster's settings and the timed
+ * actions. This file also converts it to a scenario. It has no side effects.
  */
 import type { Act, TimedAct } from '../cluster/acts.ts';
 import type { ClusterOptions } from '../cluster/cluster.ts';
@@ -11,13 +11,16 @@ export type ClusterShape = Omit<ClusterOptions, 'trace' | 'turn'>;
 export interface Candidate {
   readonly cluster: ClusterShape;
   readonly acts: readonly TimedAct[];
-  /** When it ends, since the first act could be. */
+  /** The end of the run, on the same time scale as the actions. */
   readonly end_ms: number;
-  /** Everything is mended then, and must converge. Without it the end is the end. */
+  /**
+   * Whether all faults are ended at `end_ms`, and the cluster must then converge. Otherwise the run simply
+   * stops.
+   */
   readonly heal: boolean;
 }
 
-/** What clients do; everything else breaks or mends something. */
+/** Returns whether an action is a client's request. All other actions count as faults or their repair. */
 export const isCommand = (act: Act): boolean => ['submit', 'cancel', 'registers', 'join'].includes(act.do);
 
 export function toScenario({ cluster, acts, end_ms, heal }: Candidate): Scenario {
@@ -25,18 +28,22 @@ export function toScenario({ cluster, acts, end_ms, heal }: Candidate): Scenario
   const last_ms = acts.at(-1)?.at_ms ?? 0;
   const input = {
     cluster: { nodes, seed, lease, drift, candidate_pool_size, postcopy, delays, habits },
-    // A partition may have all hosts on one side: no way is cut then.
+    // Omit cuts and heals without links, which come from a partition that has all hosts on one side.
     steps: acts
       .filter(({ act }) => !('ways' in act) || act.ways !== '')
       .map(({ at_ms, act }) => ({ at_s: at_ms / 1000, act })),
     rest_s: Math.max(0, end_ms - last_ms) / 1000,
     heal,
   };
-  // Read as what is written will be read.
+  // Go through JSON and the parser, so that the result equals the scenario that will later be read from the
+  // file.
   return parseScenario(JSON.stringify(input));
 }
 
-/** Which rule was broken: what two failures have in common when names, numbers and times differ. */
+/**
+ * Returns a signature of the violated rule, which is the same for failures that differ only in names, numbers
+ * and times.
+ */
 export function signatureOf(failure: string): string {
   const [line = ''] = failure.split('\n');
   const text = line
@@ -47,6 +54,7 @@ export function signatureOf(failure: string): string {
     .replace(/\[[^\]]*\]/g, '[]')
     .trim();
   const [oracle] = /^O#/.exec(text) ?? [];
-  // An oracle of convergence speaks of many things; all others of one.
+  // The oracle's number identifies the rule, except for O8 (convergence), which covers many different
+  // problems.
   return oracle === undefined || /^O8/.test(line) ? text : (/^O\d+/.exec(line)?.[0] ?? text);
 }

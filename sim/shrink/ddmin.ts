@@ -1,20 +1,21 @@
 /**
- * Delta debugging: the smallest part of a list that still fails. The algorithm ddmin of Zeller and
- * Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", IEEE TSE 28(2), 2002, section 3.2: the
- * result is 1-minimal, which means that without any one of its items it does not fail. Pure but for what
- * `fails` does.
+ * Delta debugging: finds a small sublist that still fails. This is the algorithm ddmin of Zeller and
+ * Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", IEEE TSE 28(2), 2002, section 3.2. The
+ * result is 1-minimal, which means that removing any one item makes it pass. The only side effects are those
+ * of `fails`.
  */
 
 /**
- * @param fails whether this part, in the order of the list, still fails; it must hold for the whole list
- * @returns a part that fails, 1-minimal
+ * @param fails Returns whether a sublist, in its original order, still fails. It must be true for the whole
+ * list.
+ * @returns A 1-minimal sublist that fails.
  */
 export async function ddmin<T>(
   items: readonly T[],
   fails: (part: readonly T[]) => Promise<boolean>,
 ): Promise<readonly T[]> {
   let best = items;
-  // Known from the start, and not part of the paper's loop: often nothing of a kind is needed.
+  // Unlike the paper, try the empty list first, because often none of the items is needed.
   if (best.length > 0 && (await fails([]))) return [];
   let granularity = 2;
   while (best.length >= 2) {
@@ -43,7 +44,7 @@ async function firstFailing<T>(
   fails: (part: readonly T[]) => Promise<boolean>,
 ): Promise<{ part: readonly T[]; is_complement: boolean } | null> {
   for (const part of parts) if (await fails(part)) return { part, is_complement: false };
-  // Of two parts each is the other's complement.
+  // With two parts, each is the other's complement, so the complements have been tried already.
   if (parts.length === 2) return null;
   for (const part of parts) {
     const left = new Set(part);

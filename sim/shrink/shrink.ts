@@ -1,38 +1,40 @@
 /**
- * Makes a failing run small, as long as the same rule is broken: what comes after the breach, then faults,
- * then commands (ddmin each), hosts, the length of the run, the precision of its times; again until nothing
- * more goes. Chance belongs to single acts (sim/cluster/acts.ts), so that leaving one out disturbs the others
- * as little as can be.
+ * Shrinks a failing run for as long as it violates the same rule. It removes, in this order: everything after
+ * the violation, faults and client commands (each with ddmin), hosts, the idle time at the end, and the
+ * precision of the times. This repeats until nothing more can be removed.
+ *
+ * Each action has its own random numbers (sim/cluster/acts.ts), so that removing one disturbs the others as
+ * little as possible.
  */
 import type { TimedAct } from '../cluster/acts.ts';
 import { type Candidate, isCommand, signatureOf } from './candidate.ts';
 import { ddmin } from './ddmin.ts';
 
-/** Runs a candidate. Resolves to what was broken; null: nothing. */
+/** Runs a candidate. Resolves to the violation, or to null if there is none. */
 export type Judge = (candidate: Candidate) => Promise<string | null>;
 
 export interface ShrinkOptions {
   readonly judge: Judge;
-  /** No more runs once it says so; the best so far is the result. */
+  /** Once this returns true, no more runs start, and the best candidate so far is the result. */
   readonly enough: () => boolean;
   readonly say: (line: string) => void;
 }
 
 export interface Shrunk {
   readonly best: Candidate;
-  /** The text of the breach of `best`. */
+  /** The violation that `best` causes. */
   readonly failure: string;
   readonly runs: number;
 }
 
 const coarse_ms = [1000, 100] as const;
 const short_rests_ms = [0, 10_000, 60_000] as const;
-const most_rounds = 4;
+const max_rounds = 4;
 const seeds_tried = 3;
 
 /**
- * @param broken what the recorded run broke
- * @throws Error when the candidate, played again, does not break that
+ * @param broken The violation of the recorded run.
+ * @throws Error if a replay of the candidate does not reproduce it.
  */
 export async function shrink(first: Candidate, broken: string, options: ShrinkOptions): Promise<Shrunk> {
   const { judge, enough, say } = options;
@@ -43,7 +45,7 @@ export async function shrink(first: Candidate, broken: string, options: ShrinkOp
   let best = first;
   let failure = found;
   let runs = 1;
-  // What is left out moves everything after it: other chances of the same kind are worth a try.
+  // Removing an action shifts the timing of everything after it, so a few neighbouring seeds are tried too.
   const fails = async (candidate: Candidate): Promise<boolean> => {
     for (let nth = 0; nth < seeds_tried && !enough(); nth += 1) {
       runs += 1;
@@ -61,7 +63,7 @@ export async function shrink(first: Candidate, broken: string, options: ShrinkOp
       `${what}: ${best.acts.length} acts, ${best.cluster.nodes} hosts, ${best.end_ms / 1000} s; ${runs} runs`,
     );
   tell(`breaks "${signature}"`);
-  for (let round = 1, before = ''; round <= most_rounds && before !== JSON.stringify(best); round += 1) {
+  for (let round = 1, before = ''; round <= max_rounds && before !== JSON.stringify(best); round += 1) {
     before = JSON.stringify(best);
     const broken_ms = momentOf(failure);
     if (broken_ms < best.end_ms) await fails(endedAt(best, broken_ms));
@@ -81,13 +83,16 @@ export async function shrink(first: Candidate, broken: string, options: ShrinkOp
 type Fails = (candidate: Candidate) => Promise<boolean>;
 
 /**
- * Infinity when the breach names no time. It is that of the cluster, which began before the first act did: a
- * bound all the same.
+ * Returns the time in a violation's message, or Infinity if it has none. That is the cluster's time, which
+ * starts before the actions' time, so it is an upper bound.
  */
 const momentOf = (failure: string): number =>
   Number(/\(at (\d+) ms\)/.exec(failure)?.[1] ?? Number.POSITIVE_INFINITY);
 
-/** What comes after the breach had no part in it, and nothing needs to converge. */
+/**
+ * Ends the candidate at the violation. Later actions cannot have caused it, and the cluster need not
+ * converge.
+ */
 const endedAt = (best: Candidate, at_ms: number): Candidate => ({
   ...best,
   acts: best.acts.filter((timed) => timed.at_ms <= at_ms),
@@ -95,7 +100,7 @@ const endedAt = (best: Candidate, at_ms: number): Candidate => ({
   heal: false,
 });
 
-/** ddmin over the acts of one kind; the others stay. */
+/** Runs ddmin on the actions of one kind, and keeps all others. */
 async function part(best: Candidate, ofKind: (timed: TimedAct) => boolean, fails: Fails): Promise<void> {
   await ddmin(best.acts.filter(ofKind), (some) => {
     const kept = new Set(some);

@@ -1,8 +1,11 @@
-/** Durations as people type them. */
+/** Parses and formats human-readable durations. */
 
 const unit_s: Readonly<Record<string, number>> = { d: 86_400, h: 3600, m: 60, s: 1 };
 
-/** Seconds of `90`, `90s`, `30m`, `2h`, `1h30m`. @throws RangeError for anything else */
+/**
+ * Parses a duration such as `90`, `90s`, `30m`, `2h` or `1h30m`, and returns it in seconds.
+ * @throws RangeError for any other text.
+ */
 export function parseSeconds(text: string): number {
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text);
   if (!/^(\d+(\.\d+)?[dhms])+$/.test(text))
@@ -12,7 +15,7 @@ export function parseSeconds(text: string): number {
   return seconds;
 }
 
-/** `2 h 05 min`, `3 min 20 s`, `12.3 s`. */
+/** Formats a duration like `2 h 05 min`, `3 min 20 s` or `12.3 s`. */
 export function formatSeconds(seconds: number): string {
   if (seconds < 60) return `${seconds.toFixed(1)} s`;
   const whole = Math.round(seconds);

@@ -1,19 +1,20 @@
 /**
- * The shape of a real cluster, to simulate one like it: sizes and settings by number, no names of anything.
- * `skein sim --from-cluster` writes it (cli/commands/sim/sim-shape.ts). Pure.
+ * The "shape" of a real cluster, which is used to simulate a similar one. It has only sizes and settings, and
+ * refers to nodes by number, so it contains no names. `skein sim --from-cluster` writes it
+ * (cli/commands/sim/sim-shape.ts).
  */
 import { z } from 'zod';
 import type { OpInput } from '../../src/config/model.ts';
 
 const instance = z.strictObject({
-  /** Counted from 1. */
+  /** The number of the instance's node, starting at 1. */
   node: z.number().int().min(1),
   disk_template: z.enum(['diskless', 'file', 'sharedfile']),
   disks_mib: z.array(z.number().int().min(1)),
   memory_mib: z.number().int().min(1),
   vcpus: z.number().int().min(1),
   up: z.boolean(),
-  /** Only those that mean something to repair. */
+  /** Only the tags that affect automatic repair. */
   tags: z.array(z.string()),
 });
 
@@ -27,7 +28,7 @@ const shape = z.strictObject({
 
 export type Shape = z.output<typeof shape>;
 
-/** @throws RangeError that names what is wrong */
+/** @throws RangeError that describes what is invalid. */
 export function parseShape(text: string): Shape {
   let value: unknown;
   try {
@@ -40,7 +41,10 @@ export function parseShape(text: string): Shape {
   throw new RangeError(`shape: ${z.prettifyError(result.error)}`);
 }
 
-/** How each instance of it is made in the simulation, as i1, i2, … on n1, n2, … */
+/**
+ * Returns the ops that create the shape's instances in the simulation. They are named i1, i2, …, on the nodes
+ * n1, n2, …
+ */
 export function createOps({ instances }: Shape): readonly OpInput[] {
   return instances.map((one, nth) => ({
     OP_ID: 'OP_INSTANCE_CREATE',

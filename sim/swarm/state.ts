@@ -1,20 +1,21 @@
 /**
- * The account of a swarm run: which seeds are done, how many hours were simulated, what went wrong on purpose
- * and what was reached. Pure: `sim/run-swarm*.ts` reads and writes it. Seeds are the nth after a base; which
- * of them are done is known exactly, whatever order they ended in.
+ * The progress of a long simulation with many seeds (a "swarm run"): which seeds are done, how many hours
+ * were simulated, and the counts of injected faults and rare states. The functions here are pure, and
+ * `sim/run-swarm*.ts` reads and writes the state. Seeds are numbered from a base, and the state knows exactly
+ * which are done, in whatever order they finish.
  */
 import type { Marks } from '../kit/marks.ts';
 import { nthSeed } from '../kit/seed.ts';
 import type { Shape } from './shape.ts';
 
-/** What decides a run beside its seed. */
+/** The settings that determine a run, in addition to its seed. */
 export interface SwarmSettings {
-  /** Drawn from the seed when null. */
+  /** The number of nodes. If null, it is chosen from the seed. */
   readonly nodes: number | null;
   /** Virtual minutes of load and faults in one run. */
   readonly minutes: number;
   readonly protection_changes: boolean;
-  /** A cluster like this one, instead of one drawn from the seed. */
+  /** If set, the simulated cluster has this shape instead of a random one. */
   readonly shape: Shape | null;
 }
 
@@ -22,29 +23,29 @@ export interface SwarmState {
   readonly version: 1;
   readonly base: number;
   readonly settings: SwarmSettings;
-  /** The first number that was never given out. */
+  /** The first seed number that has never been assigned. */
   readonly next: number;
-  /** Numbers below `next` that were given out and have not ended. */
+  /** The seed numbers below `next` that were assigned but have not finished. */
   readonly open: readonly number[];
   readonly seeds: number;
-  /** Of those, how many were run twice, with equal traces. */
+  /** How many of the finished seeds were run twice, with equal traces. */
   readonly repeated: number;
   readonly simulated_s: number;
   readonly wall_s: number;
   readonly events: number;
   readonly jobs: number;
   readonly marks: Readonly<Record<string, number>>;
-  /** Seeds done by commit. */
+  /** The number of finished seeds, by Git commit. */
   readonly commits: Readonly<Record<string, number>>;
   readonly breaches: readonly { readonly seed: number; readonly text: string }[];
 }
 
-/** How often each was reached, of those that were. */
+/** Returns the count of each mark that was reached at least once. */
 export function countsOf<Name extends string>(marks: Marks<Name>): Record<string, number> {
   return Object.fromEntries(marks.reached.map((name) => [name, marks.count(name)]));
 }
 
-/** What one seed adds. */
+/** The result of one seed, which is added to the totals. */
 export interface SeedDone {
   readonly simulated_s: number;
   readonly events: number;
@@ -78,11 +79,13 @@ export function emptyState(base: number, settings: SwarmSettings): SwarmState {
 export interface Given {
   readonly nth: number;
   readonly seed: number;
-  /** To be run twice, and the traces compared. */
+  /** Whether to run the seed twice and compare the traces. */
   readonly twice: boolean;
 }
 
-/** The next seed: one that an earlier stop left open and nobody runs, else a new one. */
+/**
+ * Assigns the next seed. It prefers one that an interrupted run has left open and that no process is running.
+ */
 export function give(state: SwarmState, running: ReadonlySet<number>): { state: SwarmState; given: Given } {
   const left = state.open.find((nth) => !running.has(nth));
   const nth = left ?? state.next;

@@ -1,6 +1,6 @@
 /**
- * What a run of the cluster simulator ends with, for people: hours and speed, faults delivered, what was
- * reached.
+ * Formats the summary at the end of a cluster simulation: the simulated hours and the speed, the injected
+ * faults, and the rare states that were reached.
  */
 import { formatSeconds } from './duration.ts';
 import type { SwarmState } from './state.ts';
@@ -24,7 +24,7 @@ function columns(counts: readonly (readonly [string, number])[]): readonly strin
   return lines;
 }
 
-/** @param names every mark that can be reached: what was never reached is shown as 0 */
+/** @param names All marks that can be reached. Those that were not reached are shown as 0. */
 export function marksTable(
   marks: Readonly<Record<string, number>>,
   names: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * The story of a run, for people: who lost power, who leads, which node the cluster takes for lost, where
- * guests went, what became of jobs. Made from the trace and from looks at the leader's state; it only reads,
- * so that a run with a timeline is the same run as one without.
+ * A human-readable timeline of a run: which hosts lost power, which one leads, which nodes are considered
+ * lost, where guests moved, and how jobs ended. It is built from the trace and from samples of the leader's
+ * state. It only reads, so it does not change the run.
  */
 import type { StateView } from '../../src/config/api.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
@@ -9,14 +9,14 @@ import type { SimCluster } from '../cluster/cluster.ts';
 export interface TimelineEntry {
   readonly at_ms: number;
   readonly kind: 'host' | 'link' | 'leader' | 'node' | 'guest' | 'cpus' | 'job' | 'run';
-  /** Host, node, instance or request. */
+  /** The name of the host, node, instance or request that the entry is about. */
   readonly who: string;
   readonly text: string;
 }
 
-const look_every_ms = 250;
+const poll_ms = 250;
 
-/** Lines of a host's trace that are part of the story. */
+/** Matches the lines of a host's trace that belong in the timeline. */
 const host_lines =
   /^(power on, boot \d+|power off|agent killed|keeper killed|(agent|keeper|host) frozen for \d+ ms)$/;
 const faults = /^(slow|quick|flap|disk|fault)\b/;
@@ -33,7 +33,7 @@ export class Timeline {
     this.#tell = tell;
   }
 
-  /** A line of the trace. */
+  /** Processes one line of the trace. */
   line(line: string): void {
     const [, at = '', who = '', text = ''] = /^\s*(\d+) (\S+) (.*)$/s.exec(line) ?? [];
     const at_ms = Number(at);
@@ -52,14 +52,14 @@ export class Timeline {
     } else if (text.startsWith('info no longer the leader')) add('leader', `${who} leads no more`);
   }
 
-  /** Looks at the leader's state from now on. */
+  /** Starts sampling the leader's state periodically. */
   follow(cluster: SimCluster): void {
     const look = () => {
       const state = cluster.leader()?.member.state;
       if (state !== undefined) this.#look(cluster.time.now_ms, state);
-      cluster.time.after(look_every_ms, look);
+      cluster.time.after(poll_ms, look);
     };
-    cluster.time.after(look_every_ms, look);
+    cluster.time.after(poll_ms, look);
   }
 
   #look(at_ms: number, state: StateView): void {
@@ -102,7 +102,10 @@ function shortFor(_: string, ms: string): string {
   return `for ${(Number(ms) / 1000).toFixed(1)} s`;
 }
 
-/** `n1>n2 n2>n1`: many pairs of one host are that host. */
+/**
+ * Shortens a long list of links such as `n1>n2 n2>n1`. If they all involve one host, it names that host and
+ * its peers.
+ */
 function linkText(pairs: string): string {
   const all = pairs.split(' ');
   if (all.length < 4) return pairs;

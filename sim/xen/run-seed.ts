@@ -1,7 +1,7 @@
 /**
- * One guarded Xen guest whose host loses its lease, with the keeper's real rules for domains, the fence and
- * the watchdog. The guest must neither run nor write once it may have been started elsewhere, or once the
- * keeper has reported it gone.
+ * Simulates one HA-managed Xen guest whose host loses its lease, using the keeper's real code for domains,
+ * fencing and the watchdog. The guest must neither run nor write once it may have been started elsewhere, or
+ * once the keeper has reported it gone.
  */
 import { type FenceLease, fenceAction } from '../../src/keeper/fence-action.ts';
 import { Watchdog } from '../../src/keeper/watchdog.ts';
@@ -30,7 +30,7 @@ function createWatchdog(identity: string, time: VirtualTime, xen: XenModel): Wat
   return { facts: { identity, timeout_ms: watchdog_ms, time_only: '' }, open: pet, pet, stop: () => stop() };
 }
 
-/** It connects the rules as src/keeper/process-table.ts does. */
+/** A minimal keeper that combines the real rules as src/keeper/process-table.ts does. */
 class Keeper {
   lease: FenceLease = { deadline_ms: lease_ms, guard_slack_ms: slack_ms };
   alive = true;
@@ -98,7 +98,7 @@ class Keeper {
   }
 }
 
-/** @throws Error for a breach */
+/** @throws Error if the guest runs or writes too late. */
 export async function runSeed(seed: number, turn: Turn): Promise<Outcome> {
   const random = randomFrom(seed);
   const time = new VirtualTime(turn);

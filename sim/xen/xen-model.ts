@@ -6,7 +6,7 @@ export const guest_uuid = '11111111-2222-4333-8444-555555555555';
 
 interface Domain {
   readonly id: number;
-  /** Xen counts them. */
+  /** The number of outstanding pause requests. Xen runs the domain only when it is 0. */
   pauses: number;
   destroyed: boolean;
   writes_in_flight: number;
@@ -15,9 +15,9 @@ interface Domain {
 const write_interval_ms = 200;
 
 export class XenModel {
-  /** False after a reset. */
+  /** Whether the host is running. It is false after a watchdog reset. */
   on = true;
-  /** No process of dom0 runs any more. The other domains do. */
+  /** Whether dom0 hangs, so that none of its processes runs. The other domains keep running. */
   dom0_hangs = false;
   xl_hangs_until_ms = 0;
   xl_fails_until_ms = 0;
@@ -56,7 +56,7 @@ export class XenModel {
     run();
   }
 
-  /** The guest asks for it, and its monitor replaces the domain. */
+  /** Simulates a reboot that the guest requests. Its monitor destroys the domain and creates a new one. */
   async reboot(): Promise<void> {
     const old = this.#domains.at(-1);
     if (old === undefined || old.pauses > 0 || this.#rebooting) return;

@@ -1,6 +1,8 @@
 /**
- * Hosts that are away for longer than T, with guests on them that no keeper ends: only power, a boot or a
- * word frees those. The other faults (faults.ts) are too short for that, and most guests are guarded.
+ * Faults in which a host is unreachable for longer than the failover timeout while it runs guests that are
+ * not HA-managed. No keeper stops such guests, so they can fail over only after a power-off, a reboot or a
+ * manual fence confirmation. The other faults (faults.ts) are too short to test this, and most of their
+ * guests are HA-managed.
  */
 import type { OpInput } from '../../../src/config/model.ts';
 import { Knobs } from '../../kit/knobs.ts';
@@ -17,15 +19,15 @@ export class Absences {
   readonly #cluster: SimCluster;
   readonly #acts: Acts;
   readonly #knobs: Knobs;
-  readonly #horizon_ms: number;
+  readonly #failover_timeout_ms: number;
   #on = false;
   #requests = 0;
 
-  constructor(cluster: SimCluster, acts: Acts, horizon_ms: number) {
+  constructor(cluster: SimCluster, acts: Acts, failover_timeout_ms: number) {
     this.#cluster = cluster;
     this.#acts = acts;
     this.#knobs = new Knobs(cluster.options.seed ^ absence_salt);
-    this.#horizon_ms = horizon_ms;
+    this.#failover_timeout_ms = failover_timeout_ms;
   }
 
   start(): void {
@@ -42,25 +44,31 @@ export class Absences {
         no_install: true,
         tags: [suspend_tag],
       });
-      this.#inCareAgain(name);
+      this.#resumeRepair(name);
     }
     this.#next();
   }
 
-  /** Repair takes care of it from then on, and its keeper knows nothing of that. */
-  #inCareAgain(name: string): void {
+  /**
+   * Removes the tag that suspends repair. Automatic repair then covers the guest, but its keeper still does
+   * not treat it as HA-managed.
+   */
+  #resumeRepair(name: string): void {
     this.#acts.after(this.#knobs.range(8_000, 20_000), () =>
       this.#submit({ OP_ID: 'OP_TAGS_DEL', kind: 'instance', name, tags: [suspend_tag] }),
     );
   }
 
-  /** One that was started elsewhere meanwhile is guarded there. */
+  /**
+   * Restarts a guest so that it is not HA-managed. A guest that has failed over in the meantime is HA-managed
+   * on its new host.
+   */
   #unguard(name: string): void {
     this.#submit(
       { OP_ID: 'OP_TAGS_SET', kind: 'instance', name, tags: [suspend_tag] },
       { OP_ID: 'OP_INSTANCE_REBOOT', instance_name: name, reboot_type: 'full', shutdown_timeout: 2 },
     );
-    this.#inCareAgain(name);
+    this.#resumeRepair(name);
   }
 
   stop(): void {
@@ -77,7 +85,7 @@ export class Absences {
     });
   }
 
-  /** Of one of those guests. */
+  /** Picks the host of one of the test guests. Returns null if that host is off or is the leader. */
   #victim(): SimHost | null {
     const leader = this.#cluster.leader();
     const state = leader?.member.state;
@@ -88,18 +96,20 @@ export class Absences {
   }
 
   #goesAway(host: SimHost): void {
-    const back_ms = this.#horizon_ms * this.#knobs.range(0.8, 4);
+    const back_ms = this.#failover_timeout_ms * this.#knobs.range(0.8, 4);
     this.#cluster.marks.hit('fault: host away for long');
     if (this.#knobs.chance(0.4)) this.#isOff(host, back_ms);
     else this.#isCutOff(host, back_ms);
   }
 
-  /** And a person who has looked says so, somewhere, once or more often. */
+  /**
+   * Powers the host off. While it is off, an operator confirms that on a random other host, up to two times.
+   */
   #isOff(host: SimHost, back_ms: number): void {
     const { name } = host;
     this.#acts.perform({ do: 'power-off', host: name });
     this.#acts.after(back_ms, () => this.#acts.perform({ do: 'power-on', host: name }));
-    for (let words = this.#knobs.integer(0, 2); words > 0; words -= 1)
+    for (let confirmations = this.#knobs.integer(0, 2); confirmations > 0; confirmations -= 1)
       this.#acts.after(this.#knobs.range(0, back_ms), () => {
         const by = this.#knobs.pick(this.#cluster.hosts).name;
         if (this.#on && !host.power && by !== name) this.#acts.perform({ do: 'vouch', host: by, node: name });

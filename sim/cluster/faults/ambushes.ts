@@ -1,14 +1,15 @@
 /**
- * Faults that bring about the moment which they then strike in: a change of the voters, a migration. Chance
- * alone meets such moments too seldom for a budget to prove anything about them.
+ * Faults that wait for a rare moment and strike in it: a change of the voters, the sending of a Raft
+ * snapshot, or a migration. They start the voter change or the migration themselves. Random faults hit such
+ * moments too rarely to test them within a run's time budget.
  */
 import type { FaultScene } from './fault-scene.ts';
 
-const patience_ms = 40_000;
-const look_every_ms = 25;
-/** A snapshot takes its time in runs that need any. */
-const seldom_ms = 100;
-/** So slow that the members are between two configurations for longer than it takes to look. */
+const timeout_ms = 40_000;
+const poll_ms = 25;
+/** The longer polling interval for Raft snapshots, which take a while to send. */
+const slow_poll_ms = 100;
+/** Network delays that make a joint Raft configuration last longer than the polling interval. */
 const slow = { least_ms: 10, mean_ms: 40 };
 
 export class Ambushes {
@@ -22,14 +23,17 @@ export class Ambushes {
   lay(): void {
     const { knobs } = this.#scene;
     knobs.pick([
-      // Thrice as often: it needs a host to spare, and meets its moment in few runs.
+      // This ambush is picked three times as often, because it needs a spare host and succeeds in few runs.
       ...Array.from({ length: 3 }, () => () => this.#takeLeaderBetweenConfigurations()),
       () => this.#takeLeaderSendingSnapshot(),
       () => this.#cancelMigration(),
     ])();
   }
 
-  /** Another host is to vote in place of one that does: both change at once, by a joint configuration. */
+  /**
+   * Replaces a voter with another host, which needs a joint Raft configuration, and kills the leader during
+   * that change.
+   */
   #takeLeaderBetweenConfigurations(): void {
     const { acts, cluster, knobs } = this.#scene;
     const leader = cluster.leader();
@@ -42,13 +46,13 @@ export class Ambushes {
     const node_name = knobs.pick(others).name;
     this.#submit({ OP_ID: 'OP_NODE_SET_PARAMS', node_name, master_candidate: false });
     acts.perform({ do: 'delays', delays: slow });
-    this.#scene.later(patience_ms, { do: 'delays', delays: null });
+    this.#scene.later(timeout_ms, { do: 'delays', delays: null });
     const strike_ms = knobs.integer(0, 250);
     const power = knobs.chance(0.3);
     const down_ms = this.#scene.duration();
     const between = () =>
       (cluster.leader()?.member.replica.status().configuration.voters_outgoing.length ?? 0) > 0;
-    this.#lookOut(between, look_every_ms, patience_ms, () =>
+    this.#lookOut(between, poll_ms, timeout_ms, () =>
       acts.after(strike_ms, () => {
         const host = cluster.leader()?.host.name;
         if (!this.#scene.on || host === undefined) return;
@@ -59,7 +63,10 @@ export class Ambushes {
     );
   }
 
-  /** Some host will have been away for long enough to need one. */
+  /**
+   * Waits until some host has been away long enough to need a Raft snapshot, and then kills the leader or
+   * transfers the leadership.
+   */
   #takeLeaderSendingSnapshot(): void {
     const { acts, cluster, knobs } = this.#scene;
     const what = knobs.pick(['transfer', 'kill-agent'] as const);
@@ -69,7 +76,7 @@ export class Ambushes {
         .leader()
         ?.member.replica.progress()
         .some(({ state }) => state === 'snapshot') === true;
-    this.#lookOut(sends, seldom_ms, 5 * patience_ms, () =>
+    this.#lookOut(sends, slow_poll_ms, 5 * timeout_ms, () =>
       acts.after(strike_ms, () => {
         const host = cluster.leader()?.host.name;
         if (this.#scene.on && host !== undefined) acts.perform({ do: what, host });
@@ -92,7 +99,7 @@ export class Ambushes {
         .leader()
         ?.member.state.list('jobs')
         .some((job) => job.request_id === request && job.status === 'running') === true;
-    this.#lookOut(runs, look_every_ms, patience_ms, () =>
+    this.#lookOut(runs, poll_ms, timeout_ms, () =>
       this.#scene.later(cancel_ms, { do: 'cancel', request, host }),
     );
   }

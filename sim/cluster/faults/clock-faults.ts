@@ -1,5 +1,6 @@
 /**
- * Wall clocks that are wrong by years, and the tokens, sessions and timed tags that must survive them (O28).
+ * Faults that set wall clocks wrong by years. This file also issues the tokens, sessions and timed tags whose
+ * lifetimes must not be affected by that (oracle O28).
  */
 import { Knobs } from '../../kit/knobs.ts';
 import { timed_kinds } from '../oracles/lifetimes.ts';
@@ -39,7 +40,10 @@ export function issueTimedRecord({ acts, cluster }: FaultScene, knobs: Knobs): v
   });
 }
 
-/** It is on in half of the runs. `repeat` calls `strike` about every `mean_ms` while faults happen. */
+/**
+ * Starts the clock faults in half of the runs. `repeat` calls `strike` about every `mean_ms` while faults are
+ * enabled.
+ */
 export function startClockFaults(
   scene: FaultScene,
   repeat: (knobs: Knobs, mean_ms: number, strike: () => void) => void,

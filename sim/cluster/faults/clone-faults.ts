@@ -1,4 +1,7 @@
-/** A running host is cloned, and the clone boots on another machine until somebody notices it. */
+/**
+ * A fault in which a running host is cloned, and the clone runs on another machine until an operator notices
+ * it.
+ */
 
 import { Knobs } from '../../kit/knobs.ts';
 import type { SimHost } from '../host/sim-host.ts';
@@ -6,9 +9,12 @@ import type { FaultKnobs } from './fault-knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 
 const salt = 0xc10e;
-const look_every_ms = 100;
+const poll_ms = 100;
 
-/** Draws of its own, so that the other faults of a seed stay as they are. */
+/**
+ * Starts the clone faults. They use a separate random generator, so that the other faults of a seed do not
+ * change.
+ */
 export function startCloneFaults(scene: FaultScene, { calm, disaster }: FaultKnobs): void {
   const { acts, cluster } = scene;
   const knobs = new Knobs(cluster.options.seed ^ salt);
@@ -16,8 +22,9 @@ export function startCloneFaults(scene: FaultScene, { calm, disaster }: FaultKno
   const mean_ms = calm * knobs.range(20_000, 80_000);
 
   /**
-   * A clone rightly takes the node's place once an operator confirms that the original is off, and nothing
-   * tells the two apart before the cluster has recorded the original's machine.
+   * Returns whether the cluster must refuse a clone of this host. A clone may take the node's place once an
+   * operator confirms that the original is off. Also, the two cannot be told apart until the cluster has
+   * recorded the original's machine ID.
    */
   function mustBeRefused({ name }: SimHost): boolean {
     const leader = cluster.leader()?.member;
@@ -34,7 +41,7 @@ export function startCloneFaults(scene: FaultScene, { calm, disaster }: FaultKno
   function watch(original: SimHost, until_ms: number): void {
     if (!scene.on) return;
     if (acts.now_ms < until_ms && mustBeRefused(original)) {
-      acts.after(look_every_ms, () => watch(original, until_ms));
+      acts.after(poll_ms, () => watch(original, until_ms));
       return;
     }
     acts.perform({ do: 'remove-clone', host: original.name });

@@ -1,7 +1,7 @@
 /**
- * Copies of mirrored disks that answer writes with errors. They keep what they had: amid other faults one
- * that does not may be the only one left (docs/internals/mirror.md, "Disk errors"), and O2 is to hold without
- * an excuse.
+ * Faults in which replicas of mirrored disks fail writes. The replicas keep their earlier data. Together with
+ * other faults, a replica that loses data could be the only one left (docs/internals/mirror.md, "Disk
+ * errors"), and oracle O2 (no acknowledged write is lost) must hold without exceptions.
  */
 
 import { switchedTo } from '../../../src/config/disks/switched.ts';
@@ -21,16 +21,20 @@ export class CopyFaults {
     this.#scene = scene;
   }
 
-  /** For a while, all on one host that has any: its guests' own, and the second ones of others. */
+  /**
+   * Makes all replicas on one host fail for a while, both the primary replicas of its guests and the
+   * secondary replicas of others.
+   */
   strike(knobs: Knobs): void {
     const { cluster, acts } = this.#scene;
     const holders = cluster.hosts.filter(
       ({ name, mirrors }) => mirrors.copies.size > 0 || cluster.drbd.hasVolumes(name),
     );
-    if (holders.length === 0 || !this.#hasRoom()) return;
+    if (holders.length === 0 || !this.#allGuestsFit()) return;
     const own = new Knobs(Math.floor(acts.now_ms));
     const any_holder = knobs.pick(holders).name;
-    // Amid the other faults, few hosts have a guest that could switch to its secondary.
+    // Prefer hosts with a guest that could switch to its secondary replica, because the other faults leave
+    // few of them.
     const primaries = cluster.options.drbd ? [] : this.#protectedPrimaries();
     const host = primaries.length > 0 && own.chance(0.7) ? own.pick(primaries) : any_holder;
     if (cluster.options.drbd && knobs.chance(0.5)) {
@@ -57,15 +61,18 @@ export class CopyFaults {
       .flatMap(({ uuid }) => [...cluster.oracles.hostsRunning(uuid)]);
   }
 
-  /** Plenty, on any host: nobody here would make room for a guest that can start on one only. */
-  #hasRoom(): boolean {
+  /**
+   * Returns whether all instances are small enough to fit on any host. No simulated operator would free
+   * memory for a guest that can start on only one host.
+   */
+  #allGuestsFit(): boolean {
     const instances = this.#scene.cluster.leader()?.member.state.list('instances');
     return instances?.every(({ beparams }) => Number(beparams.maxmem) < total_memory_mib / 16) === true;
   }
 
   /**
-   * A guest that may start from its second copy alone, where repair does not take it, waits for an operator:
-   * this one.
+   * Periodically acts as the operator for guests that can start only from their secondary replica and that
+   * automatic repair does not handle.
    */
   #tend(): void {
     const { cluster, acts } = this.#scene;
@@ -74,8 +81,8 @@ export class CopyFaults {
     if (state === undefined) return;
     for (const instance of state.list('instances')) {
       const { name, uuid, admin_state } = instance;
-      // After a recovery: own copies keep what they had here, the others may have fallen behind unknown to
-      // this log.
+      // After a cluster recovery, keep the primary replica. It has lost no data here, while the secondary may
+      // have gone out of sync without the recovered Raft log knowing.
       if (openChoice(state, instance) !== null) {
         const keep = {
           OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
@@ -98,7 +105,8 @@ export class CopyFaults {
       }
       const sound = soundNodeIn(state, instance);
       if (sound === null || admin_state !== 'up') continue;
-      // A switched guest runs, but has only one replica until it has moved.
+      // A guest that has switched to its secondary replica keeps running, but has only one replica until it
+      // has moved.
       if (cluster.oracles.hostsRunning(uuid).size > 0 && switchedTo(state, instance) === null) continue;
       const undrain = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: sound.name, drained: false };
       const failover = { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: name, target_node: sound.name };

@@ -1,31 +1,36 @@
 /**
- * A majority is lost for good, and the cluster is recovered on a survivor as docs/internals/consensus.md
- * says. From then on nothing else goes wrong, since what that page asks of an operator (switch the others
- * off; keep the recovered host up and in reach) could not be done otherwise. The old hosts stay off for good,
- * and people say so; or they come back, on a whole network, and have to stand down. Who stands down is made
- * to follow.
+ * A fault in which a majority of the voters is lost, and the cluster is recovered on a survivor as
+ * docs/internals/consensus.md describes. No other faults follow, because the operator could otherwise not do
+ * what that page requires: switch the other hosts off, and keep the recovered host up and reachable.
+ *
+ * Either the lost hosts stay off permanently and the operator confirms that, or they return on a working
+ * network and must stop acting for the old cluster. The operator then makes each of them follow the recovered
+ * cluster.
  */
 import { meta_key } from '../../../src/config/keys.ts';
 import type { SimHost } from '../host/sim-host.ts';
 import type { FaultScene } from './fault-scene.ts';
 
 const tend_every_ms = 2_000;
-/** A host that follows is not told again meanwhile. */
-const patience_ms = 15_000;
-const most_power_on_ms = 60_000;
+/** The minimum time before the operator repeats a command for the same host. */
+const retry_ms = 15_000;
+const max_power_on_ms = 60_000;
 
 export class Disaster {
   readonly #scene: FaultScene;
-  /** Hosts that were lost, and whether they come back. */
+  /** The hosts that were lost. `#come_back` says whether they return. */
   #lost: readonly SimHost[] = [];
   #come_back = false;
-  #told = new Map<string, number>();
+  #last_command_ms = new Map<string, number>();
 
   constructor(scene: FaultScene) {
     this.#scene = scene;
   }
 
-  /** @param damaged the host whose storage was damaged: what it has may not be all */
+  /**
+   * @param damaged The host whose storage was damaged, if any. Its data may be incomplete, so it is not
+   * chosen as the survivor.
+   */
   strike(damaged: SimHost | null): void {
     const { acts, knobs } = this.#scene;
     this.#scene.on = false;
@@ -48,7 +53,7 @@ export class Disaster {
     const count = knobs.integer(Math.ceil(voters.length / 2), voters.length - 1);
     const learners = cluster.hosts.filter((host) => host.power && !votes(host) && knobs.chance(0.3));
     this.#lost = [...others.slice(0, count), ...learners];
-    // All at once, or one after the other while the rest goes on.
+    // The hosts fail either all at once, or one after the other while the rest keep running.
     const spread_ms = knobs.maybe(0.5, () => knobs.range(10, 5_000), 0);
     for (const { name } of this.#lost)
       acts.after(knobs.range(0, spread_ms), () => {
@@ -63,12 +68,13 @@ export class Disaster {
     acts.after(tend_every_ms, () => this.#tend());
     if (!cluster.oracles.was_recovered) {
       const up = cluster.hosts.filter((host) => host.member !== null && !host.stands_still);
-      // Not where a leader is: whoever is lost, a majority was left.
+      // Do not recover while there is a leader, because a majority has then survived.
       if (up.length === 0 || cluster.leader() !== null || !this.#mayTell('recovery')) return;
       const off = this.#come_back ? [] : this.#lost.map(({ name }) => name);
       const survivors = notRemoved(up);
       const guess = knobs.pick(survivors);
-      // Among many hosts, guessing again and again might never find the one with the newest log.
+      // Follow the advice of a refused recovery. Among many hosts, random guesses might never find the one
+      // with the newest Raft log.
       const host = (survivors.find(({ name }) => name === acts.advised_survivor) ?? guess).name;
       acts.perform({ do: 'recover', host, off: knobs.chance(0.5) ? off : [] });
       return;
@@ -79,7 +85,7 @@ export class Disaster {
     if (leader === null || leader.member.file.generation === 1) return;
     if (this.#come_back) this.#switchOn();
     else this.#sayWhoIsOff(leader.host, this.#lost);
-    // One that never finished joining runs nothing, and jobs wait for it.
+    // A host that never finished joining runs nothing, but jobs wait for it, so confirm that it is off.
     const half_in = cluster.hosts.filter((host) => host.member === null && host.membership.count === 0);
     this.#sayWhoIsOff(leader.host, half_in);
   }
@@ -88,7 +94,7 @@ export class Disaster {
     const { acts, cluster, knobs } = this.#scene;
     if (this.#lost.length === 0) return;
     for (const { name } of this.#lost)
-      acts.after(knobs.range(0, most_power_on_ms), () => void acts.perform({ do: 'power-on', host: name }));
+      acts.after(knobs.range(0, max_power_on_ms), () => void acts.perform({ do: 'power-on', host: name }));
     this.#lost = [];
     cluster.marks.hit('fault: old majority back');
   }
@@ -106,16 +112,17 @@ export class Disaster {
 
   #mayTell(whom: string): boolean {
     const { now_ms } = this.#scene.acts;
-    const before_ms = this.#told.get(whom) ?? Number.NEGATIVE_INFINITY;
-    if (now_ms - before_ms < patience_ms) return false;
-    this.#told.set(whom, now_ms);
+    const before_ms = this.#last_command_ms.get(whom) ?? Number.NEGATIVE_INFINITY;
+    if (now_ms - before_ms < retry_ms) return false;
+    this.#last_command_ms.set(whom, now_ms);
     return true;
   }
 }
 
 /**
- * A host that was removed and has not heard of it is no survivor: the others do not know it any more, and
- * would never hear of the generation that begins there. Whoever of them all has the longest log can tell.
+ * Returns the hosts that are still nodes according to the most advanced state among them. A host that was
+ * removed without knowing it cannot be the survivor: the others no longer know it, and would never learn of
+ * the generation that it starts.
  */
 function notRemoved(up: readonly SimHost[]): readonly SimHost[] {
   const furthest = [...up].sort((a, b) => b.member!.state.index - a.member!.state.index)[0]!;

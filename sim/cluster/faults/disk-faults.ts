@@ -1,18 +1,20 @@
 /**
- * Faults of a host's storage: the disk of its log, the state image, the journal of steps. No more than one
- * host in a run has what it keeps damaged, or cannot write it at all, and never one without which the voters
- * are no majority (where the others are drained, there is one voter): every committed entry then has a sound
- * copy, and the voters that are left are a majority (docs/internals/consensus.md).
+ * Faults of a host's storage: the disk of its Raft log, the state image and the step journal.
+ *
+ * In each run, at most one host has its data damaged or gets I/O errors. It is never a host that the voters
+ * need for a majority (if the other nodes are drained, there is only one voter). Every committed entry
+ * therefore has an intact copy, and the remaining voters are a majority (docs/internals/consensus.md).
  */
 
 import type { SimHost } from '../host/sim-host.ts';
 import type { FaultScene } from './fault-scene.ts';
 
-const most_room_bytes = 64 * 1024;
+const max_free_bytes = 64 * 1024;
 /**
- * A run fails if an agent reports a fatal error five times in a row, 10 s apart, so this happens once a run.
+ * The longest time of I/O errors. A run fails if an agent reports a fatal error five times in a row, 10 s
+ * apart, so such errors are injected only once per run.
  */
-const most_errors_ms = 30_000;
+const max_errors_ms = 30_000;
 const stores = ['image', 'journal'] as const;
 
 export class DiskFaults {
@@ -24,34 +26,34 @@ export class DiskFaults {
     this.#scene = scene;
   }
 
-  /** The one host; null: none so far. */
+  /** The only host whose storage may be damaged in this run, or null if none has been chosen yet. */
   get damaged(): SimHost | null {
     return this.#damaged;
   }
 
-  /** Its log has no room for a while. */
+  /** Makes the disk of the host's Raft log full for a while. */
   full({ name }: SimHost): void {
     const { acts, knobs, cluster } = this.#scene;
-    const bytes = knobs.maybe(0.5, () => knobs.integer(1, most_room_bytes), 0);
+    const bytes = knobs.maybe(0.5, () => knobs.integer(1, max_free_bytes), 0);
     acts.perform({ do: 'disk-room', host: name, bytes });
     this.#scene.later(this.#scene.duration(), { do: 'disk-room', host: name, bytes: null });
     cluster.marks.hit('fault: disk full');
   }
 
-  /** The device under its log fails at everything for a while. */
+  /** Makes every operation on the device of the host's Raft log fail for a while. */
   errors(host: SimHost): void {
     const { acts, knobs, cluster } = this.#scene;
     if (this.#errors_done || !this.#mayDamage(host)) return;
     this.#errors_done = true;
     const { name } = host;
     acts.perform({ do: 'disk-errors', host: name, on: true });
-    this.#scene.later(knobs.integer(100, most_errors_ms), { do: 'disk-errors', host: name, on: false });
+    this.#scene.later(knobs.integer(100, max_errors_ms), { do: 'disk-errors', host: name, on: false });
     cluster.marks.hit('fault: disk errors');
   }
 
   /**
-   * A bit of its log turns over; it is found when the log is opened next, soon: before it is the only one
-   * that votes.
+   * Flips a bit in the host's Raft log. The agent is killed soon afterwards, so that it reopens the log and
+   * finds the damage before the host can become the only voter.
    */
   rot(host: SimHost): void {
     const { acts, knobs, cluster } = this.#scene;
@@ -61,11 +63,11 @@ export class DiskFaults {
     cluster.marks.hit('fault: bit turned over');
   }
 
-  /** Image or journal cannot be read or written for a while. */
+  /** Makes reads and writes of the state image or the step journal fail for a while. */
   storeErrors(host: SimHost): void {
     const { acts, knobs, cluster } = this.#scene;
     const store = knobs.pick(stores);
-    const ms = knobs.integer(100, most_errors_ms);
+    const ms = knobs.integer(100, max_errors_ms);
     if (this.#errors_done || !this.#mayDamage(host)) return;
     this.#errors_done = true;
     acts.perform({ do: 'store-fault', host: host.name, store, code: 'EIO' });
@@ -73,12 +75,12 @@ export class DiskFaults {
     cluster.marks.hit('fault: store errors');
   }
 
-  /** Image or journal have no room for a while. */
+  /** Makes the storage of the state image or the step journal full for a while. */
   storeFull({ name }: SimHost): void {
     const { acts, knobs, cluster } = this.#scene;
     const store = knobs.pick(stores);
     acts.perform({ do: 'store-fault', host: name, store, code: 'ENOSPC' });
-    const ms = knobs.integer(100, most_errors_ms);
+    const ms = knobs.integer(100, max_errors_ms);
     this.#scene.later(ms, { do: 'store-fault', host: name, store, code: null });
     cluster.marks.hit('fault: store full');
   }
@@ -89,7 +91,9 @@ export class DiskFaults {
     return this.#damaged === host;
   }
 
-  /** Whether the other voters are a majority. Not known while nobody leads. */
+  /**
+   * Returns whether the voters have a majority without this host. Returns false if there is no leader to ask.
+   */
   #voteWithout({ name }: SimHost): boolean {
     const leader = this.#scene.cluster.leader();
     if (leader === null) return false;

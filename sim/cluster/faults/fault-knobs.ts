@@ -29,7 +29,9 @@ const kinds = [
   'midway',
 ] as const;
 
-/** Drawn apart, so that a seed keeps what it drew before they were thought of. */
+/**
+ * These kinds use separate random generators, so that adding them did not change the other faults of a seed.
+ */
 const later_kinds = ['store-errors', 'store-full', 'power-midway'] as const;
 const latest_kinds = [
   'ambush',
@@ -45,22 +47,25 @@ const latest_kinds = [
 export type FaultKind = (typeof kinds)[number] | (typeof later_kinds)[number] | (typeof latest_kinds)[number];
 
 export interface FaultKnobs {
-  /** Mean time between two faults of a kind in the whole cluster, in ms; kinds that are off are not here. */
+  /** The mean time in ms between two faults of each kind in the whole cluster. Disabled kinds are omitted. */
   readonly every_ms: ReadonlyMap<FaultKind, number>;
-  /** {@link Calm.faults}, for the kinds that draw their own rate. */
+  /** The factor for the time between faults ({@link Calm.faults}), for the kinds that draw their own rate. */
   readonly calm: number;
-  /** How often the leader's host is the victim. */
+  /** The probability that a fault targets the leader's host. */
   readonly at_leader: number;
-  /** Longest that a keeper is stopped. Without a watchdog the rules trust it to come back within 2 W. */
+  /**
+   * The longest time for which a keeper is frozen. Without a watchdog, fencing assumes that the keeper
+   * resumes within twice the time that it needs to kill a guest (2 W in docs/internals/fencing.md).
+   */
   readonly most_keeper_freeze_ms: number;
-  /** When in the run, from 0 to 1, a majority is lost for good; null: never. */
+  /** The point in the run, from 0 to 1, at which a majority is lost. Null if that does not happen. */
   readonly disaster: number | null;
 }
 
 const later_salt = 0x1a7e;
 const latest_salt = 0xa3b5;
 
-/** @param kill_ms W of the leases in force */
+/** @param kill_ms The time that the current lease settings give the keeper to kill a guest. */
 export function drawFaults(knobs: Knobs, kill_ms: number, seed: number, calm: Calm): FaultKnobs {
   const every_ms = new Map<FaultKind, number>();
   const draw = (from: Knobs, kind: FaultKind) => {
@@ -70,7 +75,7 @@ export function drawFaults(knobs: Knobs, kill_ms: number, seed: number, calm: Ca
   for (const kind of kinds) draw(knobs, kind);
   const later = new Knobs(seed ^ later_salt);
   for (const kind of later_kinds) draw(later, kind);
-  // Nothing else goes wrong from then on: mostly late, so that there is a run to speak of before.
+  // No faults follow a disaster, so it usually comes late in the run.
   const disaster = later.maybe<number | null>(calm.disaster, () => 1 - later.range(0.05, 0.7) ** 1.5, null);
   const latest = new Knobs(seed ^ latest_salt);
   for (const kind of latest_kinds) draw(latest, kind);

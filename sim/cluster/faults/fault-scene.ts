@@ -1,6 +1,7 @@
 /**
- * What faults of every kind are made with: the cluster, the acts, chances of their own, and whether faults
- * happen still. What is planned for later does not happen once they are over.
+ * The context that all fault injectors share: the cluster, the actions, a random generator for faults, and
+ * whether faults are still enabled (`on`). Actions that were scheduled with `later` are dropped once faults
+ * are disabled.
  */
 import { Knobs } from '../../kit/knobs.ts';
 import type { Act, Acts } from '../acts.ts';
@@ -12,9 +13,9 @@ export class FaultScene {
   readonly acts: Acts;
   readonly knobs: Knobs;
   on = false;
-  /** Told when a host goes out of reach: people act on it. */
+  /** Called when a host becomes unreachable, so that simulated operators can react. */
   onLost: (host: SimHost) => void = () => undefined;
-  /** Told when a majority is about to be lost for good: nothing else may go wrong from then on. */
+  /** Called just before a majority is lost. No other fault may happen from then on. */
   onDisaster: () => void = () => undefined;
 
   constructor(cluster: SimCluster, acts: Acts) {
@@ -30,7 +31,7 @@ export class FaultScene {
     });
   }
 
-  /** Mostly short, sometimes longer than a lease. */
+  /** Returns a random fault duration in ms. It is often short, and sometimes longer than a lease. */
   duration(): number {
     return this.knobs.chance(0.5) ? this.knobs.integer(300, 4_000) : this.knobs.integer(4_000, 60_000);
   }

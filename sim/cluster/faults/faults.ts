@@ -1,6 +1,7 @@
 /**
- * What goes wrong in a run: each kind of fault at its own rate (fault-knobs.ts). Every fault ends by itself,
- * or by {@link Faults.healAll}; except a disaster (disaster.ts), after which nothing else goes wrong.
+ * Injects the random faults of a run, each kind at its own rate (fault-knobs.ts). Every fault ends by itself
+ * or through {@link Faults.healAll}. The exception is the loss of a majority (disaster.ts), after which no
+ * other fault is injected.
  */
 
 import { known_levels } from '../../../src/config/levels.ts';
@@ -61,14 +62,15 @@ export class Faults {
     this.#scene.onDisaster = tell;
   }
 
-  /** @param duration_ms of the run */
+  /** @param duration_ms The duration of the run. */
   start(duration_ms: number): void {
     const { acts, knobs, cluster } = this.#scene;
     const { seed, habits } = cluster.options;
     const { every_ms, calm, disaster } = this.#settings;
     this.#scene.on = true;
     for (const [kind, mean_ms] of every_ms) this.#repeat(knobs, mean_ms, () => this.#happen(kind));
-    // Draws of their own: all others stay as they are.
+    // The following faults use separate random generators, so that they do not change the other faults of a
+    // seed.
     const stalls = new Knobs(seed ^ stall_salt);
     if (habits.watchdog_ms !== undefined) {
       testWatchdogs(this.#scene, stalls);
@@ -106,7 +108,7 @@ export class Faults {
       });
   }
 
-  /** No more of it. */
+  /** Stops injecting faults, and ends the current ones. */
   healAll(): void {
     this.#scene.on = false;
     this.#scene.acts.healAll();
@@ -123,7 +125,7 @@ export class Faults {
   #victim(): SimHost {
     const { cluster, knobs } = this.#scene;
     const leader = cluster.leader()?.host;
-    // Where nothing runs there is little to go wrong with.
+    // Prefer hosts that run guests, because a fault on an idle host tests little.
     const busy = cluster.hosts.filter((host) => (host.kernel?.guests.size ?? 0) > 0);
     const other = knobs.pick(busy.length > 0 && knobs.chance(0.5) ? busy : cluster.hosts);
     return knobs.chance(this.#settings.at_leader) && leader !== undefined ? leader : other;
@@ -220,7 +222,8 @@ export class Faults {
         return;
       case 'odd-clock': {
         const { clock_rate: rate } = host;
-        // What leases allow for beside the drift is enough for that, as long as it is found.
+        // The safety margin that leases have in addition to the allowed drift covers this rate, provided that
+        // the wrong clock is detected.
         acts.perform({ do: 'clock-rate', host: name, rate: rate * knobs.range(0.97, 1.03) });
         acts.after(10 * scene.duration(), () => acts.perform({ do: 'clock-rate', host: name, rate }));
         marks.hit('fault: odd clock');
@@ -236,7 +239,8 @@ export class Faults {
         strikeStartMidway(scene, host, most_ms);
         return;
       case 'old-version':
-        // Seldom: the host is out until that is mended, and its agent reads its log again and again.
+        // This fault is kept rare: the host is unusable until the fault ends, and its agent rereads the Raft
+        // log repeatedly.
         if (host.member === null || !knobs.chance(0.1)) return;
         acts.perform({ do: 'install', host: name, level: known_levels.oldest });
         scene.later(scene.duration(), { do: 'install', host: name, level: known_levels.newest });

@@ -1,6 +1,6 @@
 /**
- * Hosts get new addresses, one or all at a time, and hosts are reinstalled or restored. An operator then
- * tells the cluster (host-changes.ts).
+ * Faults in which one host or all hosts get new addresses, or a host is reinstalled or restored from a
+ * backup. A simulated operator then updates the cluster (host-changes.ts).
  */
 
 import { Knobs } from '../../kit/knobs.ts';
@@ -11,9 +11,13 @@ import type { FaultScene } from './fault-scene.ts';
 const salt = 0xadd2;
 const restore_salt = 0x4e57;
 
-/** Draws of its own, so that the other faults of a seed stay as they are. */
+/**
+ * Starts these faults. They use a separate random generator, so that the other faults of a seed do not
+ * change.
+ */
 export function startHostChanges(scene: FaultScene, { calm, disaster, every_ms }: FaultKnobs): void {
-  // A recovery asks the survivors, which must be able to reach each other and must still have their logs.
+  // Skip runs with a cluster recovery. It queries the survivors, which must reach each other and still have
+  // their Raft logs.
   if (disaster !== null) return;
   const knobs = new Knobs(scene.cluster.options.seed ^ salt);
   let subnet = 0;
@@ -46,7 +50,8 @@ export function startHostChanges(scene: FaultScene, { calm, disaster, every_ms }
   }
 
   function reinstall(): void {
-    // A host's journal is all that knows of the files which unfinished jobs have left on it.
+    // Pick only hosts with an empty journal, which is the only record of the files that unfinished jobs have
+    // left on a host.
     const tidy = scene.cluster.hosts.filter(({ journal, member }) => journal.count === 0 && member !== null);
     if (tidy.length === 0 || !canLoseLog(scene)) return;
     const host = knobs.pick(tidy);
@@ -57,7 +62,7 @@ export function startHostChanges(scene: FaultScene, { calm, disaster, every_ms }
   }
 
   if (knobs.chance(0.4)) repeat(calm * knobs.range(60_000, 200_000), readdress);
-  // Together with a damaged log, a lost one may be a lost majority.
+  // Skip runs with flipped bits: one damaged and one lost Raft log together could amount to a lost majority.
   const reinstalls = knobs.chance(0.8);
   if (every_ms.has('disk-rot')) return;
   if (reinstalls) repeat(calm * knobs.range(10_000, 60_000), reinstall);

@@ -1,6 +1,6 @@
 /**
- * What an operator does for a host with a new address, or for one that was reinstalled. Each goes on until it
- * has worked.
+ * Simulates what an operator does for a host that has a new address or was reinstalled. Each procedure
+ * retries until it succeeds.
  */
 
 import { nodesInSync } from '../../../src/config/ha/protected.ts';
@@ -9,7 +9,7 @@ import type { Knobs } from '../../kit/knobs.ts';
 import type { SimCluster } from '../cluster.ts';
 import type { SimHost } from '../host/sim-host.ts';
 
-/** After so many attempts, the operator stops a guest that does not fail over. */
+/** After this many attempts, the operator stops a guest that does not fail over. */
 const patient_attempts = 12;
 
 async function ask(host: SimHost, method: string, params: Record<string, unknown>): Promise<unknown> {
@@ -31,7 +31,7 @@ export function hasOldAddress(viewer: SimHost, host: SimHost): boolean {
   return node !== undefined && !hasAddress(node, host);
 }
 
-/** Records the addresses of the hosts that have new ones, with either of the two commands. */
+/** Records the new addresses of hosts, either by modifying one node or with `cluster renumber`. */
 export async function renumber(cluster: SimCluster, knobs: Knobs): Promise<void> {
   for (;;) {
     await cluster.time.sleep(knobs.range(1_000, 10_000));
@@ -46,7 +46,7 @@ export async function renumber(cluster: SimCluster, knobs: Knobs): Promise<void>
         await submit(by, `address-${cluster.time.now_ms}`, op);
         continue;
       }
-      // Hosts that are behind need the addresses that this one knows already.
+      // Also list the addresses that this host already knows, because hosts with an outdated state need them.
       const known = by.member?.state.list('nodes').map(({ name }) => name) ?? [];
       const nodes = cluster.hosts
         .filter(({ name, was_readdressed }) => was_readdressed && known.includes(name))
@@ -74,8 +74,8 @@ async function clearWay(by: SimHost, node: Node, attempt: number, now_ms: number
 }
 
 /**
- * `node confirm-off`, `node add --readd` and `join`. A node that has been removed meanwhile joins as a new
- * one.
+ * Re-adds a reinstalled host with `node confirm-off`, `node add --readd` and `join`. A node that has been
+ * removed meanwhile joins as a new one.
  */
 export async function readd(
   cluster: SimCluster,
@@ -86,7 +86,7 @@ export async function readd(
   for (let attempt = 1; confirms || attempt <= patient_attempts; attempt += 1) {
     await cluster.time.sleep(knobs.range(1_000, 10_000));
     if (host.member !== null || host.lost) return;
-    // It has joined, and its agent is about to begin as a member.
+    // The host has joined, and its agent is about to start as a member.
     if (host.membership.count > 0) continue;
     const by = knobs.pick(cluster.hosts);
     if (by.member === null || host.agent?.up !== true) continue;
@@ -97,7 +97,7 @@ export async function readd(
         if (node.health === 'lost') await clearWay(by, node, attempt, cluster.time.now_ms);
       }
       const wanted = {
-        // The hosts' clocks may be hours apart.
+        // The token needs a long lifetime, because the hosts' clocks may be hours apart.
         expires_s: 7 * 86_400,
         master_capable: true,
         vm_capable: true,

@@ -1,13 +1,13 @@
 /**
- * Remembers which faults a run has injected, so that O8 excuses a failed job only if one of them explains its
- * error.
+ * Records which faults a run has injected. The convergence check (oracle O8) accepts a failed job only if one
+ * of these faults explains its error.
  */
 
 interface Symptom {
   readonly error: RegExp;
-  /** The acts that can cause the error. */
+  /** The actions that can cause the error. */
   readonly causes: readonly string[];
-  /** The act may have hit the network or another host, such as the leader. */
+  /** If set, the action also counts if it hit the network or another host, such as the leader. */
   readonly anywhere?: true;
 }
 
@@ -41,7 +41,7 @@ const symptoms: readonly Symptom[] = [
 ];
 
 export class InjectedFaults {
-  /** The hosts that each kind of act has hit. The network has the empty name. */
+  /** The hosts that each kind of action has hit. Actions without a host are recorded with an empty name. */
   readonly #hit = new Map<string, Set<string>>();
 
   note(act: { readonly do: string; readonly host?: string }): void {

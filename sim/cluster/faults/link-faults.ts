@@ -1,4 +1,7 @@
-/** Faults of the network between hosts: who is cut off from whom, and for how long. */
+/**
+ * Network faults that cut links between hosts for a while: isolation, one-way cuts, partitions and flapping
+ * links.
+ */
 import { waysBetween } from '../acts.ts';
 import type { SimHost } from '../host/sim-host.ts';
 import type { FaultScene } from './fault-scene.ts';
@@ -26,7 +29,7 @@ export function cutOff(scene: FaultScene, host: SimHost): void {
   scene.cluster.marks.hit('fault: host cut off');
 }
 
-/** It hears no more, or is heard no more, by most others. */
+/** Cuts either the incoming or the outgoing direction between a host and most other hosts. */
 export function oneWay(scene: FaultScene, host: SimHost): void {
   const others = scene.cluster.hosts.filter((other) => other !== host && scene.knobs.chance(0.7));
   const out = scene.knobs.chance(0.5);
@@ -64,7 +67,9 @@ function flapOn(scene: FaultScene, host: SimHost, times: number): void {
   acts.after(cut_ms + knobs.integer(100, 3_000), () => flapOn(scene, host, times - 1));
 }
 
-/** FoundationDB's swizzle-clogging: some hosts are clogged one by one, and unclogged in another order. */
+/**
+ * Cuts off some hosts one by one, and reconnects them in another order (FoundationDB's "swizzle-clogging").
+ */
 export function swizzle(scene: FaultScene): void {
   const { cluster, knobs } = scene;
   const { hosts, marks } = cluster;
@@ -87,7 +92,8 @@ export function swizzle(scene: FaultScene): void {
 }
 
 /**
- * The leader, and with it a host that it has just granted a lease to: its successor knows nothing of that.
+ * Cuts off the leader together with another host. The next leader does not know of the lease that the old one
+ * has just granted to that host.
  */
 export function loseLeaderAnd(scene: FaultScene): void {
   const { cluster, knobs } = scene;
@@ -99,7 +105,7 @@ export function loseLeaderAnd(scene: FaultScene): void {
   const left = (host: SimHost) =>
     voters.filter((voter) => voter !== member(host) && voter !== member(leader.host)).length;
   const others = hosts.filter((host) => host !== leader.host && host.power);
-  // Where a majority is left; if there is none, whoever it hits.
+  // Prefer a host whose loss leaves a majority. If there is none, pick any host.
   const spared = others.filter((host) => left(host) > voters.length / 2);
   if (others.length === 0) return;
   const host = knobs.pick(spared.length > 0 ? spared : others);

@@ -1,14 +1,13 @@
 /**
- * Faults that wait for a moment which chance seldom meets, and strike then. What is armed strikes once, or
- * never when faults are over before.
+ * Faults that wait for a moment that random faults rarely hit, and strike then. An armed fault strikes once,
+ * or never if faults are disabled before its moment comes.
  */
 import type { Job } from '../../../src/config/model.ts';
 import type { SimHost } from '../host/sim-host.ts';
 import type { FaultScene } from './fault-scene.ts';
 
 /**
- * Takes the leader some entries into a failover or a migration, or while the group is between two
- * configurations.
+ * Kills the leader a few Raft entries into a failover or a migration, or during a joint Raft configuration.
  */
 export function armMidway(scene: FaultScene): void {
   const { knobs, acts, cluster } = scene;
@@ -38,7 +37,7 @@ function isRunningMove(job: Job): boolean {
   return job.status === 'running' && job.ops.some(({ input }) => moves.has(input.OP_ID));
 }
 
-/** Cuts a host's power while something of it is being written: log, image, journal or membership. */
+/** Cuts a host's power while it writes its Raft log, state image, journal or membership file. */
 export function armPowerMidway(scene: FaultScene, host: SimHost): void {
   const { knobs, acts, cluster } = scene;
   let skips = knobs.integer(0, 20);
@@ -55,17 +54,20 @@ export function armPowerMidway(scene: FaultScene, host: SimHost): void {
   };
 }
 
-/** By then the keeper mostly has the process, and the agent has not said so. */
+/**
+ * After this time the keeper has usually spawned the guest's process, but the agent has not reported that
+ * yet.
+ */
 const spawned_ms = 110;
 const kill_every_ms = 50;
 
 /**
- * Ends a guest, and strikes while it is started again, so that the keeper is asked for what was right when
- * its agent looked, and is not any more. Either the keeper stands still while the lease runs out; or no agent
- * lives until the keeper has released the guest, and the one that does then is asked for the same start once
- * more.
+ * Ends a guest and injects a fault during its restart, so that the keeper gets a start request that has
+ * become outdated. There are two variants. In the first, the keeper is frozen while the lease runs out. In
+ * the second, every agent is killed until the keeper has released the guest, and the next agent is then asked
+ * for the same start again.
  *
- * @param freeze_ms the longest that a keeper may stand still: almost a lease
+ * @param freeze_ms The longest time for which a keeper may be frozen, which is almost a lease.
  */
 export function strikeStartMidway(
   scene: FaultScene,
@@ -89,7 +91,10 @@ export function strikeStartMidway(
   };
 }
 
-/** From within a host, at any moment: acts happen on whole milliseconds. */
+/**
+ * Runs `strike` after `delay_ms`, counted from the next whole millisecond. Callbacks from a host can come at
+ * any time, but actions must happen on whole milliseconds.
+ */
 function soon(scene: FaultScene, delay_ms: number, strike: () => void): void {
   const { now_ms } = scene.acts;
   scene.cluster.time.after(Math.ceil(now_ms) - now_ms + delay_ms, () => {

@@ -7,7 +7,10 @@ import type { FaultScene } from './fault-scene.ts';
 
 const salt = 0xa6e7;
 
-/** It draws its own random numbers, so the other faults of a seed stay as they are. */
+/**
+ * Starts these faults. They use a separate random generator, so that the other faults of a seed do not
+ * change.
+ */
 export function startMissingAgents(scene: FaultScene, calm: number): void {
   const { acts, cluster } = scene;
   const knobs = new Knobs(cluster.options.seed ^ salt);
@@ -21,7 +24,7 @@ export function startMissingAgents(scene: FaultScene, calm: number): void {
     const ms = knobs.integer(1_000, knobs.pick([20_000, 20_000, 60_000, 600_000]));
     const cause = knobs.pick(absence_causes);
     for (const { name } of cluster.hosts.filter((host) => host === first || knobs.chance(share))) {
-      // Such guests are killed and released, which keeps that path covered.
+      // Guests that cannot be frozen are killed and released instead, which keeps that code path tested.
       if (knobs.chance(0.2)) acts.perform({ do: 'block-freezes', host: name, ms: 15_000 });
       if (acts.perform({ do: 'agent-away', host: name, ms, cause })) cluster.marks.hit('fault: agent away');
     }

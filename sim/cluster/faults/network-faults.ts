@@ -4,7 +4,10 @@ import type { FaultScene } from './fault-scene.ts';
 
 const salt = 0x2e75;
 
-/** It draws its own random numbers, so the other faults of a seed stay as they are. */
+/**
+ * Starts these faults. They use a separate random generator, so that the other faults of a seed do not
+ * change.
+ */
 export function startNetworkFailures(scene: FaultScene, calm: number): void {
   const { acts, cluster } = scene;
   if (!cluster.options.habits.two_networks) return;

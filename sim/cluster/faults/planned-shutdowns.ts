@@ -1,7 +1,8 @@
 /**
- * Shuts hosts down as their service manager does, and judges the result. O25: a guest that runs after its
- * host's reboot does not wait for that host any more. O26: a planned shutdown asks every running guest to
- * shut down, and ends in time.
+ * Shuts hosts down as their service manager does, and checks the result with two oracles:
+ * - O25: A guest that runs after its host's reboot is no longer marked as waiting for that host, so it can
+ *   fail over.
+ * - O26: A planned shutdown asks every running guest to shut down, and ends in time.
  */
 import { waitsForHost } from '../../../src/config/ha/planned-shutdown.ts';
 import type { SimCluster } from '../cluster.ts';
@@ -9,13 +10,16 @@ import type { Kernel } from '../host/kernel.ts';
 import type { SimHost } from '../host/sim-host.ts';
 
 /**
- * Both limits of `node prepare-shutdown`. They are shorter than the defaults, so that a run has time for
- * more.
+ * The value for both time limits of `node prepare-shutdown`. It is shorter than the defaults, so that more
+ * shutdowns fit into a run.
  */
 const limit_s = 20;
-/** The two limits, the agent's own stop of the guests, and every wait for a leader or another host. */
-const most_ms = 180_000;
-const look_every_ms = 250;
+/**
+ * The longest that a shutdown may take. It covers both limits, the agent's own stop of the guests, and every
+ * wait for a leader or another host.
+ */
+const max_shutdown_ms = 180_000;
+const poll_ms = 250;
 
 export class PlannedShutdowns {
   readonly #cluster: SimCluster;
@@ -29,7 +33,7 @@ export class PlannedShutdowns {
     this.#cluster = cluster;
   }
 
-  /** `poweroff` on this host. The service stops even if `node prepare-shutdown` fails. */
+  /** Simulates `poweroff` on this host. The service stops even if `node prepare-shutdown` fails. */
   poweroff(host: SimHost): boolean {
     const { kernel, agent } = host;
     if (kernel === null || agent === null || this.#stopping.has(kernel)) return false;
@@ -38,12 +42,12 @@ export class PlannedShutdowns {
     this.#stopping.add(kernel);
     cluster.note(host.name, 'prepares its shutdown');
     host.beginShutdown();
-    const until_ms = cluster.time.now_ms + most_ms;
+    const until_ms = cluster.time.now_ms + max_shutdown_ms;
     let [has_ended, was_frozen] = [false, false];
     const look = (): void => {
       was_frozen ||= host.stands_still;
       if (has_ended || was_frozen) return;
-      if (cluster.time.now_ms < until_ms) cluster.time.after(look_every_ms, look);
+      if (cluster.time.now_ms < until_ms) cluster.time.after(poll_ms, look);
       else cluster.fail(`O26: ${host.name} is still preparing its shutdown`);
     };
     look();
@@ -77,7 +81,10 @@ export class PlannedShutdowns {
     if (this.#back_ms > 0) time.after(knobs.range(1_000, this.#back_ms), () => host.powerOn());
   }
 
-  /** Call it before the host loses power unexpectedly. */
+  /**
+   * Checks oracle O25: the host's running guests would fail over. Call this before the host loses power
+   * unexpectedly.
+   */
   judgeProtection({ kernel, name, member }: SimHost): void {
     if (kernel === null || member === null || this.#begun.has(kernel)) return;
     const node = member.state.get('nodes', member.node_uuid);
@@ -89,7 +96,8 @@ export class PlannedShutdowns {
   }
 
   #judgeGuests({ guests, host }: Kernel): void {
-    // One that was paused for its lease may have been resumed only just now.
+    // Only guests that were never paused count. A guest that was paused for its lease may have been resumed
+    // only just now.
     for (const { guest, running, asked, begun } of guests.values())
       if (running && !asked && begun === 1)
         this.#cluster.fail(`O26: ${guest.name} is killed with ${host}, without a press of its power button`);

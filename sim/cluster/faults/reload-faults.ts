@@ -7,7 +7,10 @@ import type { FaultScene } from './fault-scene.ts';
 
 const salt = 0x4e10;
 
-/** It draws its own random numbers, so the other faults of a seed stay as they are. */
+/**
+ * Starts these faults. They use a separate random generator, so that the other faults of a seed do not
+ * change.
+ */
 export function startReloads(scene: FaultScene, calm: number): void {
   const { acts, cluster } = scene;
   const knobs = new Knobs(cluster.options.seed ^ salt);

@@ -3,7 +3,10 @@ import { recordedGeneration } from '../../../src/config/disks/generations.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 
-/** If no replica is current, the guest waits for an administrator. This one then brings the data back. */
+/**
+ * If no replica is current, the guest waits for an administrator. The simulated administrator brings the data
+ * back after this time.
+ */
 const administrator_ms = 120_000;
 
 export function spoilReplica(scene: FaultScene, knobs: Knobs): void {
@@ -17,7 +20,8 @@ export function spoilReplica(scene: FaultScene, knobs: Knobs): void {
   let attempts = 30;
   acts.after(1_000, function attempt(): void {
     const saved = mirrors.ages.saved.get(disk)?.number ?? Number.POSITIVE_INFINITY;
-    // A copy of the present generation cannot be detected, as the manual says.
+    // Wait until the saved copy has an earlier generation. As documented, a rollback within the current
+    // generation cannot be detected.
     const is_earlier = cluster.hosts
       .filter((each) => each.mirrors.ages.generations.has(disk))
       .every(

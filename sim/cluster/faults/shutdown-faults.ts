@@ -6,8 +6,8 @@ import type { Knobs } from '../../kit/knobs.ts';
 import type { SimHost } from '../host/sim-host.ts';
 import type { FaultScene } from './fault-scene.ts';
 
-const look_every_ms = 500;
-const most_looks = 240;
+const poll_ms = 500;
+const max_polls = 240;
 
 /** The host loses power soon after its guests run again. */
 function cutPowerAfterReboot(scene: FaultScene, knobs: Knobs, host: SimHost): void {
@@ -17,14 +17,14 @@ function cutPowerAfterReboot(scene: FaultScene, knobs: Knobs, host: SimHost): vo
     if (!scene.on || left === 0) return;
     const runs =
       host.kernel !== before && [...(host.kernel?.guests.values() ?? [])].some(({ running }) => running);
-    acts.after(runs ? knobs.exponential(3_000, 20_000) : look_every_ms, () => {
+    acts.after(runs ? knobs.exponential(3_000, 20_000) : poll_ms, () => {
       if (!runs) return look(left - 1);
       if (!scene.on || !acts.perform({ do: 'power-off', host: host.name })) return;
       cluster.marks.hit('fault: power cut after a reboot');
       scene.later(knobs.integer(5_000, 60_000), { do: 'power-on', host: host.name });
     });
   };
-  look(most_looks);
+  look(max_polls);
 }
 
 export function shutDownHosts(scene: FaultScene, knobs: Knobs): void {

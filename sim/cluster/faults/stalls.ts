@@ -1,14 +1,15 @@
 /**
- * Hosts that stand still for longer than any lease allows for, as a whole or but for their guests. Only those
- * that the cluster calls fenced by their watchdog: for them property P is promised all the same
- * (docs/internals/fencing.md).
+ * Faults that freeze a host for longer than any lease allows: either the whole host, or only its keeper and
+ * agent. They hit only hosts that the cluster considers fenced by a watchdog. For those hosts, the guarantee
+ * that a guest never runs twice still applies (property P in docs/internals/fencing.md).
  */
 import { timeOnlyReason } from '../../../src/config/ha/fencing.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 
 /**
- * `skein node fence-test` of most hosts. It is refused for those that lead, or have got an instance first.
+ * Runs `skein node fence-test` for most hosts. It is refused for the leader and for hosts that already have
+ * an instance.
  */
 export function testWatchdogs({ cluster, acts }: FaultScene, knobs: Knobs): void {
   for (const { name } of cluster.hosts) {
@@ -17,7 +18,7 @@ export function testWatchdogs({ cluster, acts }: FaultScene, knobs: Knobs): void
   }
 }
 
-/** Of one such host; where there is none they are tested again. */
+/** Freezes one host with a proven watchdog. If there is none, runs the watchdog tests again. */
 export function stall(scene: FaultScene, knobs: Knobs): void {
   const { cluster, acts } = scene;
   const nodes = cluster.leader()?.member.state.list('nodes') ?? [];

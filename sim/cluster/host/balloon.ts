@@ -1,11 +1,11 @@
 /**
- * The memory of simulated guests, and oracle O13: no guest is asked for less than its minmem, none starts or
- * grows without free memory, and no size oscillates. It is all computed from the time, so it draws nothing
- * and sets no timer.
+ * Models the memory of simulated guests, and checks oracle O13: no guest is asked to go below its minmem,
+ * none starts or grows without free memory, and no guest's size oscillates. All sizes are computed from the
+ * time, so the model needs no random numbers or timers.
  *
- * A guest with a balloon touches little until its driver loads, and then all that it has. Its tags describe
- * it: `sim:minmem:MIB` repeats its minmem for the oracle, and with `sim:ignores-balloon` it reports but never
- * follows.
+ * A guest with a balloon touches little memory until its driver loads, and then all of it. Two tags describe
+ * a guest: `sim:minmem:MIB` repeats its minmem for the oracle, and with `sim:ignores-balloon` it reports
+ * statistics but never changes its size.
  */
 import type { Balloon, BalloonSetting, GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import { total_memory_mib, type World } from '../world.ts';
@@ -14,19 +14,22 @@ import type { Kernel, SimGuest } from './kernel.ts';
 const boot_ms = 10_000;
 const inflate_mib_per_ms = 2;
 const used_mib = 4_096;
-/** The host's own use varies by so much while it has guests with balloons. */
+/** The host's own memory use varies by this much while it has guests with balloons. */
 const noise_mib = 300;
-/** The test of a balloon is no change of direction. */
+/** The agent tests a balloon by inflating it by this much. That does not count as a change of direction. */
 const test_mib = 16;
-const most_turns = 2;
+const max_turns = 2;
 
 interface Memory {
   readonly loads_ms: number;
   setting: BalloonSetting | undefined;
-  /** Its size when it was last asked, and the time of that. */
+  /** The guest's size at the last resize request, and the time of that request. */
   from: { readonly mib: number; readonly ms: number };
   direction: number;
-  /** How often it has changed between growing and shrinking while its host had the same `neighbors`. */
+  /**
+   * How often the guest has switched between growing and shrinking while the guests on its host (`neighbors`)
+   * stayed the same.
+   */
   turns: number;
   neighbors: string;
 }
@@ -81,7 +84,7 @@ function checkMinimum(world: World, one: SimGuest): void {
     );
 }
 
-function checkRoom(world: World, kernel: Kernel, what: string): void {
+function checkFreeMemory(world: World, kernel: Kernel, what: string): void {
   const taken = (one: SimGuest) => (isBooting(world, one) ? targetOf(world, one) : sizeOf(world, one));
   const taken_mib = [...kernel.guests.values()].reduce((sum, one) => sum + taken(one), 0);
   if (taken_mib > total_memory_mib)
@@ -90,11 +93,11 @@ function checkRoom(world: World, kernel: Kernel, what: string): void {
     );
 }
 
-/** Call it when a guest's process has been created. */
+/** Checks oracle O13 for a starting guest. Call this when the guest's process has been created. */
 export function checkStart(world: World, kernel: Kernel, one: SimGuest): void {
   if (!one.guest.balloon) return;
   checkMinimum(world, one);
-  checkRoom(world, kernel, `${one.guest.name} starts`);
+  checkFreeMemory(world, kernel, `${one.guest.name} starts`);
 }
 
 function checkTurns(world: World, kernel: Kernel, one: SimGuest, change_mib: number): void {
@@ -105,7 +108,7 @@ function checkTurns(world: World, kernel: Kernel, one: SimGuest, change_mib: num
   if (neighbors !== memory.neighbors) memory.turns = 0;
   else if (memory.direction === -Math.sign(change_mib)) memory.turns += 1;
   Object.assign(memory, { neighbors, direction: Math.sign(change_mib) });
-  if (memory.turns > most_turns) world.fail(`O13: the size of ${one.guest.name} oscillates`);
+  if (memory.turns > max_turns) world.fail(`O13: the size of ${one.guest.name} oscillates`);
 }
 
 export function createSimBalloon(world: World, kernel: Kernel, there: (name: string) => SimGuest): Balloon {
@@ -116,7 +119,7 @@ export function createSimBalloon(world: World, kernel: Kernel, there: (name: str
     if (!isBooting(world, one)) memory.from = { mib: sizeOf(world, one), ms: world.time.now_ms };
     memory.setting = { withheld_mib, ...(manual && withheld_mib > 0 && { manual }) };
     world.trace.add(world.time.now_ms, kernel.host, `balloon of ${one.guest.name}: ${target_mib} MiB`);
-    if (change_mib > 0) checkRoom(world, kernel, `${one.guest.name} grows`);
+    if (change_mib > 0) checkFreeMemory(world, kernel, `${one.guest.name} grows`);
     if (manual) return;
     checkMinimum(world, one);
     checkTurns(world, kernel, one, change_mib);

@@ -1,10 +1,10 @@
 /**
- * The clients of RBD images, as Ceph treats them: a watch ends 30 s after its client fell silent, the lock
- * fences nobody, and only a blocklist entry stops a write. It answers Ceph's commands, so the agent's real
- * fencing code runs against it.
+ * Models how Ceph treats the clients of RBD images: a watch ends 30 s after its client stops responding, the
+ * lock fences no client, and only a blocklist entry stops a write. The model answers Ceph's commands, so the
+ * agent's real fencing code runs against it.
  *
- * It is also the oracle O2 for RBD. A guest that did not close its image may have a write on its way for any
- * length of time.
+ * It also checks oracle O2 for RBD: no guest runs while an earlier client can still write. A guest that did
+ * not close its image may have a write in flight for any length of time.
  */
 import type { RunCeph } from '../../../src/drivers/storage/rbd/ceph-command.ts';
 import { createImageClients } from '../../../src/drivers/storage/rbd/image-clients.ts';
@@ -29,7 +29,10 @@ interface Client {
 const watch_timeout_ms = 30_000;
 const nameIn = (spec: string): string => /([^/:]+)(:id=.*)?$/.exec(spec)?.[1] ?? '';
 
-/** QEMU has drained its writes, and runs again only if the migration is rolled back. */
+/**
+ * Whether the guest has migrated away. Its QEMU has drained its writes, and runs again only if the migration
+ * is rolled back.
+ */
 const isSent = ({ sending }: SimGuest): boolean =>
   sending?.state === 'completed' || sending?.state === 'following';
 
@@ -51,7 +54,7 @@ export class SimCeph {
     }
   }
 
-  /** @param by_itself it was not killed */
+  /** @param by_itself True if the guest exited without being killed. */
   ended(guest: SimGuest, by_itself: boolean): void {
     if (!by_itself) return;
     for (const client of this.#clientsOf(guest)) Object.assign(client, { is_closed: true, has_lock: false });
@@ -74,7 +77,7 @@ export class SimCeph {
     return this.#clients.filter((other) => other.image === client.image && other !== client);
   }
 
-  /** No later process has run on its image. */
+  /** Returns whether no later guest process has run on the client's image. */
   #isLatest(client: Client): boolean {
     const at = this.#clients.indexOf(client);
     return !this.#othersOf(client).some(
@@ -145,7 +148,7 @@ export interface RbdDeps {
   readonly host_name: string;
 }
 
-/** @param images keeps the sizes of the images */
+/** @param images The underlying driver, which stores the sizes of the images. */
 export function createSimRbd(
   { ceph, host_name, host, proc, knobs }: RbdDeps & { host: StorageHost; proc: SimProcess; knobs: Knobs },
   images: StorageDriver,

@@ -127,7 +127,10 @@ function otherVerbs(work: Work): Partial<Actions> {
   };
 }
 
-/** The oracles judge by the links, so a node that leaves the mesh has its links cut for the same time. */
+/**
+ * Disconnects a node from its peers, and cuts its simulated links for the same time, because the oracles
+ * judge reachability by the links.
+ */
 function disconnect(node: ActionWorld, duration_ms: number, { links, time }: World): string | null {
   const refusal = node.disconnect!(duration_ms);
   if (refusal !== null) return refusal;

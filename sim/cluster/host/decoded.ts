@@ -1,20 +1,20 @@
 /**
- * Commands that some replica of this process has read before. All of them read the same log, some of it again
- * at each start; what comes out of reading is frozen, so that they can share it.
+ * Caches decoded Raft commands and snapshots for all simulated hosts. Every host reads the same Raft log, and
+ * rereads part of it at each start. The decoded objects are frozen, so the hosts can share them.
  */
 import { type Decoded, tryDecodeCommand } from '../../../src/config/store/codec.ts';
 import { readSnapshot } from '../../../src/node/base/store/snapshot-stream.ts';
 
-const most = 10_000;
+const max_cached = 10_000;
 const known = new Map<string, Decoded>();
 
-/** As {@link tryDecodeCommand}: the answer depends on nothing but the bytes. */
+/** A cached {@link tryDecodeCommand}. The result depends only on the bytes. */
 export function decodeOnce(bytes: Uint8Array): Decoded {
   const key = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1');
   const before = known.get(key);
   if (before !== undefined) return before;
   const decoded = tryDecodeCommand(bytes);
-  if (known.size >= most) known.delete(known.keys().next().value!);
+  if (known.size >= max_cached) known.delete(known.keys().next().value!);
   known.set(key, decoded);
   return decoded;
 }
@@ -24,7 +24,8 @@ type Snapshot = Awaited<ReturnType<typeof readSnapshot>>;
 let last_snapshot: { readonly bytes: Buffer; readonly snapshot: Snapshot } | null = null;
 
 /**
- * As {@link readSnapshot}. Hosts that get the same snapshot share its objects, and with them their hashes.
+ * A cached {@link readSnapshot}. Hosts that get the same snapshot share its objects, and therefore their
+ * cached hashes.
  */
 export async function readSnapshotOnce(chunks: AsyncIterable<Uint8Array>): Promise<Snapshot> {
   const parts: Uint8Array[] = [];

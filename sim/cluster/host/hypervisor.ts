@@ -1,8 +1,8 @@
 /**
- * The hypervisor of a simulated host: guests under the keeper with a monitor each, spoken to as the kvm
- * driver does (spawned with stopped CPUs, then `cont`; paused by `stop`; a guest that stands still answers
- * nothing, and does what it was told once it goes on). Named `fake`, so that the configuration's defaults for
- * it apply.
+ * The hypervisor driver of a simulated host. Guests run under the keeper, and each has a monitor that is used
+ * as the kvm driver uses QEMU's: a guest is spawned with stopped CPUs, started with `cont` and paused with
+ * `stop`. A frozen guest does not answer, and executes its pending commands when it is thawed. The driver is
+ * named `fake`, so that the configuration's defaults for that hypervisor apply.
  */
 
 import { postcopy_capability } from '../../../src/config/hypervisors/common-parameters.ts';
@@ -36,11 +36,11 @@ export interface HypervisorDeps {
   readonly kernel: Kernel;
   readonly knobs: Knobs;
   readonly proc: SimProcess;
-  /** Asks once more in the moment of a start. */
+  /** A keeper client that checks again, just before it spawns a guest, whether the guest may start. */
   readonly keeper: ProcessKeeper;
 }
 
-/** What a monitor answers to a command that it cannot carry out; null: it has. */
+/** Runs a monitor command. Returns its DriverError, or null if it succeeded. */
 function refusalOf(act: () => void): DriverError | null {
   try {
     act();
@@ -51,12 +51,15 @@ function refusalOf(act: () => void): DriverError | null {
   }
 }
 
-/** What the parts of the driver share. */
+/** The state and helpers that all parts of the driver share. */
 interface Control extends HypervisorDeps {
   readonly turns: Turns;
   kept(name: string): Promise<KeptProcess | undefined>;
   there(name: string): SimGuest;
-  /** One command to a monitor: it acts when it arrives, and answers a little later, or not in time. */
+  /**
+   * Sends one command to a guest's monitor. `act` runs when the command arrives, and the answer comes a
+   * little later or times out.
+   */
   monitor(guest: SimGuest, timeout_ms: number, act: () => void): Promise<void>;
 }
 
@@ -151,7 +154,10 @@ function createStart({ world, kernel, knobs, proc, keeper, kept, there, monitor 
 function createStop(control: Control): HypervisorDriver['stop'] {
   const { world, kernel, knobs, proc, keeper, turns, kept, monitor } = control;
 
-  /** A guest that hears the power button ends by itself some time later. */
+  /**
+   * Presses the power button and waits for the guest to stop. A guest that reacts to the button shuts down
+   * some time later.
+   */
   async function powerDown(name: string, timeout_ms: number): Promise<void> {
     const guest = kernel.guests.get(`${prefix}${name}`);
     if (guest === undefined || guest.frozen || guest.monitor !== 'running') return;
@@ -160,7 +166,7 @@ function createStop(control: Control): HypervisorDriver['stop'] {
       world.time.after(knobs.range(200, 8_000), () => {
         if (!guest.running || world.mirrors.stalled.hangs(guest)) return;
         guest.powered_off = true;
-        // One with mirrored disks stays, to be asked for its replicas.
+        // The process of a guest with mirrored disks stays, so that the state of its replicas can be queried.
         if (!isMirrored(guest)) kernel.end(guest, null);
         else {
           guest.monitor = 'stopped';
@@ -175,8 +181,11 @@ function createStop(control: Control): HypervisorDriver['stop'] {
 
   const isMirrored = (guest: SimGuest) => guest.guest.disks.some(({ mirror }) => mirror !== undefined);
 
-  /** How the replicas of a guest stand that stands still, which is ended before anybody can have it go on. */
-  function endStill(guest: SimGuest): Promise<readonly MirrorJob[]> {
+  /**
+   * Pauses a guest, reads the state of its mirror jobs, and kills it before any other command can resume it.
+   * Returns that state.
+   */
+  function pauseAndKill(guest: SimGuest): Promise<readonly MirrorJob[]> {
     return turns.take(guest.guest.name, async () => {
       const even = () => world.mirrors.jobsOf(guest).every(({ state }) => state === 'in-sync');
       const stands = await monitor(guest, command_timeout_ms, () => {
@@ -199,7 +208,7 @@ function createStop(control: Control): HypervisorDriver['stop'] {
     const left = kernel.guests.get(`${prefix}${name}`);
     if (left?.pid === before?.pid) world.mirrors.stalled.kill(left);
     const may_ask = pause_first && left?.pid === before?.pid && left?.frozen === false;
-    const still = may_ask && isMirrored(left!) && !turns.busy(name) ? await endStill(left!) : [];
+    const still = may_ask && isMirrored(left!) && !turns.busy(name) ? await pauseAndKill(left!) : [];
     const now = await kept(name);
     if (now !== undefined && (timeout_ms === 0 || now.pid === before?.pid))
       await keeper.kill(now.name, kill_timeout_ms);

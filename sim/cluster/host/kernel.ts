@@ -1,7 +1,7 @@
 /**
- * What outlives agent and keeper on a simulated host as long as its power is on: guests as processes with a
- * monitor, and the master address. Guarantees: the watcher hears of every moment in which a guest's virtual
- * CPUs begin or cease to run, from here and from nowhere else.
+ * The kernel of a simulated host. It holds what outlives the agent and the keeper until the power is cut: the
+ * guest processes with their monitors, and the master IP. This is the only place that notifies the oracles
+ * (`watcher`) when a guest's virtual CPUs start or stop, and it reports every such change.
  */
 import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import type { ProcessSpec } from '../../../src/drivers/process/types.ts';
@@ -14,48 +14,57 @@ export interface SimGuest {
   readonly spec: ProcessSpec;
   readonly guest: GuestSpec;
   readonly pid: number;
-  /** What its monitor says. `prelaunch`: its CPUs have never run. */
+  /** The run state that the guest's monitor reports. `prelaunch` means that its CPUs have never run. */
   monitor: 'prelaunch' | 'running' | 'stopped';
-  /** By the keeper. */
+  /** Whether the keeper has frozen the process. */
   frozen: boolean;
   paused_proven: boolean;
-  /** Thawed only on the agent's word. */
+  /** Whether the guest stays frozen until the agent explicitly asks to thaw it. */
   held: boolean;
-  /** Was sent SIGKILL. */
+  /** Whether the process was sent SIGKILL. */
   dying: boolean;
-  /** It would have ended, but waits in the kernel for a write. Its CPUs no longer run. */
+  /** Set if the process is exiting but blocked in the kernel on a write. Its CPUs no longer run. */
   stuck?: true;
-  /** Its power button was pressed, and it has shut down because of that. */
+  /**
+   * `asked` is set when the guest's power button was pressed, and `powered_off` when the guest has shut down.
+   */
   asked?: true;
   powered_off?: true;
   gone: boolean;
   running: boolean;
-  /** A copy that has not all of its state yet: it cannot run. */
+  /** Whether this is an incoming migration that has not received its state yet, and therefore cannot run. */
   awaits: boolean;
-  /** It came by migration, and was told so: the next agent may tell it again. */
+  /**
+   * Set once the driver's `arrive` has completed the incoming migration. The next agent may repeat that call.
+   */
   arrived?: true;
-  /** It may run, and part of its memory is still where it came from. */
+  /**
+   * Whether part of the memory is still on the source of a post-copy migration. The guest may run meanwhile.
+   */
   lacks: boolean;
-  /** Where a copy's state is taken in; null: nowhere. */
+  /** The port on which an incoming migration receives its state, or null if there is none. */
   door: number | null;
   sending: Sending | null;
   /** How often its virtual CPUs have begun to run. */
   begun: number;
   /**
-   * What its memory is of: a guest elsewhere, and how often that had begun to run when it was sent from its
-   * host.
+   * For a migrated guest: the source guest, its `begun` count when the memory was sent, and the source host.
    */
   memory: { readonly of: SimGuest; readonly begun: number; readonly host: string } | null;
-  /** Commands that wait in the monitor of a guest that stands still. */
+  /** The monitor commands that are queued while the guest is frozen. */
   readonly waiting: (() => void)[];
 }
 
-/** A script of an OS definition. It goes on while its agent stands still, and dies with it. */
+/**
+ * A running script of an OS definition. It keeps running while its agent is frozen, and dies with the agent.
+ */
 export interface SimProgram {
   readonly agent: SimProcess;
-  /** Its step's key in the configuration; null: it writes nothing that another host may get. */
+  /**
+   * The key of its step in the configuration. Null if it writes nothing that could be handed to another host.
+   */
   readonly step: string | null;
-  /** By the keeper. */
+  /** Whether the keeper has adopted the process. */
   adopted: boolean;
   writes: boolean;
 }
@@ -68,18 +77,18 @@ export class Kernel {
   #frozen = false;
   #holds_address = false;
   #next_pid = 100;
-  /** Of mirrored disks; its keeper's. */
+  /** The disk gate for mirrored disks. It lives as long as the host's keeper. */
   gate = new SimGate();
   #on = true;
   #unkillable_until_ms = 0;
   #unfreezable_until_ms = 0;
-  /** What is to happen when the host, which stands still, goes on. */
+  /** The callbacks that run when the frozen host is thawed. */
   #held: (() => void)[] = [];
-  /** Told when a guest's process has ended. */
+  /** Called when a guest's process has exited. */
   onExit: (guest: SimGuest, signal: string | null, code: number | null) => void = () => undefined;
-  /** The same of a program that ends while its agent lives. */
+  /** Called when a program exits while its agent is alive. */
   onProgramExit: () => void = () => undefined;
-  /** Told some milliseconds before the keeper is asked to start a guest that it is to guard. */
+  /** Called a few milliseconds before the keeper is asked to start an HA-managed guest. */
   onGuardedStart: () => void = () => undefined;
 
   constructor(world: World, host: string) {
@@ -88,7 +97,7 @@ export class Kernel {
     world.watcher.leases.booted(host);
   }
 
-  /** The host stands still. */
+  /** Whether the whole host is frozen. */
   get frozen(): boolean {
     return this.#frozen;
   }
@@ -97,7 +106,7 @@ export class Kernel {
     return this.#on;
   }
 
-  /** Now, when the host goes on, or never. */
+  /** Runs `act` now, or after the thaw if the host is frozen. It never runs if the host is off. */
   whenOn(act: () => void): void {
     if (!this.#on) return;
     if (this.#frozen) this.#held.push(act);
@@ -142,13 +151,13 @@ export class Kernel {
     return made;
   }
 
-  /** Those that live, by pid. */
+  /** The programs that are still running, by PID. */
   get programs(): Map<number, SimProgram> {
     for (const [pid, { agent }] of this.#programs) if (agent.ended) this.#programs.delete(pid);
     return this.#programs;
   }
 
-  /** Answers its pid. */
+  /** Starts a program and returns its PID. */
   spawnProgram(program: SimProgram): number {
     this.#programs.set(this.#next_pid, program);
     return this.#next_pid++;
@@ -159,16 +168,16 @@ export class Kernel {
   }
 
   /**
-   * For so long no signal ends a guest, as when it waits for a device; at worst, as here, it runs on
-   * meanwhile.
+   * For `duration_ms`, no signal kills a guest, as if it were blocked on a device. This models the worst
+   * case, in which the guest keeps running.
    */
   blockKills(duration_ms: number): void {
     this.#unkillable_until_ms = this.#world.time.now_ms + duration_ms;
   }
 
   /**
-   * For so long a guest that is to be held cannot be proven to be frozen. At worst, as here, it keeps
-   * running.
+   * For `duration_ms`, a guest that the keeper wants to hold cannot be proven to be frozen. This models the
+   * worst case, in which the guest keeps running.
    */
   blockFreezes(duration_ms: number): void {
     this.#unfreezable_until_ms = this.#world.time.now_ms + duration_ms;
@@ -178,7 +187,7 @@ export class Kernel {
     return this.#world.time.now_ms < this.#unfreezable_until_ms;
   }
 
-  /** A command arrives at a guest's monitor: it acts now, or when the guest is thawed. */
+  /** Delivers a command to a guest's monitor. It runs now, or when the guest is thawed. */
   command(guest: SimGuest, act: () => void): void {
     if (guest.gone || guest.stuck || this.#world.mirrors.stalled.hangs(guest)) return;
     if (guest.frozen || this.#frozen) guest.waiting.push(() => this.command(guest, act));
@@ -195,20 +204,23 @@ export class Kernel {
     if (!frozen) for (const act of guest.waiting.splice(0)) act();
   }
 
-  /** SIGKILL; it is gone a moment later. */
+  /** Sends SIGKILL for the keeper. The process exits after `delay_ms`. */
   kill(guest: SimGuest, delay_ms: number): void {
     if (guest.dying || guest.gone) return;
     guest.dying = true;
     this.signal(guest, delay_ms);
   }
 
-  /** SIGKILL, without the keeper's knowledge. */
+  /** Sends SIGKILL without the keeper's knowledge. */
   signal(guest: SimGuest, delay_ms = 1): void {
     const { time } = this.#world;
     time.after(Math.max(delay_ms, this.#unkillable_until_ms - time.now_ms), () => this.end(guest, 'SIGKILL'));
   }
 
-  /** Its process has ended. @param code 0: it shut itself down */
+  /**
+   * Ends the guest's process, once it is no longer blocked on a write.
+   * @param code The exit code. 0 means that the guest shut itself down.
+   */
   end(guest: SimGuest, signal: string | null, code: number | null = null): void {
     if (guest.gone) return;
     if (this.#on && this.#world.drbd.stalls(guest)) {
@@ -230,7 +242,7 @@ export class Kernel {
     this.onExit(guest, signal, code);
   }
 
-  /** The whole host stands still, or goes on. */
+  /** Freezes or thaws the whole host. */
   setHostFrozen(frozen: boolean): void {
     this.#frozen = frozen;
     for (const guest of this.guests.values()) {
@@ -240,7 +252,7 @@ export class Kernel {
     if (!frozen) for (const act of this.#held.splice(0)) this.whenOn(act);
   }
 
-  /** The power is cut: all of it is gone, and nobody is told. */
+  /** Cuts the power. All guests and the master IP disappear, and `onExit` is not called. */
   powerOff(): void {
     this.onExit = () => undefined;
     this.#on = false;

@@ -1,7 +1,6 @@
 /**
- * The master address of a simulated host by a script that may be slow, fail or hang, with the promises of the
- * real driver: when `stop` has settled the address is off this host; a hanging script has it removed under
- * it.
+ * The master IP driver of a simulated host. It models a script that may be slow, fail or hang. As with the
+ * real driver, the address is off this host once `stop` has settled, even if the script hangs.
  */
 
 import type { MasterIpDriver } from '../../../src/drivers/master-ip/types.ts';
@@ -12,8 +11,8 @@ import type { Kernel } from './kernel.ts';
 import type { SimProcess } from './sim-process.ts';
 
 const script_timeout_ms = 10_000;
-/** As the real driver: later than this the address is removed while the script runs on. */
-const stop_patience_ms = 1_000;
+/** As in the real driver, the address is removed directly if the script is still running after this time. */
+const stop_timeout_ms = 1_000;
 
 export class SimMasterIp {
   readonly #world: World;
@@ -26,7 +25,7 @@ export class SimMasterIp {
     this.#knobs = knobs;
   }
 
-  /** For one process: its scripts die with it. */
+  /** Returns the driver for one agent process. Its scripts die with that process. */
   of(proc: SimProcess): MasterIpDriver {
     const { master_ip_fails, master_ip_hangs } = this.#world.habits;
     const knobs = this.#knobs;
@@ -35,7 +34,7 @@ export class SimMasterIp {
       async start(_params, signal) {
         const hangs = knobs.chance(master_ip_hangs);
         const fails = knobs.chance(master_ip_fails);
-        // Before anything is waited for: it may be ended at any moment of it.
+        // Listen before the first await, because the signal may be aborted at any moment.
         const ended = new Promise<void>((resolve) => {
           signal?.addEventListener('abort', () => resolve());
         });
@@ -51,7 +50,7 @@ export class SimMasterIp {
       async stop() {
         const hangs = knobs.chance(master_ip_hangs);
         const fails = knobs.chance(master_ip_fails);
-        const removed_ms = hangs ? stop_patience_ms : knobs.range(2, 60);
+        const removed_ms = hangs ? stop_timeout_ms : knobs.range(2, 60);
         await proc.answer(removed_ms, () => kernel.setAddress(false));
         if (hangs) {
           await proc.sleep(script_timeout_ms - removed_ms);

@@ -1,15 +1,18 @@
 /**
- * A guest's state on its way between two simulated hosts, from process to process as with QEMU: once begun it
- * needs no agent. What goes wrong before all of it is there has the guest go on where it was, by itself;
- * after that it stands still until it is told to go on. With post-copy part of the memory follows its copy;
- * the guest never goes on here then, unless that was taken back while both processes were there.
+ * Models the migration of a guest between two simulated hosts. As with QEMU, the state goes from process to
+ * process, and needs no agent once the transfer has begun.
+ *
+ * If the transfer fails before it is complete, the guest resumes on the source by itself. After it is
+ * complete, the source stays paused until it is told to resume. With post-copy, the target (the "copy") runs
+ * while part of the memory still follows. The source can then resume only if the migration is canceled while
+ * both processes exist.
  */
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 
-/** A copy that waits for its state. */
+/** The target process of a migration, which waits for the guest's state. */
 export interface Copy {
   readonly kernel: Kernel;
   readonly guest: SimGuest;
@@ -17,23 +20,29 @@ export interface Copy {
 
 export interface Sending {
   readonly port: number;
-  /** `following`: the copy has what it needs to go on, and the rest is on its way. */
+  /** `following` is the post-copy phase: the target can run, and the rest of the memory is being sent. */
   state: 'active' | 'following' | 'completed' | 'failed' | 'cancelled';
   rounds: number;
-  /** Stands still for the last of it: goes on by itself if that fails, whoever told it to stop meanwhile. */
+  /**
+   * Whether the migration has paused the guest for the final phase. If that phase fails, the guest resumes by
+   * itself, even if it was told to pause meanwhile.
+   */
   held: boolean;
 }
 
 const round_ms = 150;
 
-/** Opens the door of a copy just started; once more: nothing. */
+/** Assigns a port (`door`) to a newly started migration target. Does nothing if it already has one. */
 export function openDoor(world: World, kernel: Kernel, guest: SimGuest): void {
   if (guest.door !== null) return;
   guest.door = world.doors.size + 1;
   world.doors.set(guest.door, { kernel, guest });
 }
 
-/** Begins to send to a door, or goes on doing so. */
+/**
+ * Starts sending a guest to the target at `port`. Does nothing if that migration is already in progress or
+ * complete.
+ */
 export function beginSending(
   world: World,
   knobs: Knobs,
@@ -74,7 +83,7 @@ export function beginSending(
       !world.reaches(kernel.host, copy.kernel.host);
     if (!blocked) {
       now.rounds += 1;
-      // The last of it goes over while the guest stands still.
+      // The last part of the state is sent while the guest is paused.
       if (now.state === 'following') {
         if (now.rounds > rounds + 1) {
           now.state = 'completed';
@@ -110,13 +119,13 @@ function goOn(kernel: Kernel, guest: SimGuest, { held }: Sending): void {
 
 function arrived({ kernel, guest }: Copy): void {
   guest.awaits = false;
-  // Told to go on before it was all there.
+  // The target may have been told to run before its state was complete.
   if (guest.monitor === 'running') kernel.settle(guest);
 }
 
 /**
- * What was active is no more; a guest that stood still only for the last of it goes on, and one whose memory
- * follows does not.
+ * Cancels a migration in progress. A guest that was paused only for the final phase resumes. A guest in the
+ * post-copy phase stays paused.
  */
 export function cancelSending(world: World, kernel: Kernel, guest: SimGuest): void {
   const { sending } = guest;
@@ -128,12 +137,17 @@ export function cancelSending(world: World, kernel: Kernel, guest: SimGuest): vo
   world.marks.hit('migration canceled');
 }
 
-/** Its copy had what it needs to go on, and is gone: it can go on nowhere. */
+/**
+ * Returns whether the target has died in the post-copy phase. The guest can then continue on neither host.
+ */
 export function isTorn(world: World, { sending }: SimGuest): boolean {
   return sending?.state === 'following' && world.doors.get(sending.port)?.guest.gone !== false;
 }
 
-/** @throws DriverError unless a copy waits */
+/**
+ * Returns the port of a migration target.
+ * @throws DriverError if the guest is not a migration target.
+ */
 export function doorOf(guest: SimGuest): number {
   if (guest.door === null) throw new DriverError('not-found', `${guest.guest.name} waits for no state`);
   return guest.door;

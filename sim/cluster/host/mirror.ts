@@ -1,13 +1,14 @@
 /**
- * Mirrored disks of simulated hosts, as docs/internals/mirror.md has them: a guest writes one number after
- * the other, to its own copy and through its host's gate to the replica's; a write is acknowledged when both
- * have it, or when the gate answers an error. Gate and exports die with their keeper, copies and promises
- * with nothing. What is on its way between two hosts arrives late, and is judged when it arrives.
+ * Models the mirrored disks of simulated hosts, as docs/internals/mirror.md describes them. A guest writes
+ * increasing numbers to its local replica, and through its host's disk gate to the secondary replica. A write
+ * is acknowledged when both have it, or when the gate answers with an error. The gate and its exports die
+ * with the keeper, while replicas and `promises` (the epochs that a host has withdrawn or closed) are
+ * durable. Messages between hosts arrive with a delay, and are checked on arrival.
  *
- * A copy's content is the number that was written to it last: enough to tell whether it lacks an acknowledged
- * write. A copy that fails under its guest may lose that, as after a flush that failed; the guest writes no
- * more then. If the error pauses the guest instead, it can switch to its secondary replicas, and then writes
- * only those.
+ * The content of a replica is the last number that was written to it, which is enough to tell whether it
+ * lacks an acknowledged write. A local replica that fails may lose that number, as after a failed flush, and
+ * the guest then stops writing. If the error pauses the guest instead, it can switch to its secondary
+ * replicas, and then writes only to those.
  */
 
 import type { GuestDisk, GuestInfo, GuestMirror } from '../../../src/drivers/hypervisor/types.ts';
@@ -21,19 +22,22 @@ import { ReplicaAges } from './replica-ages.ts';
 import type { SimProcess } from './sim-process.ts';
 import { StalledStorage } from './stalled-storage.ts';
 
-/** What a host keeps of its mirrored disks whatever ends on it. */
+/** A host's durable state of mirrored disks, which survives crashes and power cuts. */
 export interface MirrorStore {
-  /** By disk: the number written last. */
+  /** The last number written to each replica, by disk UUID. */
   readonly copies: Map<string, number>;
-  /** By disk: which file a second copy is. One that is made anew is another. */
+  /** The identity of each secondary replica's file, by disk UUID. A re-created file has a new identity. */
   readonly files: Map<string, object>;
   readonly promises: Map<string, { withdrawn: number; closed: number }>;
-  /** By disk: the epoch that was closed when a restore replaced the promises. Only an oracle reads it. */
+  /** The epoch that was closed when a restore replaced `promises`, by disk UUID. Only an oracle reads it. */
   readonly closed_before_restore: Map<string, number>;
   readonly ages: ReplicaAges;
 }
 
-/** With its image, and not before: what is forgotten of a copy leaves that as it is. */
+/**
+ * Removes a replica's content. Call this only when its image file is deleted, because the driver's `forget`
+ * leaves the content in place.
+ */
 export function removeCopy(store: MirrorStore, disk: string): void {
   store.copies.delete(disk);
   store.files.delete(disk);
@@ -48,7 +52,10 @@ export const newMirrorStore = (): MirrorStore => ({
   ages: new ReplicaAges(),
 });
 
-/** One connection of a primary's gate to a replica's; what is on its way belongs to it. */
+/**
+ * One connection from a primary's gate to a secondary's gate. Each message in flight belongs to one
+ * connection.
+ */
 interface Link {
   readonly from: string;
   readonly epoch: number;
@@ -56,15 +63,15 @@ interface Link {
 
 interface Primary {
   spec: MirrorSpec;
-  /** Host of the replica. */
+  /** The host of the secondary replica. */
   peer: string | null;
   mode: 'relay' | 'release' | 'hold';
   released: number;
   link: Link | null;
   waits_since_ms: number | null;
-  /** What the replica answered last, if that was an error. */
+  /** The secondary's last answer, if it was an error. */
   reason?: string;
-  /** Until then, the secondary has acknowledged writes only in its cache. */
+  /** Until this time, the secondary holds some acknowledged writes only in its cache. */
   unsynced_until_ms?: number;
 }
 
@@ -74,7 +81,7 @@ interface Replica {
   link: Link | null;
 }
 
-/** A host's gate, and the exports: as long as its keeper lives. */
+/** A host's disk gate and its exports. They live as long as the host's keeper. */
 export class SimGate {
   readonly primaries = new Map<string, Primary>();
   readonly replicas = new Map<string, Replica>();
@@ -87,46 +94,55 @@ const little_ms = 500;
 interface Job {
   readonly disk: GuestDisk;
   state: 'stopped' | 'copying' | 'in-sync';
-  /** Written and not acknowledged yet. */
+  /** The number that has been written but not acknowledged yet, or null. */
   pending: number | null;
-  /** On its way to the replica, or its answer back. */
+  /** The connection on which a write or its answer is in flight, or null. */
   flying: Link | null;
   copies_until_ms: number;
-  /** How long it may take to copy what differs. */
+  /** The longest time that a resync may take. */
   copies_most_ms: number;
   since: number;
   /** Set once the disk has grown under its guest. */
   size_bytes?: number;
-  /** Whatever it has copied is in this one. */
+  /** The secondary's file, which has received everything that this job has copied. */
   file: object | null;
-  /** The own copy has answered an error. */
+  /** Set if the local replica has failed a write. */
   own_failed?: true;
   /** An error of this disk has paused the guest. */
   has_paused?: boolean;
-  /** The UUID of the node whose replica alone the guest uses. */
+  /** Set if the guest has switched to its secondary replica: the UUID of that replica's node. */
   switched_to?: string;
 }
 
 export interface CopyFault {
   readonly keeps: boolean;
-  /** Otherwise every guest sees the error, like one that an earlier release has started. */
+  /**
+   * Whether the error pauses guests that support that. Otherwise every guest sees the error, like a guest
+   * started by an earlier release.
+   */
   readonly pauses?: boolean;
   /** How long the secondary then takes to sync the writes in its cache. */
   readonly sync_ms?: number;
 }
 
-/** What all hosts' mirrored disks share: who is where, which number was written last. */
+/**
+ * The state of mirrored disks across all hosts: each host's kernel and store, and the last number written to
+ * each disk.
+ */
 export class MirrorNet {
   readonly #world: World;
-  /** Draws of its own, from the first mirrored disk on: all others stay as they are. */
+  /**
+   * A separate random generator. It is created for the first mirrored disk, so that it does not change runs
+   * without any.
+   */
   #own: Knobs | null = null;
   readonly #kernels = new Map<string, Kernel>();
   readonly #stores = new Map<string, MirrorStore>();
   readonly #written = new Map<string, number>();
   readonly #jobs = new WeakMap<SimGuest, readonly Job[]>();
   /**
-   * Hosts whose copies answer every write with an error, and whether one that fails under its guest keeps
-   * what it had.
+   * The hosts whose replicas fail every write. The value says, among other things, whether a local replica
+   * keeps its data.
    */
   readonly failing = new Map<string, CopyFault>();
 
@@ -142,18 +158,21 @@ export class MirrorNet {
     return this.#own;
   }
 
-  /** A host is up. */
+  /** Registers a host that has booted. */
   joined(kernel: Kernel, store: MirrorStore): void {
     this.#kernels.set(kernel.host, kernel);
     this.#stores.set(kernel.host, store);
   }
 
-  /** undefined: it has none. */
+  /** Returns the content of a host's replica, or undefined if the host has no replica of the disk. */
   copyOf(host: string, disk: string): number | undefined {
     return this.#stores.get(host)?.copies.get(disk);
   }
 
-  /** Before the CPUs of a guest run: its gate has to answer. Begun already: fine. */
+  /**
+   * Starts a guest's mirror jobs before its CPUs run. Does nothing if they have already started.
+   * @throws DriverError if the gate does not serve one of the disks.
+   */
   begin(kernel: Kernel, guest: SimGuest): void {
     const mirrored = guest.guest.disks.filter(({ mirror }) => mirror !== undefined);
     if (mirrored.length === 0 || this.#jobs.has(guest)) return;
@@ -179,7 +198,7 @@ export class MirrorNet {
     for (const job of jobs) this.#write(kernel, guest, job);
   }
 
-  /** The same of a copy that has come from another host. */
+  /** Like {@link begin}, for a guest that has arrived by migration. */
   goOn(kernel: Kernel, guest: SimGuest, mirrors: ReadonlyMap<string, GuestMirror>): void {
     if (this.#jobs.has(guest)) return;
     const jobs = guest.guest.disks.flatMap((own): readonly Job[] => {
@@ -202,7 +221,10 @@ export class MirrorNet {
     for (const job of jobs) this.#write(kernel, guest, job);
   }
 
-  /** Its CPUs run from here on: whatever it writes to mirrored disks has to go to their replicas. */
+  /**
+   * Called when a guest resumes. Checks that a guest with mirrored disks has mirror jobs, so that its writes
+   * reach the secondary replicas.
+   */
   resumed(kernel: Kernel, guest: SimGuest): void {
     if (this.#jobs.has(guest)) return;
     const disk = guest.guest.disks.find(({ uuid }) => this.copyOf(kernel.host, uuid) !== undefined);
@@ -211,8 +233,8 @@ export class MirrorNet {
   }
 
   /**
-   * Another host writes the copy from here on: what a guest of this one still wrote there would be in no
-   * other.
+   * Called when another host starts writing to this host's replica. Checks that no local guest has the disk
+   * open, because its writes would reach no other replica.
    */
   followed(kernel: Kernel, disk: string): void {
     for (const guest of kernel.guests.values())
@@ -222,7 +244,10 @@ export class MirrorNet {
         );
   }
 
-  /** Its gate has to answer, and nobody else may write the copy. */
+  /**
+   * Checks that a guest may start on the local replica: the gate must serve the disk, and no other host may
+   * write to it.
+   */
   #startsFrom(kernel: Kernel, disk: string): void {
     if ((kernel.gate.primaries.get(disk)?.mode ?? 'hold') === 'hold')
       throw new DriverError('failed', `the gate does not answer for ${disk}`);
@@ -251,8 +276,8 @@ export class MirrorNet {
   }
 
   /**
-   * Told to stop its CPUs a guest waits for what it has written: as long as that is under way it does not
-   * answer.
+   * Returns whether the guest has a pending write. A guest that is told to pause waits for its writes, and
+   * does not answer until they end.
    */
   stalls(guest: SimGuest): boolean {
     return (this.#jobs.get(guest) ?? []).some(({ pending }) => pending !== null);
@@ -359,7 +384,7 @@ export class MirrorNet {
       this.#acknowledge(kernel, job);
       return;
     }
-    // What is dirty already is not sent with the write, but when its turn comes.
+    // During a resync, a write to a dirty block is acknowledged at once. The resync sends the block later.
     if (job.state === 'copying') this.#acknowledge(kernel, job);
     const has_work = job.pending !== null || job.state === 'copying';
     if (entry === undefined || !has_work) return;
@@ -372,18 +397,23 @@ export class MirrorNet {
   }
 
   #late_ms({ sending }: SimGuest): number {
-    // The guest's memory takes the same way: its last write may still be under way when all of that is there.
+    // A migration uses the same link, so the guest's last write may still be in flight when all of its memory
+    // has arrived.
     if (sending?.state === 'active') return this.draws.range(0.2, 400);
     return this.draws.chance(this.#world.habits.late_writes ?? 0.002)
       ? this.draws.range(500, 8_000)
       : this.draws.range(0.2, 4);
   }
 
-  /** One message to the replica and its answer. Whatever happens to it, the next look sends again. */
+  /**
+   * Sends one write to the secondary and handles the answer. If either is lost, the next call of `#drive`
+   * sends it again.
+   */
   #send(kernel: Kernel, guest: SimGuest, job: Job, entry: Primary, link: Link): void {
     const { uuid } = job.disk;
     const peer = entry.peer!;
-    // Frames wait in the network, for long at times: the sender may have stopped meanwhile.
+    // Frames can be delayed in the network for a long time, and the sender may have stopped before they
+    // arrive.
     const late_ms = this.#late_ms(guest);
     const lost = () => {
       if (entry.link === link) entry.link = null;
@@ -405,7 +435,8 @@ export class MirrorNet {
         this.#world.marks.hit('second copy refused a write');
         return lost();
       }
-      // What another file was sent is not sent again: this one never has all of it.
+      // Blocks that were sent to an earlier file are not sent again, so a re-created file never becomes
+      // complete.
       const file = store.files.get(uuid) ?? null;
       job.file ??= file;
       if (job.file === file) store.copies.set(uuid, content ?? 0);
@@ -418,7 +449,10 @@ export class MirrorNet {
     });
   }
 
-  /** A link comes in once: what another one had on its way is not taken any more. */
+  /**
+   * Returns whether the secondary accepts a write on this connection. A new connection replaces the old one,
+   * whose writes in flight are then refused.
+   */
   #admits(replica: Replica, link: Link, store: MirrorStore): boolean {
     const { spec, from } = replica;
     const closed = store.promises.get(spec.disk)?.closed ?? 0;
@@ -443,7 +477,7 @@ export class MirrorNet {
     entry.waits_since_ms = null;
     const { time, marks } = this.#world;
     if (job.state === 'copying') {
-      // The disk has more than what was written now.
+      // The resync copies more than this one write, so it takes additional time.
       if (job.copies_until_ms === 0)
         job.copies_until_ms = time.now_ms + this.draws.range(100, job.copies_most_ms);
       if (time.now_ms < job.copies_until_ms || this.copyOf(kernel.host, job.disk.uuid) !== content) return;
@@ -463,7 +497,7 @@ export class MirrorNet {
   }
 }
 
-/** Links whose replica has taken another one since. */
+/** The connections that have been closed or replaced. Their writes in flight are refused. */
 const dropped = new WeakSet<Link>();
 
 export interface MirrorDeps {
@@ -471,7 +505,7 @@ export interface MirrorDeps {
   readonly kernel: Kernel;
   readonly proc: SimProcess;
   readonly store: MirrorStore;
-  /** Drawn from only where there are mirrored disks. */
+  /** Returns the random generator. It is used only if there are mirrored disks. */
   readonly knobs: () => Knobs;
 }
 
@@ -564,7 +598,7 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
         await promise(disk, { withdrawn: epoch });
         await tell(() => setMode(disk, 'relay', epoch));
       }),
-    // Its copies are numbers, and its status does not offer this.
+    // Simulated replicas are only numbers, so this gate does not offer checksum comparison in its status.
     compare: () => Promise.reject(new DriverError('invalid', 'this gate does not compare')),
     withdraw: (disk, epoch) => turns.take(disk, () => promise(disk, { withdrawn: epoch })),
     // A replica's number is in its first MiB, and the rest is empty.

@@ -11,7 +11,7 @@ export type AbsenceCause = (typeof absence_causes)[number];
 
 export interface Absence {
   readonly cause: AbsenceCause;
-  /** In true time. */
+  /** The end of the fault, in the simulation's true time (not a host's clock). */
   readonly until_ms: number;
 }
 

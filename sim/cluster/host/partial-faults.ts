@@ -1,4 +1,4 @@
-/** Hosts that are alive, but on which guests do not start, do not keep running, or reach nothing. */
+/** Models hosts that are up, but on which guests do not start, do not keep running, or have no network. */
 import type { BridgeFrames, Bridges } from '../../../src/drivers/network/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { SimProcess } from './sim-process.ts';
@@ -38,7 +38,7 @@ export class PartialFaults {
       throw new DriverError('not-found', 'the bridge does not exist');
   }
 
-  /** @throws DriverError if the host cannot launch a guest that has so many NICs */
+  /** @throws DriverError if the host cannot launch a guest with this number of NICs. */
   needLaunch(host: string, nics: number): void {
     if (nics > 0) this.needBridge(host);
     if (this.faults.get(host) === 'launch-fails')

@@ -74,7 +74,8 @@ export function simGenerations(
       await proc.sleep(5);
       return stored;
     },
-    // It does not show a change by the administrator, so that the checks before each use have to find that.
+    // The activity value does not reflect a change by the administrator, so the checks before each use have
+    // to detect it.
     activity: async (disk) => String(copies.get(need(disk))),
     hide: async () => undefined,
   };

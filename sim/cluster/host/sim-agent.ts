@@ -1,6 +1,7 @@
 /**
- * One life of an agent on a simulated host: as main.ts and agent.ts, without the local socket. Everything
- * that it reaches of its host goes through its process, so that its end is the end of all of it.
+ * One run of an agent on a simulated host, from start to exit. It corresponds to the real main.ts and
+ * agent.ts, without the local socket. All access to the host goes through the agent's simulated process, so
+ * every pending operation ends with that process.
  */
 
 import { type KnownLevels, UnknownLevel } from '../../../src/config/levels.ts';
@@ -40,7 +41,7 @@ import { decodeOnce, readSnapshotOnce } from './decoded.ts';
 import type { SimProcess } from './sim-process.ts';
 import { type WaitingProposals, watchReplica } from './watched-replica.ts';
 
-/** And what agent.ts does with directories. */
+/** The agent's host interface, plus the directory operation that agent.ts performs itself. */
 export interface AgentHost extends Host {
   setImageAside(): Promise<void>;
 }
@@ -52,18 +53,18 @@ export interface AgentDeps {
   readonly ip: string;
   readonly knobs: Knobs;
   readonly proc: SimProcess;
-  /** Of the agent; no other host's, nor of another time. */
+  /** The ID of this run of the agent, which is unique across hosts and restarts. */
   readonly life: string;
   wall_offset_ms(): number;
   wasRestored(): boolean;
-  /** Of the software that it is. */
+  /** The feature levels that this version of the software supports. */
   readonly levels: KnownLevels;
   connect(): Promise<KeeperClient>;
   host(env: Env): AgentHost;
   drivers(keeper: KeeperClient): HostDrivers;
-  /** A member began, or applied something. */
+  /** Called when the member has started, and whenever it has applied an entry. */
   onApplied(member: Member): void;
-  /** The process ends by itself. */
+  /** Exits the agent's process. */
   exit(code: number): void;
 }
 
@@ -84,7 +85,7 @@ export class SimAgent {
   #drivers: HostDrivers | null = null;
   #methods: ReadonlyMap<string, ApiHandler> = new Map();
   #member: Member | null = null;
-  /** The membership of a host that stands down. */
+  /** The member file, if the cluster was recovered without this host. Otherwise null. */
   #stood: MemberFile | null = null;
   readonly #recovery: RecoverApiDeps;
   readonly #superseded: (theirs: ClusterGeneration) => void;
@@ -92,7 +93,7 @@ export class SimAgent {
   #up = false;
   #terminating = false;
   #ids = 0;
-  /** Clients of this life, told when it ends. */
+  /** The reject functions of the pending client calls. They are called when this agent exits. */
   readonly #clients = new Set<(error: Error) => void>();
 
   constructor(deps: AgentDeps) {
@@ -112,12 +113,12 @@ export class SimAgent {
     return this.#waiting();
   }
 
-  /** It takes part in nothing: its cluster was recovered without it. */
+  /** Whether the agent is inactive because its cluster was recovered without it. */
   get stands_down(): boolean {
     return this.#stood !== null;
   }
 
-  /** It has read its membership, and serves. */
+  /** Whether the agent has read its member file and serves requests. */
   get up(): boolean {
     return this.#up;
   }
@@ -143,7 +144,7 @@ export class SimAgent {
     }
   }
 
-  /** As a client of the local API: rejects when this life ends first. */
+  /** Calls a method as a client of the local API. Rejects if the agent exits first. */
   call(method: string, params: Record<string, unknown>): Promise<unknown> {
     return this.#asClient(async () => {
       const handler = this.#methods.get(method);
@@ -175,7 +176,7 @@ export class SimAgent {
     });
   }
 
-  /** SIGTERM, as main.ts handles it. */
+  /** Handles SIGTERM as main.ts does. */
   terminate(): void {
     const { proc, exit } = this.#deps;
     const member = this.#member;
@@ -185,7 +186,7 @@ export class SimAgent {
     this.#terminating = true;
   }
 
-  /** Its process has ended. */
+  /** Rejects all pending client calls. Call this when the agent's process has ended. */
   ended(): void {
     for (const tell of [...this.#clients]) tell(new Error(`the agent of ${this.#deps.name} ended`));
     this.#clients.clear();
@@ -209,7 +210,7 @@ export class SimAgent {
     });
   }
 
-  /** As agent.ts: a membership that cannot begin is none, and this life is over. */
+  /** Starts a new member. As in agent.ts, a failure removes the member file and makes the agent exit. */
   async #beginNew(file: MemberFile): Promise<void> {
     try {
       await this.#begin(file);
@@ -243,7 +244,7 @@ export class SimAgent {
     deps.onApplied(member);
   }
 
-  /** As agent.ts: guests first, membership after. */
+  /** Leaves the cluster. As in agent.ts, the guests are stopped before the member file is removed. */
   async #leave(reason: string): Promise<void> {
     this.#methods = new Map();
     this.#env.log('warn', 'leaving the cluster', { reason });
@@ -255,7 +256,10 @@ export class SimAgent {
     this.#env.after(50, () => this.#deps.exit(0));
   }
 
-  /** As agent.ts, without the copy that it keeps. */
+  /**
+   * Returns the dependencies of a cluster recovery as in agent.ts, except that no copy of the old data is
+   * kept.
+   */
   #recoverDeps(): RecoverApiDeps {
     return {
       env: this.#env,
@@ -371,7 +375,8 @@ export class SimAgent {
 }
 
 /**
- * A disk that fails or is full is behind it: a fault of ours. Whatever else an agent calls fatal is a bug.
+ * Returns whether an error was caused by an injected disk fault (EIO or ENOSPC). Any other fatal error of an
+ * agent is a bug.
  */
 function isOfDisk(cause: unknown): boolean {
   for (let at = cause; at instanceof Error; at = at.cause)

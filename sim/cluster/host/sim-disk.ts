@@ -1,19 +1,19 @@
 /**
- * The log's disk of a simulated host. What a real disk may lose at a power cut this one loses, by chance:
- * names since the last `syncDirectory`, contents since the last `sync`, in part or torn. Contents are kept in
- * pages, and pages of zeros not at all, so that a cluster of hundreds of hosts with a reserve file each fits
- * into memory.
+ * The disk that holds a simulated host's Raft log. At a power cut it randomly loses what a real disk may
+ * lose: directory changes since the last `syncDirectory`, and writes since the last `sync`, which may also be
+ * torn. Contents are stored in pages, and pages of zeros are omitted, so that hundreds of hosts with a
+ * reserve file each fit into memory.
  */
 import { diskError } from '../../../src/consensus/testing/memory-disk.ts';
 import type { LogDisk, LogFile } from '../../../src/consensus/types.ts';
 
 const page_bytes = 4096;
-/** What a disk writes at once: it is there as a whole or not at all. */
+/** The unit of atomic writes: a sector is written completely or not at all. */
 const sector_bytes = 512;
-/** Longer than what is written at a time when room is set aside. */
+/** A shared buffer of zeros. It is longer than one write to the reserve file. */
 const zeros = Buffer.alloc(256 * page_bytes);
 
-/** Waits as the disk does; throws a disk's error. */
+/** Simulates the latency of a disk operation, and may throw a disk error. */
 export type DiskGate = (act: 'read' | 'write' | 'sync') => Promise<void> | undefined;
 
 type Pending =
@@ -22,14 +22,14 @@ type Pending =
 
 interface Applied {
   readonly change: Pending;
-  /** What was there before, newest last. */
+  /** The functions that undo the change, newest last. */
   readonly undo: (() => void)[];
 }
 
 class Inode {
   size = 0;
   readonly pages = new Map<number, Uint8Array>();
-  /** Changes that are not synced, oldest first: taken back at a power cut. */
+  /** The changes that are not synced, oldest first. A power cut undoes them. */
   #unsynced: Applied[] = [];
 
   get unsynced(): number {
@@ -43,18 +43,19 @@ class Inode {
     else this.#truncate(change.size, undo);
   }
 
-  /** The oldest `count` changes are durable. */
+  /** Marks the oldest `count` changes as durable. */
   synced(count: number): void {
     this.#unsynced = this.#unsynced.slice(count);
   }
 
   /**
-   * Back to what was synced, then as much of each later change as `keep` says (0 nothing, 1 all, between:
-   * torn).
+   * Reverts to the synced content, and then reapplies the share of each later change that `keep` returns: 0
+   * is nothing, 1 is all, and a value in between is a torn write.
    */
   crash(keep: () => number): void {
     const lost = this.#unsynced;
-    // Another list from here on: what is applied again is put down anew, and must not come up once more.
+    // Start a new list, because `apply` records each reapplied change, and the loop below must not see it
+    // again.
     this.#unsynced = [];
     for (const { undo } of lost.toReversed()) for (const back of undo.toReversed()) back();
     for (const { change } of lost) {
@@ -68,7 +69,7 @@ class Inode {
     this.#unsynced = [];
   }
 
-  /** A bit of that page, among the bytes that are not zero: blank sectors hold nothing. */
+  /** Flips one bit in a page. Only non-zero bytes are chosen, because blank sectors hold no data. */
   flip(page: number, at: number): void {
     const before = this.pages.get(page);
     if (before === undefined) return;
@@ -79,7 +80,7 @@ class Inode {
     this.pages.set(page, next);
   }
 
-  /** A file with the same bytes, all of them durable. */
+  /** Returns a copy of the file in which all bytes are durable. */
   copy(): Inode {
     const copy = new Inode();
     copy.size = this.size;
@@ -107,7 +108,7 @@ class Inode {
       if (before === undefined && zeros.subarray(0, part.length).equals(part)) continue;
       const next = before ?? new Uint8Array(page_bytes);
       const old = before?.slice(from, from + part.length);
-      // What a power cut brings back: this very page, since a later change may have put another in its place.
+      // The undo restores this page object, because a later change may have replaced it with another.
       undo.push(() => {
         if (old !== undefined) next.set(old, from);
         this.#put(page, before);
@@ -147,23 +148,23 @@ class Inode {
   }
 }
 
-/** What lies on the platter; `open` gives an agent's life its view of it. */
+/** The stored contents of the disk. `open` returns the view that one agent process has of it. */
 export class SimDisk {
   #durable_names = new Map<string, Inode>();
   #names = new Map<string, Inode>();
-  /** Errors of the device: reads, writes and syncs fail while it is set. A fault. */
+  /** An injected fault: reads, writes and syncs fail while this is set. */
   broken = false;
-  /** What all files may take together; null: as much as they like. A fault. */
+  /** An injected fault: the maximum total size of all files. Null if there is no limit. */
   room_bytes: number | null = null;
 
-  /** Bytes of all files. */
+  /** The total size of all files. */
   get used_bytes(): number {
     let used = 0;
     for (const inode of this.#names.values()) used += inode.size;
     return used;
   }
 
-  #takeRoom(name: string, bytes: number): void {
+  #checkSpace(name: string, bytes: number): void {
     if (this.room_bytes !== null && bytes > 0 && this.used_bytes + bytes > this.room_bytes)
       throw diskError('ENOSPC', name);
   }
@@ -179,7 +180,7 @@ export class SimDisk {
     this.#durable_names = new Map(this.#names);
   }
 
-  /** @param keep from 0 to 1: how much of a change that was not synced reached the disk. */
+  /** @param keep Returns the share, from 0 to 1, of an unsynced change that has reached the disk. */
   powerCut(keep: () => number): void {
     const names = new Map(this.#durable_names);
     // Directory changes reach the disk in order (a journal), so that only the last ones can be lost.
@@ -190,8 +191,8 @@ export class SimDisk {
   }
 
   /**
-   * One bit of what lies on the platter turns over, wherever something was written: `at` from 0 to 1 says
-   * where. Answers in which file; null: there is nothing.
+   * Flips one bit of the written data. `at` is its relative position, from 0 to 1. Returns the name of the
+   * file, or null if nothing has been written.
    */
   rot(at: number): string | null {
     const written = [...this.#names]
@@ -229,7 +230,7 @@ export class SimDisk {
         await gate('write');
         const inode = this.#names.get(name) ?? new Inode();
         this.#names.set(name, inode);
-        return file(inode, gate, (bytes) => this.#takeRoom(name, bytes));
+        return file(inode, gate, (bytes) => this.#checkSpace(name, bytes));
       },
       rename: async (from, to) => {
         await gate('write');
@@ -250,19 +251,20 @@ export class SimDisk {
 }
 
 /**
- * What the caller may write over. Zeros are shared: a reserve file would cost each host as much as it holds.
+ * Copies bytes that the caller may overwrite later. Zeros are shared instead, because each host's reserve
+ * file would otherwise use its full size in memory.
  */
 function copyOf(bytes: Uint8Array): Uint8Array {
   const same = zeros.subarray(0, bytes.length);
   return same.equals(bytes) ? same : bytes.slice();
 }
 
-function file(inode: Inode, gate: DiskGate, takeRoom: (bytes: number) => void): LogFile {
+function file(inode: Inode, gate: DiskGate, checkSpace: (bytes: number) => void): LogFile {
   return {
     async write(offset, bytes) {
       const copy = copyOf(bytes);
       await gate('write');
-      takeRoom(Math.max(0, offset + copy.length - inode.size));
+      checkSpace(Math.max(0, offset + copy.length - inode.size));
       inode.apply({ type: 'write', offset, bytes: copy });
     },
     async truncate(size) {
@@ -270,7 +272,7 @@ function file(inode: Inode, gate: DiskGate, takeRoom: (bytes: number) => void): 
       inode.apply({ type: 'truncate', size });
     },
     async sync() {
-      // What is written while the sync is under way may be left out of it.
+      // Writes that happen during the sync are not guaranteed to be part of it.
       const count = inode.unsynced;
       await gate('sync');
       inode.synced(count);
@@ -281,7 +283,10 @@ function file(inode: Inode, gate: DiskGate, takeRoom: (bytes: number) => void): 
   };
 }
 
-/** How many bytes of a write arrive when the power goes: whole sectors, and its last ones may be missing. */
+/**
+ * Returns how many bytes of a write reach the disk at a power cut. Only whole sectors do, and the last ones
+ * may be missing.
+ */
 function tornAt({ offset, bytes }: Extract<Pending, { type: 'write' }>, share: number): number {
   if (share >= 1) return bytes.length;
   const end = offset + Math.ceil(bytes.length * share);

@@ -1,4 +1,4 @@
-/** The drivers of one agent's life on a simulated host; as make-drivers.ts, with simulated ones. */
+/** Creates the simulated drivers for one run of an agent. It corresponds to the real make-drivers.ts. */
 
 import type { StateView } from '../../../src/config/api.ts';
 import { default_nicparams } from '../../../src/config/defaults.ts';
@@ -64,13 +64,13 @@ export interface DriversDeps {
   readonly own_files: Map<string, number>;
   readonly mirrors: MirrorStore;
   readonly master_ip: SimMasterIp;
-  /** Has the host go down, and come up again, a moment later. */
+  /** Reboots the named host after a short delay. */
   reboot(name: string): void;
   switchOff(): void;
-  /** What is wrong with this host; '' for nothing. */
+  /** Returns the hardware fault that this host reports, or '' if it is healthy. */
   ailing(): string;
   hasPower(name: string): boolean;
-  /** Has a host switched on or off: its board takes it up, and may take its time. */
+  /** Switches a host on or off through its BMC, which may act with a delay. */
   setPower(name: string, on: boolean): void;
 }
 
@@ -144,7 +144,7 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
       reboot: (name) => proc.answer(50, () => deps.reboot(name)),
       powerOff: () => proc.answer(50, () => deps.switchOff()),
       async outOfBand(_program, command, name) {
-        // It may have done what it was told all the same.
+        // The BMC may fail before or after it has carried out the command.
         const fails = knobs.chance(world.habits.oob_fails ?? 0) ? knobs.pick(['before', 'after']) : null;
         const refuse = () => {
           throw new DriverError('failed', 'the management board does not answer');
@@ -173,7 +173,7 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
           throw new DriverError('failed', 'the management board does not answer');
         }
         const powered = await proc.answer(knobs.range(10, 800), () => deps.hasPower(name));
-        // What it said may be old when it arrives.
+        // The answer is delayed, so it may be outdated when it arrives.
         return proc.answer(knobs.range(1, 1_500), () => powered);
       },
     },
@@ -205,7 +205,11 @@ function createSimOs(
   { world, kernel, knobs, proc }: DriversDeps,
   stepOf: (instance: string) => string | null,
 ): OsDriver {
-  /** @param script its `work` takes so long, and rejects if it was ended meanwhile */
+  /**
+   * Runs an OS script as a simulated process.
+   * @param script Gets a function `work`, which sleeps for the given time and rejects if the process was
+   * killed meanwhile.
+   */
   async function asProgram(
     run: OsRun,
     signal: AbortSignal,

@@ -1,7 +1,9 @@
 /**
- * A simulated host: power, boot number, clock, disks, kernel, keeper, agent. What survives which kind of end
- * is decided here and nowhere else: a crash of the agent takes nothing written, a power cut takes what was
- * not synced, and the guests; a crash of the keeper takes agent and guests.
+ * A simulated host, with its power, boot number, clock, disks, kernel, keeper and agent. This file alone
+ * decides what survives each kind of failure:
+ * - A crash of the agent loses no written data.
+ * - A crash of the keeper kills the agent and the guests.
+ * - A power cut also loses the data that was not synced.
  */
 
 import { isFinal } from '../../../src/config/jobs/job-status.ts';
@@ -32,7 +34,7 @@ import { total_disk_mib, usedMib } from './storage.ts';
 import { SimImage, SimRecords } from './stores.ts';
 import { watchMesh } from './watched-mesh.ts';
 
-/** From a reset until the keeper starts. */
+/** The time from a watchdog reset until the keeper starts. */
 const reset_ms = 20_000;
 
 interface Life {
@@ -40,27 +42,30 @@ interface Life {
   readonly keeper: SimKeeper;
 }
 
-/** What a host has others do. */
+/** The callbacks through which a host reaches the simulated cluster. */
 export interface HostTold {
   applied(host: SimHost, member: Member): void;
-  /** Its agent had its reboot program run, or somebody's out-of-band program for another host. */
+  /**
+   * Reboots the named host. An agent calls this through its reboot program, or through the out-of-band
+   * program for another host.
+   */
   reboot(name: string): void;
-  /** Its agent has run its poweroff program. */
+  /** Called when the host's agent has run its poweroff program. */
   switchOff(host: SimHost): void;
-  /** Whether a host has power, as its management board sees it. */
+  /** Returns whether a host has power, as its BMC reports it. */
   hasPower(name: string): boolean;
-  /** Somebody's out-of-band program switches a host on or off. */
+  /** Switches a host on or off. An agent calls this through the out-of-band program. */
   setPower(name: string, on: boolean): void;
 }
 
 export class SimHost {
   readonly name: string;
-  /** Its name in the network, and its key unless it is a clone. */
+  /** The host's name in the simulated network. It is also the host's key, unless the host is a clone. */
   readonly peer_id: string;
   ip: string;
   /** Undefined if the hosts have one network. */
   readonly secondary_ip: string | undefined;
-  /** The identity in its firmware; '' if it has none. */
+  /** The machine ID in the host's firmware, or '' if it has none. */
   machine_id: string;
   was_readdressed = false;
   was_restored = false;
@@ -68,32 +73,35 @@ export class SimHost {
   readonly image = new SimImage();
   readonly journal = new SimRecords('/var/lib/skein/journal');
   readonly membership = new SimRecords('/var/lib/skein');
-  /** Images on its own file system: size in MiB by path. */
+  /** The disk images on the host's local file system: their size in MiB, by path. */
   readonly files = new Map<string, number>();
   readonly mirrors = newMirrorStore();
-  /** Times as long as usual that its disk takes; a fault. */
+  /** An injected fault: the factor by which the disk is slower than usual. */
   disk_slowness = 1;
-  /** Its management board says yes to everything and switches nothing; a fault. */
+  /** An injected fault: the BMC accepts a power-off command but does not carry it out. */
   board_stuck = false;
-  /** What is wrong with it, and can be seen before it dies of it; '' for nothing. A fault. */
+  /**
+   * An injected fault: the text of a hardware problem that the host reports while it still runs. It is '' if
+   * the host is healthy.
+   */
   ailing = '';
-  /** By how much its wall clock is wrong; a fault. */
+  /** An injected fault: the error of the wall clock. */
   wall_offset_ms = 0;
-  /** It adds to that, and is corrected when the faults end. */
+  /** A further error of the wall clock. Unlike `wall_offset_ms`, it is reset when all faults end. */
   wrong_years = 0;
   /** The newest feature level that the software installed here knows. */
   newest_level = known_levels.newest;
-  /** Until then every agent fails; a fault. */
+  /** An injected fault: every agent fails until `absence.until_ms`. */
   absence: Absence | null = null;
-  /** Told when something of it is about to be written and synced. */
+  /** Called before the host writes and syncs any of its stores. */
   onWrite: () => void = () => undefined;
   readonly #world: World;
   readonly #knobs: Knobs;
   readonly #clock: HostClock & { rate: number };
-  /** What the clock showed when its rate was set, and when that was. */
+  /** The value of the clock when its rate was last set, and the true time of that moment. */
   #clock_from = { shown_ms: 1_000, at_ms: 0 };
   readonly #keeper_file: KeeperFile = { boot: 0, boot_id: '', master: null, released: {}, fence_test: null };
-  readonly #told: HostTold;
+  readonly #callbacks: HostTold;
   readonly #former_rates: { readonly rate: number; readonly until_ms: number }[] = [];
   #booted_ms = 0;
   #kernel: Kernel | null = null;
@@ -108,14 +116,14 @@ export class SimHost {
   #on_network = false;
   #mesh: MeshCore | null = null;
   #lost = false;
-  /** It is being shut down, and then: whether it is to be switched on again. */
+  /** Null unless the host is shutting down. Otherwise, whether it then stays off or is switched on again. */
   #shuts_down: 'off' | 'on' | null = null;
   #slow_until_ms = 0;
   #backup: DataBackup | null = null;
 
-  constructor(world: World, index: number, rate: number, told: HostTold, name = `n${index}`) {
+  constructor(world: World, index: number, rate: number, callbacks: HostTold, name = `n${index}`) {
     this.#world = world;
-    this.#told = told;
+    this.#callbacks = callbacks;
     this.#knobs = world.fork();
     this.name = name;
     this.peer_id = `peer-${index}`;
@@ -131,7 +139,7 @@ export class SimHost {
     world.links.add(this.peer_id);
   }
 
-  /** What an operator gives to `cluster init` or `node add` for it. */
+  /** The network settings that an operator passes to `cluster init` or `node add` for this host. */
   get network_settings(): { readonly secondary_ip?: string } {
     return this.secondary_ip === undefined ? {} : { secondary_ip: this.secondary_ip };
   }
@@ -140,7 +148,7 @@ export class SimHost {
     return this.#kernel !== null;
   }
 
-  /** When its power was switched on last. */
+  /** The time of the last power-on. */
   get on_since_ms(): number {
     return this.#booted_ms;
   }
@@ -149,12 +157,15 @@ export class SimHost {
     return this.#frozen;
   }
 
-  /** Its disk is slow, or a write from that time is under way still. */
+  /** Whether the disk is slow, or a write that began while it was slow is still in progress. */
   get disk_is_slow(): boolean {
     return this.disk_slowness !== 1 || this.#world.time.now_ms <= this.#slow_until_ms + 1;
   }
 
-  /** Milliseconds of its boot-time clock in one of true time. What waits already is not moved. */
+  /**
+   * The milliseconds of the host's boot-time clock per millisecond of true time. A change does not affect
+   * timers that are already set.
+   */
   get clock_rate(): number {
     return this.#clock.rate;
   }
@@ -165,7 +176,7 @@ export class SimHost {
     this.#clock.rate = rate;
   }
 
-  /** What its clock's rate has been since then, the present one included. */
+  /** Returns all rates that the clock has had since `from_ms`, including the current one. */
   clockRatesSince(from_ms: number): readonly number[] {
     return [
       this.clock_rate,
@@ -173,7 +184,7 @@ export class SimHost {
     ];
   }
 
-  /** For good: its power stays off. */
+  /** Whether the host is permanently lost, so that it cannot be powered on again. */
   get lost(): boolean {
     return this.#lost;
   }
@@ -187,12 +198,12 @@ export class SimHost {
     return this.#agent?.life ?? null;
   }
 
-  /** All of it, or its agent, or its keeper. */
+  /** Whether the whole host, its agent or its keeper is frozen. */
   get stands_still(): boolean {
     return this.#frozen || this.agent_frozen || (this.#keeper?.proc.frozen ?? false);
   }
 
-  /** Neither its keeper nor its agent can do anything now, not even let go of the master address. */
+  /** Whether neither the keeper nor the agent can act now, not even to remove the master IP. */
   get acts_on_nothing(): boolean {
     return this.#frozen || ((this.#keeper?.proc.frozen ?? false) && (this.#agent?.proc.frozen ?? true));
   }
@@ -205,7 +216,7 @@ export class SimHost {
     return this.#agent?.life.member ?? null;
   }
 
-  /** What its agent's mesh has not sent yet, for each peer that is up. */
+  /** The bytes that the agent's mesh has not sent yet, for each connected peer. */
   get queued_bytes(): ReturnType<MeshCore['queuedBytes']> {
     return this.#mesh?.queuedBytes() ?? [];
   }
@@ -226,7 +237,7 @@ export class SimHost {
     this.#startKeeper(this.#kernel);
   }
 
-  /** The plug is pulled. */
+  /** Cuts the power abruptly. */
   powerOff(): void {
     const kernel = this.#kernel;
     if (kernel === null) return;
@@ -235,8 +246,8 @@ export class SimHost {
     this.#shuts_down = null;
     this.#endAgent(true);
     this.#endKeeper();
-    // What stood still has ended: it must not go on for a moment, and write to a disk that has lost its
-    // power.
+    // Clear the flag without thawing. The frozen processes have ended, and must not briefly resume and write
+    // to a disk that has lost power.
     this.#frozen = false;
     kernel.powerOff();
     this.log_disk.powerCut(() =>
@@ -266,7 +277,10 @@ export class SimHost {
     if (again) this.powerOn();
   }
 
-  /** In order, but without a word to anybody before: what runs is ended, and others are told. */
+  /**
+   * Shuts the host down cleanly but unannounced: the keeper kills the agent and the guests, and reports that
+   * to the other hosts.
+   */
   shutDown(): void {
     const kernel = this.#kernel;
     const keeper = this.#keeper?.keeper;
@@ -281,10 +295,7 @@ export class SimHost {
     });
   }
 
-  /**
-   * Its power goes, and its data directory is empty when it is back, but for its key: not even its boots were
-   * counted.
-   */
+  /** Powers the host off and erases its data, including the boot counter. The key stays. */
   wipe(): void {
     this.powerOff();
     for (const store of [this.log_disk, this.image, this.journal, this.membership]) store.wipe();
@@ -301,8 +312,7 @@ export class SimHost {
   }
 
   /**
-   * Its power goes, and its data directory is that of the backup when it is back. Returns false without a
-   * backup.
+   * Powers the host off and replaces its data directory with the backup. Returns false if there is no backup.
    */
   restore(): boolean {
     if (this.#backup === null) return false;
@@ -314,8 +324,8 @@ export class SimHost {
   }
 
   /**
-   * The simulated network knows an agent's address from its start, so the agent is restarted, without a word
-   * to its peers.
+   * Changes the host's IP address. The simulated network learns an agent's address only when it starts, so
+   * the agent is restarted without notifying its peers.
    */
   readdress(ip: string): void {
     this.ip = ip;
@@ -326,7 +336,7 @@ export class SimHost {
     this.#keeper?.keeper.agentEnded(null);
   }
 
-  /** Its data directory becomes a copy of another host's, including the key. */
+  /** Replaces this host's data directory with a copy of another host's, including the key. */
   cloneFrom(original: SimHost): void {
     this.powerOff();
     new DataBackup(original, original.#keeper_file).restoreTo(this, this.#keeper_file);
@@ -335,21 +345,24 @@ export class SimHost {
     this.#note(`is a clone of ${original.name}`);
   }
 
-  /** It burns down. */
+  /** Powers the host off permanently, as if it were destroyed. */
   lose(): void {
     this.powerOff();
     this.#lost = true;
     this.#note('is lost for good');
   }
 
-  /** SIGKILL for the agent; its keeper starts it again. */
+  /** Sends SIGKILL to the agent. The keeper restarts it. */
   crashAgent(): void {
     if (this.#agent === null) return;
     this.#note('agent killed');
     this.#agentEnds(null);
   }
 
-  /** SIGHUP for the keeper. @param slow_ms how much longer than usual the next agent needs to start */
+  /**
+   * Sends SIGHUP to the keeper, which restarts the agent.
+   * @param slow_ms How much longer than usual the next agent takes to start.
+   */
   reloadAgent(slow_ms: number): boolean {
     const life = this.#keeper;
     if (life === null || this.#shuts_down !== null) return false;
@@ -391,14 +404,17 @@ export class SimHost {
     });
   }
 
-  /** From the keeper of another host. */
+  /**
+   * Delivers another keeper's report of released guests to this host's agent. Returns false if the agent is
+   * missing or frozen.
+   */
   async takeRelease(release: Release): Promise<boolean> {
     if (this.member === null || this.#agent?.proc.frozen !== false) return false;
     await this.member.releases.take(release);
     return true;
   }
 
-  /** The keeper alone stands still; its guests run on. */
+  /** Freezes only the keeper. Its guests keep running. */
   freezeKeeper(duration_ms: number): void {
     const life = this.#keeper;
     if (life === null || this.#frozen || life.proc.frozen) return;
@@ -412,7 +428,7 @@ export class SimHost {
     });
   }
 
-  /** A guest ends by itself: as one whose kernel panics, or (0) one that somebody shuts down from within. */
+  /** Ends a random running guest. With code null it crashes, and with 0 it is shut down from inside. */
   endGuest(code: 0 | null): boolean {
     const guests = [...(this.#kernel?.guests.values() ?? [])].filter((guest) => guest.running);
     if (guests.length === 0) return false;
@@ -430,7 +446,7 @@ export class SimHost {
     return true;
   }
 
-  /** Agent, keeper and guests stand still, as under a hypervisor that pauses the host itself. */
+  /** Freezes the agent, the keeper and the guests, as if the host were a virtual machine that is paused. */
   freezeHost(duration_ms: number): void {
     const kernel = this.#kernel;
     if (kernel === null || this.#frozen) return;
@@ -451,7 +467,8 @@ export class SimHost {
     if (!this.#frozen) return;
     this.#frozen = false;
     this.#kernel?.setHostFrozen(false);
-    // The keeper, as it goes on, may end this agent and start another, which does not stand still.
+    // The thawed keeper may kill this agent and start another one, which is not frozen and must not be
+    // thawed.
     const agent = this.#agent;
     this.#keeper?.proc.thaw();
     if (agent !== null && agent === this.#agent) this.#thawProcess(agent.proc);
@@ -506,7 +523,7 @@ export class SimHost {
 
   #startAgent(kernel: Kernel, keeper: SimKeeper): void {
     const proc = new SimProcess(this.name, this.#world.time, this.#clock);
-    // What begins on a host that stands still does nothing yet.
+    // A process that starts on a frozen host is frozen too.
     if (this.#frozen) this.#freezeProcess(proc);
     this.#agents += 1;
     if (this.#agents > 1) this.#world.marks.hit('agent in a later life');
@@ -533,19 +550,19 @@ export class SimHost {
           own_files: this.files,
           mirrors: this.mirrors,
           master_ip: new SimMasterIp(this.#world, kernel, this.#knobs),
-          reboot: (name) => this.#told.reboot(name),
-          switchOff: () => this.#told.switchOff(this),
+          reboot: (name) => this.#callbacks.reboot(name),
+          switchOff: () => this.#callbacks.switchOff(this),
           ailing: () => this.ailing,
-          hasPower: (name) => this.#told.hasPower(name),
-          setPower: (name, on) => this.#told.setPower(name, on),
+          hasPower: (name) => this.#callbacks.hasPower(name),
+          setPower: (name, on) => this.#callbacks.setPower(name, on),
         }),
-      onApplied: (member) => this.#told.applied(this, member),
+      onApplied: (member) => this.#callbacks.applied(this, member),
       exit: (code) => {
         if (this.#agent?.proc === proc) this.#agentEnds(code);
       },
     });
     this.#agent = { proc, life };
-    // The program loads.
+    // Simulates the time that the agent's program takes to load.
     proc.after(this.#knobs.range(50, 400) + this.#slow_start_ms, () => this.#loaded(proc, life));
     this.#slow_start_ms = 0;
   }
@@ -568,7 +585,7 @@ export class SimHost {
     this.#keeper?.keeper.agentEnded(statusOf(this.absence.cause), true);
   }
 
-  /** The agent's process ends; the keeper, which lives on, is told. */
+  /** Ends the agent's process and notifies the keeper. */
   #agentEnds(code: number | null): void {
     this.#endAgent(false);
     this.#keeper?.keeper.agentEnded(code);
@@ -587,7 +604,7 @@ export class SimHost {
     this.#mesh = null;
   }
 
-  /** The seam of src/node/base/host/host.ts, for one life of the agent. */
+  /** Implements the interface of src/node/base/host/host.ts for one run of the agent. */
   #hostOf(proc: SimProcess, env: Env): AgentHost {
     const knobs = this.#knobs;
     const { sync_ms } = this.#world.habits;

@@ -1,8 +1,9 @@
 /**
- * A simulated host's keeper: the real deciders (fence, watchdog, restart policy, master address) around
- * simulated processes and a pipe that has its own delays. It mirrors src/keeper/keeper.ts: the fence is
- * looked at before every line is served, guests and agent die with it, and the next keeper lets go of the
- * master address first.
+ * The keeper of a simulated host. It runs the real decision logic (fencing, watchdog, restart policy, master
+ * IP) on simulated processes, and talks to the agent through a simulated pipe with delays.
+ *
+ * It behaves like src/keeper/keeper.ts: fencing deadlines are checked before each message is handled, the
+ * guests and the agent die with the keeper, and the next keeper first removes the master IP.
  */
 
 import { hasFencedIo } from '../../../src/drivers/hypervisor/kvm/disks/needs-drain.ts';
@@ -49,7 +50,7 @@ import type { SimWatchdog } from './sim-watchdog.ts';
 export interface KeeperFile {
   boot: number;
   boot_id: string;
-  /** Of this boot. */
+  /** The highest epoch that the keeper has released in this boot, by instance UUID. */
   released: Record<string, number>;
   master: MasterIpParams | null;
   fence_test: FenceTest | null;
@@ -65,10 +66,11 @@ export interface KeeperDeps {
   readonly master_ip: SimMasterIp;
   readonly watchdog: SimWatchdog | null;
   startAgent(): void;
-  /** SIGKILL. */
+  /** Sends SIGKILL to the agent. */
   killAgent(): void;
   /**
-   * Whether this host's state says that the guest should run here, and nothing is under way that may stop it.
+   * Returns whether this host's state says that the guest should run here, and no job that might stop it is
+   * in progress.
    */
   isWanted(guest: GuestSpec): boolean;
 }
@@ -93,8 +95,11 @@ const idle_look_ms = 5000;
 const stalled_ms = 2000;
 const beat_ms = 1000;
 const farewell_timeout_ms = 10_000;
-/** No fault lasts for this many fatal failures of an agent, unless it is meant to keep the agent away. */
-const most_fatal_in_a_row = 5;
+/**
+ * The run fails after this many consecutive fatal exits of the agent. No fault lasts that long, except those
+ * that keep the agent away on purpose.
+ */
+const max_fatal_in_a_row = 5;
 
 export class SimKeeper {
   readonly #deps: KeeperDeps;
@@ -110,17 +115,20 @@ export class SimKeeper {
   #restart: RestartState = initial_restart;
   #connection: Connection | null = null;
   #started_ms = 0;
-  #heard_ms: number | null = null;
+  #last_message_ms: number | null = null;
   #agent_runs = false;
   #planned_ms: number | null = null;
   #cancel: () => void = () => undefined;
-  /** As the real one's: names given up, tags that are gone. */
+  /**
+   * As in the real keeper: the names of the guests that are being killed for the lease, and the tags of those
+   * that have exited and are still to be reported.
+   */
   readonly #given_up = new Set<string>();
   #gone: string[] = [];
   #telling = false;
   #armed = true;
   #ending = false;
-  /** uuid of the node; '' before its agent said so. */
+  /** The UUID of the node, or '' until the agent has sent it. */
   #node = '';
   #to_keeper_ms = 0;
   #to_agent_ms = 0;
@@ -139,7 +147,7 @@ export class SimKeeper {
         },
         onDropped: (params, error) => {
           world.marks.hit('keeper dropped the address');
-          this.#tell((to) => {
+          this.#sendToAgent((to) => {
             for (const handler of to.handlers.dropped) handler(params, error);
           });
         },
@@ -162,20 +170,24 @@ export class SimKeeper {
 
   start(): void {
     const { proc, kernel, watchdog } = this.#deps;
-    // As main.ts: one that a dead keeper left running is taken over only if nothing of its guests is left.
+    // As in main.ts, a watchdog that a dead keeper left running is stopped only if none of its guests is
+    // left.
     if (kernel.guests.size === 0) proc.deliver(() => watchdog?.stop());
     this.#master.drop();
     this.#spawnAgent();
     this.#look();
   }
 
-  /** It is about to be killed or stopped: if it has something to guard, that is what a watchdog is for. */
+  /**
+   * Called before a fault kills or freezes the keeper. If it has HA-managed guests, a watchdog reset is then
+   * legitimate.
+   */
   struck(): void {
     this.#hold_oracle.excuse();
     if (this.#armed && this.#guarded().present > 0) this.#deps.watchdog?.excuse();
   }
 
-  /** As Keeper.renewAgent, without the signal for the agent. */
+  /** Corresponds to Keeper.renewAgent, but does not signal the agent. */
   reload(): void {
     this.#restart = initial_restart;
     if (this.#cancel_restart === null) return;
@@ -183,13 +195,16 @@ export class SimKeeper {
     this.#spawnAgent();
   }
 
-  /** Whatever lies in the pipe is lost with the keeper. */
+  /** Ends the keeper. Messages that are still in the pipe are lost. */
   end(): void {
     this.#master.close();
     this.#cancel();
   }
 
-  /** As Keeper.end, when the host is shut down in order: resolves when nothing is left to do. */
+  /**
+   * Corresponds to Keeper.end in a clean shutdown of the host: kills the agent and the guests, and reports
+   * the released guests to another host.
+   */
   async shutDown(): Promise<void> {
     const { host, kernel, proc, world } = this.#deps;
     this.#ending = true;
@@ -210,7 +225,10 @@ export class SimKeeper {
     }
   }
 
-  /** The agent's process has ended. @param is_injected a fault has chosen its exit status */
+  /**
+   * Handles the exit of the agent's process.
+   * @param is_injected Whether an injected fault has chosen the exit status.
+   */
   agentEnded(code: number | null, is_injected = false): void {
     const { proc } = this.#deps;
     this.#connection = null;
@@ -226,13 +244,13 @@ export class SimKeeper {
       if (!is_injected)
         this.#fatal_in_a_row =
           code !== fatal_status ? 0 : lived_ms >= stable_ms ? 1 : this.#fatal_in_a_row + 1;
-      if (this.#fatal_in_a_row >= most_fatal_in_a_row)
+      if (this.#fatal_in_a_row >= max_fatal_in_a_row)
         this.#deps.world.fail(`${this.#deps.host}: the agent keeps ending with fatal failures`);
       this.#cancel_restart = proc.after(decision.wait_ms, () => this.#spawnAgent());
     });
   }
 
-  /** The pipe's end for a new agent, after its greeting was answered. */
+  /** Connects a new agent. Returns its end of the pipe once the keeper has answered its greeting. */
   async connect(agent: SimProcess): Promise<KeeperClient> {
     const { file, kernel } = this.#deps;
     const connection: Connection = {
@@ -258,7 +276,8 @@ export class SimKeeper {
       boot_id: file.boot_id,
       watchdog: this.#watchdog.facts,
       fence_test: this.#fence_test,
-      // Its line comes at once: it only ever says more.
+      // The agent shares this object instead of getting delayed messages. That is safe because its epochs
+      // only ever grow.
       released: file.released,
       armed: welcome.armed,
       setArmed: (armed) =>
@@ -267,7 +286,7 @@ export class SimKeeper {
           if (armed && !this.#armed) this.#hold_oracle.excuse();
           this.#armed = armed;
         }),
-      // At once: it says nothing that a delay could matter for.
+      // This message is delivered at once, because a delay would make no difference.
       setPeers: (node) => {
         this.#node = node;
       },
@@ -349,7 +368,7 @@ export class SimKeeper {
       onFenced: (handler) => void connection.handlers.fenced.push(handler),
       onThawed: (handler) => void connection.handlers.thawed.push(handler),
       onMasterDropped: (handler) => void connection.handlers.dropped.push(handler),
-      // An agent dies with its keeper here: there is nobody left to be told.
+      // In the simulation an agent dies with its keeper, so this handler would never run.
       onClosed: () => undefined,
       close: () => undefined,
     };
@@ -366,7 +385,7 @@ export class SimKeeper {
   #spawnAgent(): void {
     const { proc } = this.#deps;
     this.#started_ms = proc.now_ms();
-    this.#heard_ms = null;
+    this.#last_message_ms = null;
     this.#cancel_restart = null;
     this.#agent_has_had_lease = false;
     this.#agent_runs = true;
@@ -413,7 +432,7 @@ export class SimKeeper {
     program.adopted = true;
   }
 
-  /** As ProcessTable.guarded. */
+  /** Counts the processes that the watchdog must guard, like ProcessTable.guarded. */
   #guarded(): Guarded {
     const { guests, programs } = this.#deps.kernel;
     let present = 0;
@@ -440,7 +459,7 @@ export class SimKeeper {
     return outcome;
   }
 
-  /** Answers when to look at them again. */
+  /** Kills the adopted programs if the lease has expired. Returns the time of the next check, or null. */
   #fencePrograms(now_ms: number): number | null {
     const { programs } = this.#deps.kernel;
     if (!this.#armed || programs.size === 0) return null;
@@ -463,7 +482,7 @@ export class SimKeeper {
     this.#deps.kernel.kill(guest, this.#deps.knobs.range(0.5, 20));
   }
 
-  /** Returns whether it is proven to be frozen. */
+  /** Freezes a guest until the agent releases it. Returns whether it is proven to be frozen. */
   #hold(guest: SimGuest, fenced_io = false): boolean {
     const { kernel, world } = this.#deps;
     guest.held = true;
@@ -481,7 +500,10 @@ export class SimKeeper {
     return true;
   }
 
-  /** As Keeper.#holdGuests. */
+  /**
+   * Holds the guests whose lease is about to end, like Keeper.#holdGuests. Returns the time of the next
+   * check.
+   */
   #holdGuests(now_ms: number): number | null {
     if (!this.#armed || this.#deps.world.habits.old_keepers) return null;
     const { hold, next_ms } = holdAction(now_ms, holdAtMs(this.#lease, this.#leased_ms), this.#fenceView());
@@ -492,7 +514,7 @@ export class SimKeeper {
     return next_ms;
   }
 
-  /** As Keeper.#guestsAtRisk. */
+  /** Returns whether there are HA-managed guests and whether they still run, like Keeper.#guestsAtRisk. */
   #guestsAtRisk(): GuardedGuests {
     if (!this.#guards()) return 'none';
     return this.#deps.proc.now_ms() < holdAtMs(this.#lease, this.#leased_ms) ? 'running' : 'paused';
@@ -516,7 +538,10 @@ export class SimKeeper {
     this.#kill(guest);
   }
 
-  /** As Keeper.#release. */
+  /**
+   * Records the epochs of exited guests as released, and returns the report for other hosts, like
+   * Keeper.#release.
+   */
   #release(tags: readonly string[]): Release {
     const { file, kernel } = this.#deps;
     const present = new Set([...kernel.guests.values()].map(({ spec }) => spec.tag));
@@ -528,7 +553,10 @@ export class SimKeeper {
     return { node: this.#node, boot: file.boot, epochs };
   }
 
-  /** As Keeper.#tellGone: the disks are flushed, the promise kept, others told. */
+  /**
+   * Corresponds to Keeper.#releaseGone: waits for the disk flush, records the release, and reports it until
+   * another host accepts it.
+   */
   async #tellGone(): Promise<void> {
     const { proc, world, host, knobs } = this.#deps;
     if (this.#telling || this.#node === '') return;
@@ -551,19 +579,20 @@ export class SimKeeper {
 
   #exited(guest: SimGuest, signal: string | null, code: number | null): void {
     this.#watchdog.tend();
-    const quiet = this.#connection === null || this.#deps.proc.now_ms() - (this.#heard_ms ?? 0) >= quiet_ms;
+    const quiet =
+      this.#connection === null || this.#deps.proc.now_ms() - (this.#last_message_ms ?? 0) >= quiet_ms;
     if (this.#given_up.delete(guest.spec.name) && quiet) {
       this.#gone.push(guest.spec.tag);
       void this.#tellGone();
     }
     const exit: Exit = { name: guest.spec.name, tag: guest.spec.tag, code, signal, log_tail: '' };
-    this.#tell((to) => {
+    this.#sendToAgent((to) => {
       if (to.handlers.exit.length === 0) to.early.push(exit);
       for (const handler of to.handlers.exit) handler(exit);
     });
   }
 
-  /** As Keeper.#look: everything that is due by the clock. */
+  /** Performs everything that is due at the current time, like Keeper.#poll. */
   #look(): void {
     const { proc, kernel, world } = this.#deps;
     const now_ms = proc.now_ms();
@@ -584,19 +613,19 @@ export class SimKeeper {
     }
     if (actions.freeze.length + actions.kill.length > 0) {
       this.#note(`lease ran out: froze ${actions.freeze.join(' ')} killed ${actions.kill.join(' ')}`);
-      this.#tell((to) => {
+      this.#sendToAgent((to) => {
         for (const handler of to.handlers.fenced) handler({ frozen: actions.freeze, killed: actions.kill });
       });
     }
     if (actions.thaw.length > 0) {
-      this.#tell((to) => {
+      this.#sendToAgent((to) => {
         for (const handler of to.handlers.thawed) handler(actions.thaw);
       });
     }
     const hold_ms = this.#holdGuests(now_ms);
     this.#master.check();
-    if (this.#planned_ms !== null && now_ms > this.#planned_ms + stalled_ms && this.#heard_ms !== null)
-      this.#heard_ms = now_ms;
+    if (this.#planned_ms !== null && now_ms > this.#planned_ms + stalled_ms && this.#last_message_ms !== null)
+      this.#last_message_ms = now_ms;
     const silent_ms = this.#silentAtMs();
     if (silent_ms !== null && now_ms >= silent_ms) {
       world.marks.hit('keeper ended a silent agent');
@@ -615,10 +644,10 @@ export class SimKeeper {
   #silentAtMs(): number | null {
     if (!this.#agent_runs) return null;
     const start_due_ms = this.#agent_has_had_lease ? 0 : this.#started_ms + agent_start_timeout_ms;
-    if (this.#heard_ms === null) return start_due_ms;
+    if (this.#last_message_ms === null) return start_due_ms;
     return Math.max(
       start_due_ms,
-      this.#heard_ms + agentPatienceMs(this.#heard_ms, this.#lease, this.#guards()),
+      this.#last_message_ms + agentPatienceMs(this.#last_message_ms, this.#lease, this.#guards()),
     );
   }
 
@@ -643,14 +672,17 @@ export class SimKeeper {
     return Math.max(last_ms, at_ms);
   }
 
-  /** A line to the keeper: kept in order, and the fence is looked at before it is served, and after. */
+  /**
+   * Sends a message to the keeper. Messages stay in order, and the fencing deadlines are checked before and
+   * after each one.
+   */
   #send(from: Connection, serve: () => void): void {
     const { world, proc, knobs } = this.#deps;
     this.#to_keeper_ms = this.#delay(knobs, this.#to_keeper_ms);
     world.time.after(this.#to_keeper_ms - world.time.now_ms, () =>
       proc.deliver(() => {
         if (this.#connection !== from) return;
-        this.#heard_ms = proc.now_ms();
+        this.#last_message_ms = proc.now_ms();
         this.#look();
         serve();
         this.#look();
@@ -661,7 +693,7 @@ export class SimKeeper {
   #request<T>(from: Connection, serve: () => T | Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#send(from, () => {
-        const answer = (act: () => void) => this.#tell(act, from);
+        const answer = (act: () => void) => this.#sendToAgent(act, from);
         let result: T | Promise<T>;
         try {
           result = serve();
@@ -683,7 +715,7 @@ export class SimKeeper {
     });
   }
 
-  #tell(act: (to: Connection) => void, to = this.#connection): void {
+  #sendToAgent(act: (to: Connection) => void, to = this.#connection): void {
     const { world, knobs } = this.#deps;
     if (to === null) return;
     this.#to_agent_ms = this.#delay(knobs, this.#to_agent_ms);
@@ -696,7 +728,7 @@ export class SimKeeper {
   }
 }
 
-/** The driver puts the guest where a real one puts QEMU's arguments. */
+/** The simulated driver passes the guest's specification where the real driver passes QEMU's arguments. */
 function guestOf(spec: ProcessSpec): GuestSpec {
   return JSON.parse(spec.argv[0] ?? '') as GuestSpec;
 }

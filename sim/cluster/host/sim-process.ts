@@ -1,11 +1,10 @@
 /**
- * A process of a simulated host: what it waits for comes to it on its host's clock, later while it stands
- * still, never once it has ended. Guarantees: after `end` nothing of it happens any more, whatever it was
- * waiting for.
+ * A process on a simulated host. Its timers run on the host's clock. Timers and incoming events are delayed
+ * while the process is frozen. After `end`, none of its callbacks runs again.
  */
 import type { VirtualTime } from '../virtual-time.ts';
 
-/** A host's boot-time clock: begins at each boot, and runs at its own rate. */
+/** A host's boot-time clock. It restarts at each boot, and runs at its own rate. */
 export interface HostClock {
   /** Milliseconds of this clock in one millisecond of true time. */
   readonly rate: number;
@@ -16,11 +15,11 @@ export class SimProcess {
   readonly name: string;
   readonly #time: VirtualTime;
   readonly #clock: HostClock;
-  /** How many reasons there are to stand still: itself, its host. */
+  /** The number of active freezes. The process and its whole host can be frozen at the same time. */
   #stops = 0;
   #ended = false;
   #held: (() => void)[] = [];
-  /** Timers that were neither canceled nor came; `null` once they have. */
+  /** The pending timers. A timer's `fn` becomes null when it fires or is canceled. */
   readonly #timers = new Set<{ fn: (() => void) | null }>();
 
   constructor(name: string, time: VirtualTime, clock: HostClock) {
@@ -41,7 +40,7 @@ export class SimProcess {
     return this.#clock.now_ms();
   }
 
-  /** A timer of this process: `delay_ms` on its host's clock. */
+  /** Sets a timer for `delay_ms` on the host's clock. Returns a function that cancels it. */
   after(delay_ms: number, fn: () => void): () => void {
     const timer: { fn: (() => void) | null } = { fn };
     this.#timers.add(timer);
@@ -59,7 +58,10 @@ export class SimProcess {
     };
   }
 
-  /** What the outside world answers after `delay_ms`: `act` happens then, unless this process has ended. */
+  /**
+   * Simulates a call to the outside world: runs `act` after `delay_ms` and resolves with its result. It never
+   * settles if the process ends first.
+   */
   answer<T>(delay_ms: number, act: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       this.after(delay_ms, () => {
@@ -76,7 +78,7 @@ export class SimProcess {
     return this.answer(delay_ms, () => undefined);
   }
 
-  /** Something comes in: now, at the thaw, or never. */
+  /** Runs `fn` now, or after the thaw if the process is frozen. It is dropped if the process has ended. */
   deliver(fn: () => void): void {
     if (this.#ended) return;
     if (this.#stops > 0) this.#held.push(fn);
@@ -97,8 +99,8 @@ export class SimProcess {
   end(): void {
     this.#ended = true;
     this.#held = [];
-    // What they would have called holds all of an agent: a run with many restarts must not keep each of its
-    // lives.
+    // Drop the callbacks, because they reference the whole agent. A run with many restarts would otherwise
+    // keep every old agent in memory.
     for (const timer of this.#timers) timer.fn = null;
     this.#timers.clear();
   }

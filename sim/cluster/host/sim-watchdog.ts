@@ -1,7 +1,8 @@
 /**
- * A hardware watchdog for one boot of a simulated host: it counts true time, whatever stands still. With it
- * O7 for hosts: none is reset unless somebody asked for that, or its keeper or kernel was made faulty while
- * something was to be guarded.
+ * A hardware watchdog for one boot of a simulated host. It counts true time, even while the host is frozen.
+ *
+ * It also checks oracle O7 for hosts: a host is reset only on request, or if a fault hit its keeper or kernel
+ * while it had processes to guard.
  */
 import type { WatchdogDevice, WatchdogFacts } from '../../../src/keeper/watchdog-device.ts';
 import type { World } from '../world.ts';
@@ -12,7 +13,7 @@ export class SimWatchdog implements WatchdogDevice {
   readonly #world: World;
   readonly #kernel: Kernel;
   readonly #reset: () => void;
-  /** null: it is stopped. */
+  /** The time of the reset, or null if the watchdog is stopped. */
   #due_ms: number | null = null;
   #waits = false;
   #excused = false;
@@ -38,12 +39,15 @@ export class SimWatchdog implements WatchdogDevice {
     this.#due_ms = null;
   }
 
-  /** There is a reason why no further pet may come. The next one ends it. */
+  /**
+   * Marks a reset as legitimate, because the keeper has a reason not to pet the watchdog. The next `pet`
+   * clears the mark.
+   */
   excuse(): void {
     this.#excused = true;
   }
 
-  /** One timer for many pets. */
+  /** Uses a single timer that is extended when it fires, instead of a new timer for each `pet`. */
   #wait(until_ms: number): void {
     const { time } = this.#world;
     this.#waits = true;

@@ -13,7 +13,7 @@ import { because } from '../../../src/errors/error-info.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 
-/** With `refuses`, writes find no space although the storage reports some. */
+/** With `refuses`, writes fail with "no space" although the storage reports free space. */
 export const storage_faults = ['hangs', 'full', 'refuses'] as const;
 export type StorageFault = (typeof storage_faults)[number];
 
@@ -23,7 +23,7 @@ const disconnect_ms = 3_000;
 interface HungWrite {
   readonly kernel: Kernel;
   readonly since_ms: number;
-  /** Completes the exit of its killed process. */
+  /** Completes the exit of the guest's process, if it was killed during the write. */
   exit?: () => void;
   is_disconnected?: true;
   is_isolated?: true;
@@ -71,7 +71,7 @@ export class StalledStorage {
     return this.#hung.has(guest);
   }
 
-  /** Returns false if the process can exit now. */
+  /** Postpones `exit` while the guest has a hung write. Returns false if the process can exit now. */
   delaysExit(guest: SimGuest, exit: () => void): boolean {
     const write = this.#hung.get(guest);
     if (write !== undefined) write.exit ??= exit;
@@ -90,7 +90,10 @@ export class StalledStorage {
     );
   }
 
-  /** As HangWatch.observe. */
+  /**
+   * Reports whether a guest is blocked on its storage, and isolates a killed guest that cannot exit, like
+   * HangWatch.observe.
+   */
   observe(guest: SimGuest, keeper: ProcessKeeper, sleep: (ms: number) => Promise<void>): Partial<GuestInfo> {
     const write = this.#hung.get(guest);
     if (write === undefined) return this.#without_space.has(guest) ? { full_disks: [0] } : {};
@@ -111,7 +114,7 @@ export class StalledStorage {
     return { state: 'killed', is_blocked: true, ...(write.is_isolated && { is_isolated: true }) };
   }
 
-  /** As HangWatch.kill when it has run out of time. It does nothing to a guest that can exit. */
+  /** Behaves like HangWatch.kill when that times out. Does nothing to a guest that can exit. */
   kill(guest: SimGuest | undefined): void {
     const write = guest && this.#hung.get(guest);
     if (guest === undefined || write === undefined) return;
@@ -125,7 +128,10 @@ export class StalledStorage {
     );
   }
 
-  /** The oracle. It judges each hung guest whose stop is the evidence for a change of owner in this state. */
+  /**
+   * The oracle. If this state uses the stop of a hung guest as evidence for a change of owner, that guest
+   * must be unable to run, to reach the network and to reach its secondary.
+   */
   applied(state: StateView): void {
     for (const [{ guest, gone, stuck }, { kernel, is_disconnected }] of this.#hung) {
       const change = state

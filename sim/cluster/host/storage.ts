@@ -1,7 +1,7 @@
 /**
- * Disk images as sizes by path, on a host's own file system or on the one that all hosts mount, with the
- * promises of the real driver: done twice is done once, another size under that name is refused, and the
- * answer may be lost after the act.
+ * The storage drivers of a simulated host. A disk image is only a size under a path, on the host's own file
+ * system or on the shared one. As with the real drivers, operations are idempotent, an existing image with
+ * another size is an error, and an operation may take effect without its answer arriving.
  */
 import {
   hasDisks,
@@ -29,11 +29,11 @@ export const total_disk_mib = 1_000_000;
 export const usedMib = (files: ReadonlyMap<string, number>): number =>
   [...files.values()].reduce((sum, size) => sum + size, 0);
 
-/** What a host's volumes have to do with the rest of the simulation. */
+/** The connection between a host's volumes and the rest of the simulation. */
 export interface VolumeWorld {
   readonly mirrors: MirrorStore;
   isFull?(): boolean;
-  /** A volume that existed is gone. */
+  /** Called when an existing volume has been deleted. */
   deleted(disk: string): void;
   /** How long this call for a missing volume waits before it acts. */
   takeDelayMs(call: 'info' | 'remove'): number;
@@ -52,8 +52,8 @@ export function createSimStorage(
   rbd: RbdDeps,
 ): ReadonlyMap<string, StorageDriver> {
   /**
-   * The act, and its answer a while after: an agent that dies between the two has done it and knows nothing
-   * of it.
+   * Runs `fn` and returns its result a little later. An agent that dies in between does not learn that the
+   * operation took effect.
    */
   async function act<T>(fn: () => T): Promise<T> {
     const result = await proc.answer(knobs.range(0.5, 30), fn);
@@ -114,7 +114,7 @@ export function createSimStorage(
       create: (disk) => act(() => make(disk)),
       copy: async (disk, access, { signal }) => {
         const source = accessPath(access).replace(/^rbd:/, '');
-        // It has its name only when it is complete.
+        // The copy appears under its path only when it is complete.
         await proc.sleep(knobs.range(1, 3_000));
         signal.throwIfAborted();
         await act(() => {

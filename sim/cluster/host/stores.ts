@@ -1,8 +1,8 @@
 /**
- * Image and records of a simulated host: durable when the promise resolves, as image.ts and durable-file.ts
- * promise. Of a write that is under way when its agent or the power ends, the disk has the old or the new and
- * nothing between. What is read back is what was written: two lives of an agent share nothing but objects
- * that nobody can change.
+ * The state image and the record files of a simulated host. As with the real image.ts and durable-file.ts, a
+ * write is durable when its promise resolves. A write that is interrupted by the end of the agent or by a
+ * power cut is atomic: the disk has either the old or the new content. Successive agents share only frozen
+ * objects, so each reads back exactly what was written.
  */
 import type { Change } from '../../../src/config/api.ts';
 import { deepFreeze } from '../../../src/config/store/plain-data.ts';
@@ -10,12 +10,12 @@ import { diskError } from '../../../src/consensus/testing/memory-disk.ts';
 import type { Records } from '../../../src/node/base/host/host.ts';
 import { type Image, ImageError, type ImageMeta } from '../../../src/node/base/store/image.ts';
 
-/** Waits as a synced write does. */
+/** Simulates the latency of a synced write. */
 export type StoreGate = () => Promise<void>;
 
 export type StoreFault = 'EIO' | 'ENOSPC';
 
-/** Writes under way, in order. */
+/** The writes in progress, in order. */
 class Flight {
   #acts: (() => void)[] = [];
 
@@ -28,7 +28,7 @@ class Flight {
     act();
   }
 
-  /** Who writes is gone: some of the oldest reach the disk. */
+  /** Handles the death of the writer: some of the oldest writes reach the disk, and the rest are lost. */
   cut(lands: () => boolean): void {
     const acts = this.#acts;
     this.#acts = [];
@@ -54,13 +54,16 @@ function textOf(change: Change): string {
 }
 
 export class SimImage {
-  /** What the device answers; null: it works. A fault. */
+  /** An injected fault: the error code of the device, or null if it works. */
   fault: StoreFault | null = null;
   readonly #flight = new Flight();
   #meta: ImageMeta | null = null;
   /** JSON by table and key. */
   #objects = new Map<string, string>();
-  /** What was read before, with its text then; frozen. */
+  /**
+   * A cache of the objects that were last read, with the JSON that they were parsed from. The objects are
+   * frozen.
+   */
   #read = new Map<string, ReadObject>();
 
   wipe(): void {
@@ -76,7 +79,10 @@ export class SimImage {
     this.#objects = new Map(other.#objects);
   }
 
-  /** Most of an image is as it was when the agent started last. */
+  /**
+   * Returns all objects. It reuses the parsed ones, because most of the image has not changed since the agent
+   * last started.
+   */
   #changes(): readonly Change[] {
     const read = new Map<string, ReadObject>();
     const changes = [...this.#objects]
@@ -91,7 +97,10 @@ export class SimImage {
     return changes;
   }
 
-  /** @param lands whether the next write that is under way reaches the disk */
+  /**
+   * Interrupts the writes in progress.
+   * @param lands Returns whether the next of them still reaches the disk.
+   */
   cut(lands: () => boolean): void {
     this.#flight.cut(this.fault === null ? lands : () => false);
   }
@@ -103,7 +112,7 @@ export class SimImage {
       throw new ImageError(`the state image cannot be opened: ${cause.message}`, cause);
     }
     let failed: Error | null = null;
-    // LevelDB writes nothing more once a write has failed, until it is opened anew.
+    // After a failed write, LevelDB refuses all writes until it is reopened.
     const check = () => {
       if (failed === null && this.fault !== null) failed = diskError(this.fault, 'image');
       if (failed !== null) throw failed;
@@ -141,7 +150,7 @@ export class SimImage {
 }
 
 export class SimRecords {
-  /** What the device answers; null: it works. A fault. */
+  /** An injected fault: the error code of the device, or null if it works. */
   fault: StoreFault | null = null;
   readonly #flight = new Flight();
   #texts = new Map<string, string>();
@@ -164,7 +173,10 @@ export class SimRecords {
     this.#texts = new Map(other.#texts);
   }
 
-  /** @param lands whether the next write that is under way reaches the disk */
+  /**
+   * Interrupts the writes in progress.
+   * @param lands Returns whether the next of them still reaches the disk.
+   */
   cut(lands: () => boolean): void {
     this.#flight.cut(this.fault === null ? lands : () => false);
   }

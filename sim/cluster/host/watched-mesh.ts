@@ -1,14 +1,15 @@
 /**
- * What crosses the wire, seen from outside the agents: what leaders grant, so that a keeper can be held to
- * it, and leaders to their majority; which steps they ask of nodes; how large frames of Raft are and how many
- * calls wait for an answer, so that bounds can be kept. It looks on and changes nothing.
+ * Observes an agent's network traffic for the oracles, without changing it. It reports:
+ * - The leases that leaders grant, to check keepers' deadlines and that the granting leader was not deposed.
+ * - The steps that leaders ask nodes to run.
+ * - The size of Raft frames and the number of pending calls, to check their bounds.
  */
 import type { RawMesh } from '../../../src/mesh/mesh-types.ts';
 import type { StepKey } from '../../../src/ops/types.ts';
 import type { Grant } from '../oracles/leases.ts';
 import type { Watcher } from '../world.ts';
 
-/** @param generation of the cluster that this host is a member of; 0: of none yet */
+/** @param generation Returns the generation of this host's cluster, or 0 if the host is not a member yet. */
 export function watchMesh(mesh: RawMesh, host: string, generation: () => number, watcher: Watcher): void {
   const call = mesh.call.bind(mesh);
   const { leases } = watcher;

@@ -1,16 +1,19 @@
 /**
- * What waits in a replica, seen from outside: proposals whose answer somebody waits for. It looks on and
- * changes nothing.
+ * Counts the proposals to a Raft replica that are waiting for an answer. It only observes, and changes
+ * nothing.
  */
 import type { ReplicaApi } from '../../../src/consensus/api.ts';
 
-/** What waits now. */
+/** The number and total size of the proposals that are waiting. */
 export interface WaitingProposals {
   readonly count: number;
   readonly bytes: number;
 }
 
-/** @returns how many proposals, and bytes of them, wait at the time it is asked, of those made from now on */
+/**
+ * Starts counting the replica's proposals.
+ * @returns A function that reports those that are waiting when it is called.
+ */
 export function watchReplica(replica: Pick<ReplicaApi, 'propose'>): () => WaitingProposals {
   const propose = replica.propose.bind(replica);
   let count = 0;

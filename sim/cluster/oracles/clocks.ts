@@ -1,26 +1,29 @@
 /**
- * O7, no needless harm: nobody's clock is said to be off by more than it differs from another host's. Judged
- * when it is said, on the leader's configuration, by the rates that the clocks really have, or had while they
- * were measured.
+ * Oracle O7 (no needless harm) for clocks: the cluster never reports a host's clock rate as wrong by more
+ * than it really differs from another host's. Each report in the leader's configuration is checked when it
+ * appears, against the true clock rates during the measurement.
  */
 import type { StateView } from '../../../src/config/api.ts';
 
-/** What measuring may add, as a fraction. */
+/** The allowed measurement error, as a fraction. */
 const tolerance = 0.002;
-/** The median of ten minutes, and a moment for the log. */
+/**
+ * The period that a report covers: the ten minutes over which the median is taken, plus time to commit it to
+ * the Raft log.
+ */
 const measured_ms = 12 * 60_000;
 
 interface ClockWorld {
   readonly hosts: readonly { readonly name: string; clockRatesSince(from_ms: number): readonly number[] }[];
   now_ms(): number;
-  /** Somebody's clock was found to be off. */
+  /** Called when the cluster has reported a wrong clock. */
   found(): void;
   fail(what: string): void;
 }
 
 export class ClockOracle {
   readonly #world: ClockWorld;
-  readonly #said = new Map<string, number>();
+  readonly #reported = new Map<string, number>();
 
   constructor(world: ClockWorld) {
     this.#world = world;
@@ -29,8 +32,8 @@ export class ClockOracle {
   look(state: StateView): void {
     for (const { name, ailing } of state.list('nodes')) {
       const off = ailing?.clock_off ?? 0;
-      if (off === (this.#said.get(name) ?? 0)) continue;
-      this.#said.set(name, off);
+      if (off === (this.#reported.get(name) ?? 0)) continue;
+      this.#reported.set(name, off);
       if (off !== 0) this.#judge(name, off);
     }
   }

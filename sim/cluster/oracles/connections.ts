@@ -6,7 +6,7 @@ import type { SimCluster } from '../cluster.ts';
 
 const neighbours = 4;
 
-/** The first non-voter with too many connections, or null. */
+/** Returns a message about the first non-voter with too many connections, or null if there is none. */
 export function tooManyConnections(cluster: SimCluster): string | null {
   const leader = cluster.leader();
   if (leader === null) return 'no leader';

@@ -1,6 +1,7 @@
 /**
- * What must come to pass once nothing goes wrong any more: O8 everything converges, O11 every job has ended,
- * O12 nothing is left over. Each answers with the first thing that is not so yet, or null.
+ * The checks that must pass after all faults have ended: the cluster converges (oracle O8), every job has
+ * ended (O11), and nothing is left over (O12). Each check returns a message about the first unmet condition,
+ * or null.
  */
 
 import { stoppedSyncObstacle } from '../../../src/config/disks/stopped-sync.ts';
@@ -12,7 +13,10 @@ import type { SimCluster } from '../cluster.ts';
 import { isDrbd } from '../host/drbd/driver.ts';
 import { jobTwice, notUndone } from './jobs.ts';
 
-/** O8 and O11: one leader, equal replicas, jobs ended, instances as they should be. null: converged. */
+/**
+ * Checks O8 and O11: there is one leader, all Raft replicas are up to date, all jobs have ended, and
+ * instances run where they should. Returns null if the cluster has converged.
+ */
 export function notConverged(cluster: SimCluster): string | null {
   const leader = cluster.leader();
   if (leader === null) return 'no leader';
@@ -45,7 +49,10 @@ export function notConverged(cluster: SimCluster): string | null {
   return null;
 }
 
-/** An instance has both its copies, unless a host of them is gone or it is stopped and cannot resync. */
+/**
+ * Checks that both replicas of each disk are in sync. That is not required if one of their hosts is
+ * permanently lost, or if the instance is stopped and cannot resync.
+ */
 function notMirrored(cluster: SimCluster, instance: Instance): string | null {
   const state = cluster.leader()?.member.state;
   if (state === undefined) return null;
@@ -73,10 +80,12 @@ function isLost(cluster: SimCluster, name: string): boolean {
 
 function wrongPlace(cluster: SimCluster, instance: Instance, owner: string): string | null {
   const on = [...cluster.oracles.hostsRunning(instance.uuid)];
-  // What waits for a host that is gone for good must be explained (explained.ts).
+  // An instance whose host is permanently lost may stay down. explained.ts checks that the cluster explains
+  // why.
   if (instance.admin_state === 'up' && on.length === 0 && isLost(cluster, owner)) return null;
   const wanted = instance.admin_state === 'up' ? [owner] : [];
-  // The wish stays although the guest could not be stopped: its job says so, and so does `cluster verify`.
+  // An instance stays marked as down even if its guest could not be stopped. The job reports that, and so
+  // does `cluster verify`.
   if (wanted.length === 0 && on.join() === owner && couldNotStop(cluster, instance.name, owner)) return null;
   return on.join() === wanted.join()
     ? null
@@ -112,14 +121,17 @@ function couldNotStop(cluster: SimCluster, name: string, host: string): boolean 
     .some(({ reports }) => reports.some((text) => cluster.injected.explain(host, text)));
 }
 
-/** O3: what clients were told is still there, once. O11: what failed has left nothing. */
+/**
+ * Checks that every acknowledged job still exists exactly once (O3), and that failed jobs have left nothing
+ * behind (O11).
+ */
 export function lostJob(cluster: SimCluster): string | null {
   const state = cluster.leader()?.member.state;
   if (state === undefined) return 'no leader';
   const jobs = new Map(state.list('jobs').map((job) => [job.id, job.request_id]));
-  // Old ones are archived, by the boot-time clock of whoever leads, which may run a few percent fast.
+  // Old jobs are archived by the leader's boot-time clock, which may run a few percent fast.
   const oldest_ms = cluster.time.now_ms * 1.05;
-  // Of jobs that have ended only so many are kept, the last to end.
+  // Only a limited number of finished jobs is kept: those that ended last.
   const all_kept =
     oldest_ms < archive_after_s * 1000 &&
     [...state.list('jobs')].filter((job) => job.end_timestamp !== null).length < limits.finished_jobs;
@@ -131,7 +143,7 @@ export function lostJob(cluster: SimCluster): string | null {
   return jobTwice(state) ?? (all_kept ? notUndone(state) : null);
 }
 
-/** O12: disks, guests and journal entries that belong to nothing, or are missing. */
+/** Checks O12: no disk, guest or journal entry is left over or missing. */
 export function leftOver(cluster: SimCluster): string | null {
   const leader = cluster.leader();
   if (leader === null) return 'no leader';
@@ -166,7 +178,7 @@ export function leftOver(cluster: SimCluster): string | null {
   const here = cluster.hosts.filter(
     (host) => !host.lost && state.list('nodes').some((node) => node.name === host.name),
   );
-  // What the lost hosts of a recovered cluster made or removed last is known to nobody.
+  // After a cluster recovery, it is unknown which files the lost hosts last created or removed.
   const wrong = cluster.oracles.was_recovered
     ? null
     : (differ('shared storage', cluster.shared_files, shared) ??
@@ -182,7 +194,7 @@ export function leftOver(cluster: SimCluster): string | null {
   for (const host of cluster.hosts) {
     for (const guest of host.kernel?.guests.values() ?? []) {
       const instance = instances.get(guest.guest.uuid);
-      // On a host that was removed while it was lost a guest stands still until its operator says
+      // On a host that was removed while it was lost, a guest stays paused until an operator runs
       // `node leave --force`.
       const still = !cluster.oracles.hostsRunning(guest.guest.uuid).has(host.name);
       if (!here.includes(host) && still) continue;
@@ -193,7 +205,7 @@ export function leftOver(cluster: SimCluster): string | null {
       )
         return `O12: guest ${guest.spec.name} ${guest.spec.tag} is left on ${host.name}`;
     }
-    // A host that was removed, and perhaps never heard of it, keeps to itself what it has.
+    // A removed host may not know of its removal, so its journal is not checked.
     if (here.includes(host) && host.journal.count > 0)
       return `O12: ${host.journal.count} journal entries are left on ${host.name}`;
   }

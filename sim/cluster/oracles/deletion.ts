@@ -13,21 +13,23 @@ import { findInstance } from '../../../src/ops/opcodes/common/lookup.ts';
 import { createdName } from './jobs.ts';
 
 export interface DeletionOracleDeps {
-  /** The administrator has gone back to a kept replica, and has given up the later writes. */
+  /**
+   * Called when the administrator has returned to a kept replica, and has thereby discarded the later writes.
+   */
   writesGivenUp(disk: string): void;
   generationOf(host: string): number | undefined;
   fail(what: string): void;
 }
 
-/** Older clusters delete a replaced replica at once. */
+/** Below this feature level, a replaced replica is deleted at once. */
 const keeping_level = 4;
 
 export class DeletionOracle {
   readonly #deps: DeletionOracleDeps;
   #latest: { readonly state: StateView; readonly generation: number; readonly index: number } | null = null;
   /**
-   * By disk: its nodes when it was last seen, and the nodes that it has left since two replicas were last in
-   * sync.
+   * By disk UUID: the disk's nodes when it was last seen, and the nodes that it has left since two replicas
+   * were last in sync.
    */
   readonly #replicas = new Map<
     string,
@@ -71,14 +73,14 @@ export class DeletionOracle {
     if (level < keeping_level || ops.some((op) => op['early_release'])) replaced.clear();
   }
 
-  /** The host has deleted a volume that existed. */
+  /** Checks the deletion of an existing volume by a host. */
   deleted(host: string, uuid: string): void {
     if (this.#latest === null || this.#deps.generationOf(host) !== this.#latest.generation) return;
     const { state } = this.#latest;
     const disk = state.get('disks', uuid);
     const instance = state.get('instances', disk?.instance ?? '');
     if (!disk || !instance || this.#condemned.has(instance.uuid)) return;
-    // These delete what they have created when they are rolled back.
+    // These opcodes delete what they have created when they are rolled back.
     const creators = ['OP_INSTANCE_CREATE', 'OP_INSTANCE_RECREATE_DISKS'];
     if (opsOn(state, instance.uuid).some(({ OP_ID }) => creators.includes(OP_ID))) return;
     if (
@@ -107,7 +109,10 @@ function opsOn(state: StateView, instance: string): readonly OpInput[] {
   return runningOps(state).filter((op) => op['instance_name'] === name || op['instance_uuid'] === instance);
 }
 
-/** A running job has created it from a recovery point, and removes it if it is rolled back. */
+/**
+ * Returns whether a running job has created the instance from a recovery point. A rollback of that job
+ * removes it.
+ */
 function isNewStandby(state: StateView, instance: string): boolean {
   return state
     .list('steps')

@@ -1,6 +1,7 @@
 /**
- * The rules for DRBD disks. O2 compares what the devices do with the latest committed entries, at the moment
- * they do it. O8 and O12 say what must hold when the faults have ended.
+ * The oracles for DRBD disks. O2 (no acknowledged write is lost) checks each device operation against the
+ * latest committed Raft entries. O8 (convergence) and O12 (nothing is left over) are checked after the faults
+ * have ended.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import type { SimCluster } from '../cluster.ts';
@@ -12,7 +13,7 @@ export class DrbdOracle implements DrbdObserver {
   readonly #cluster: SimCluster;
   readonly #hostOf: (name: string) => DrbdHost | undefined;
   readonly #acknowledged = new Map<string, Blocks>();
-  /** By disk: the host on which a guest has used it last. */
+  /** The host on which a guest last used each disk, by disk UUID. */
   readonly #users = new Map<string, string>();
   readonly #last_write_ms = new Map<string, number>();
   /**
@@ -26,12 +27,12 @@ export class DrbdOracle implements DrbdObserver {
     this.#hostOf = hostOf;
   }
 
-  /** The hosts whose replicas are in sync; null for a disk that the log does not have. */
+  /** Returns the hosts whose replicas are in sync, or null if the disk is not in the configuration. */
   #inSync(disk: string): readonly string[] | null {
     return this.#cluster.mirrors.committed(disk)?.names ?? null;
   }
 
-  /** An acknowledged record that the volume lacks. */
+  /** Returns an acknowledged record that the volume lacks, if there is one. */
   #missing(disk: string, volume: Volume | undefined): number | undefined {
     return this.#acknowledged.get(disk)?.find((record, block) => record > (volume?.blocks[block] ?? 0));
   }
@@ -67,7 +68,8 @@ export class DrbdOracle implements DrbdObserver {
   }
 
   /**
-   * The keeper holds a guest although its writes are pending. That is safe only as long as this rule holds.
+   * Checks that no write of a former guest reaches a replica after its successor has run there. The keeper
+   * relies on this rule when it holds a guest that has pending writes.
    */
   replicates(from: Device, { disk, host }: Device, record: number): void {
     if (this.#users.get(disk) === host)
@@ -92,7 +94,7 @@ export class DrbdOracle implements DrbdObserver {
     this.#cluster.note(host, `drbd resyncs ${disk} from ${source.host}`);
     this.#cluster.marks.hit('drbd resync');
     const names = this.#inSync(disk);
-    // The log keeps an owner's failed replica in the set until the instance has failed over.
+    // The configuration lists a primary's failed replica as in sync until the instance has failed over.
     const is_repair = this.#failed.delete(volume) && names?.includes(source.host);
     if (names?.includes(host) && !is_repair)
       this.#cluster.fail(
@@ -125,7 +127,7 @@ export class DrbdOracle implements DrbdObserver {
     return (this.#hostOf(host)?.volumes.size ?? 0) > 0;
   }
 
-  /** On the hosts that have power. */
+  /** Returns the disk's devices on the hosts that have power. */
   devicesOf(disk: string): readonly Device[] {
     return this.#cluster.hosts.flatMap(
       ({ name, power }) => (power && this.#hostOf(name)?.devices.get(disk)) || [],
@@ -133,7 +135,8 @@ export class DrbdOracle implements DrbdObserver {
   }
 
   /**
-   * O8: both replicas are connected, equal and in sync, and only a guest's host is primary. null: it is so.
+   * Checks O8: both replicas are connected, equal and in sync, and only the guest's host is primary. Returns
+   * the first violation, or null.
    */
   notConnected(state: StateView, disk: string): string | null {
     const { mirror, instance = '' } = state.get('disks', disk) ?? {};
@@ -156,7 +159,10 @@ export class DrbdOracle implements DrbdObserver {
     return null;
   }
 
-  /** O12: a volume on this host that the configuration does not have there. */
+  /**
+   * Checks O12: returns a message about a volume on this host that the configuration does not place there, or
+   * null.
+   */
   leftOn(state: StateView, name: string, isReported: (disk: string) => boolean): string | null {
     for (const disk of this.#hostOf(name)?.volumes.keys() ?? []) {
       if (isReported(disk)) continue;

@@ -1,19 +1,19 @@
 /**
- * O6, what does not run is explained: at the end each instance that is declared up and runs nowhere is asked
- * about as an operator would, `instance why` of the leader's agent. Its node must be gone for good, and the
- * answer must say so and why nobody has started it elsewhere. Nothing is excused for any other reason.
+ * Oracle O6: every instance that should run but does not is explained. At the end of a run, the oracle calls
+ * `instance why` on the leader for each such instance. The instance's node must be permanently lost, and the
+ * answer must say so and say why the instance was not started elsewhere. No other reason is accepted.
  */
 import type { SimCluster } from '../cluster.ts';
 
 const answer_ms = 30_000;
 /**
- * Words of src/node/services/api/instance-why.ts for what keeps an instance from being started on another
+ * The messages of src/node/services/api/instance-why.ts that say why an instance cannot start on another
  * node.
  */
 const reasons = [
   /^not HA-managed: /,
   /^its disks .* exist only on its primary node/,
-  // Of a mirrored disk: the only copy with all that was acknowledged went with the node.
+  // For mirrored disks: the only replica with all acknowledged writes was lost with the node.
   /^\S+ is out of sync on /,
   /^\S+ has no secondary replica/,
   /^its replica on \S+ may be missing the last writes/,
@@ -23,7 +23,10 @@ const reasons = [
   /^node \S+ has not been seen/,
 ];
 
-/** The first that is not explained now; null: all are. Repair may be about to look at it. */
+/**
+ * Returns a message about the first instance that is not explained, or null if all are. The result may be
+ * temporary, because repair may be about to handle the instance.
+ */
 export async function notExplained(cluster: SimCluster): Promise<string | null> {
   const leader = cluster.leader();
   if (leader === null) return 'O6: nobody leads who could be asked';
@@ -44,7 +47,10 @@ export async function notExplained(cluster: SimCluster): Promise<string | null> 
   return null;
 }
 
-/** What an explanation lacks; null: nothing. @param lost whether the instance's node is gone for good */
+/**
+ * Returns what an explanation lacks, or null if it is complete.
+ * @param lost Whether the instance's node is permanently lost.
+ */
 export function unexplained(node: string, lost: boolean, lines: readonly string[]): string | null {
   if (!lost) return `${node} is there`;
   if (

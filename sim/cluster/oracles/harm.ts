@@ -1,9 +1,10 @@
 /**
- * O7, no needless harm: a guest is paused, frozen or killed for its host's lease only where something was
- * done to the host, the leader, or what is between them and a majority. Judged by the weather (weather.ts),
- * with time to get over what was.
+ * Oracle O7 (no needless harm): a guest is paused, frozen or killed for its host's lease only if a fault hit
+ * the host, the leader, or their links to a majority. The oracle uses the history of reachability
+ * (weather.ts), and allows time to recover from earlier faults.
  *
- * O34 is the same rule for hosts with two networks: the loss of one of them is no such cause.
+ * O34 is the same rule for hosts with two networks: the loss of only one network does not justify harming a
+ * guest.
  */
 
 import { horizonMs } from '../../../src/config/ha/failover-timeout.ts';
@@ -19,18 +20,18 @@ type Seen = Pick<Weather, 'servedMs' | 'quorateMs' | 'passedOverMs'> &
 
 /** The longest wait before a member campaigns. */
 const election_ms = 2 * default_timing.election_ticks * default_timing.tick_ms;
-/** A leader is missed, and another elected, twice if votes were split; then the same. */
+/** The time to notice a missing leader and elect another, including a second round after a split vote. */
 const elect_ms = 8_000;
 
 export class HarmOracle {
   readonly #weather: Seen;
   readonly #lease_ms: number;
-  readonly #horizon_ms: number;
+  readonly #failover_timeout_ms: number;
   readonly #fail: (what: string) => void;
 
   constructor(weather: Seen, ha: HaParams, fail: (what: string) => void) {
     this.#weather = weather;
-    this.#horizon_ms = horizonMs(ha, ha);
+    this.#failover_timeout_ms = horizonMs(ha, ha);
     // The host's clock may be slow.
     this.#lease_ms = ha.lease_ms * (1 + 2 * ha.drift);
     this.#fail = fail;
@@ -43,12 +44,12 @@ export class HarmOracle {
     const needless =
       served_ms > spent_ms
         ? `the leader was in reach for ${Math.round(served_ms)} ms`
-        : // A lease that is shorter than an election does not outlast one.
-          // Whom the leader's entries have not reached for T is refused, though its renewals come through
-          // others.
+        : // A lease shorter than an election cannot outlast one.
+          // A host that the leader's Raft entries have not reached for the failover timeout is refused a
+          // lease, even if other hosts relay its renewals.
           spent_ms > election_ms &&
             quorate_ms > spent_ms + elect_ms &&
-            this.#weather.passedOverMs(host) < this.#horizon_ms
+            this.#weather.passedOverMs(host) < this.#failover_timeout_ms
           ? `a majority was in reach for ${Math.round(quorate_ms)} ms`
           : null;
     if (needless === null) return;

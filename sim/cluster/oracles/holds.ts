@@ -1,6 +1,7 @@
 /**
- * O31: no guest is killed for its host's lease if it could have been held. That is so whatever has happened
- * to the agent. Only a keeper that was stalled, or a guest that does not freeze, excuses a kill.
+ * Oracle O31: no guest is killed for its host's lease if it could have been held (frozen) instead, regardless
+ * of what happened to the agent. A kill is accepted only if the keeper was stalled or the guest could not be
+ * frozen.
  */
 import type { SimGuest } from '../host/kernel.ts';
 
@@ -20,8 +21,8 @@ export class HoldOracle {
   }
 
   /**
-   * The keeper is stalled, or was armed too late, so it may miss the time to hold the guests under this
-   * lease.
+   * Accepts kills under the current lease. Call this if the keeper is stalled or was armed too late, so that
+   * it may miss the time to hold the guests.
    */
   excuse(): void {
     this.#had_no_chance = true;
@@ -37,7 +38,10 @@ export class HoldOracle {
       this.#fail(`O31: the keeper of ${this.#host} kills ${guest.guest.name}, which it could have held`);
   }
 
-  /** The agent kills a guest without a lease, although it still owns it and nobody has asked for a stop. */
+  /**
+   * Called when the agent has no lease and kills a guest, although its node still owns the guest and no job
+   * has asked for a stop.
+   */
   killedByAgent(guest: SimGuest): void {
     if (guest.held && guest.paused_proven && !guest.stuck && !guest.dying)
       this.#fail(`O31: the agent of ${this.#host} kills ${guest.guest.name}, which is held`);

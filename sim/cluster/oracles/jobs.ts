@@ -1,8 +1,11 @@
 /**
- * What clients may rely on with jobs, judged from the configuration once it is at rest: O3 a request that was
- * asked several times is one job; O11 a job that did not succeed has left nothing, so that each instance was
- * made by a job that succeeded, and each name that a successful job removed is free. And, whenever a leader
- * asks a node for something: O11 a step that has ended is not done again. Pure.
+ * Pure checks of the guarantees for jobs. Two of them examine the configuration after all jobs have ended:
+ * - O3: A request that was submitted several times is one job.
+ * - O11: A failed job has left nothing behind. Each instance was created by a successful job, and each name
+ *   that a successful job removed is free.
+ *
+ * The third runs whenever a leader asks a node to run a step: a step that has ended is not run again (also
+ * O11).
  */
 import type { StateView } from '../../../src/config/api.ts';
 import { stepKey } from '../../../src/config/keys.ts';
@@ -11,7 +14,10 @@ import type { StepKey } from '../../../src/ops/types.ts';
 
 type View = Pick<StateView, 'list'>;
 
-/** O11. @param state that of the leader which asks: what it has applied it knows */
+/**
+ * Checks O11: a step that has ended is not requested again. Returns the violation, or null.
+ * @param state The state of the requesting leader, which must respect everything that it has applied.
+ */
 export function doneAgain(state: Pick<StateView, 'get'>, { job, op, step, undo }: StepKey): string | null {
   const key = stepKey(job, op, step);
   const found = state.get('steps', key);
@@ -21,7 +27,9 @@ export function doneAgain(state: Pick<StateView, 'get'>, { job, op, step, undo }
   return `O11: step ${key} "${found.name}" is ${found.status} in the configuration, and ${what} is asked for again`;
 }
 
-/** O3. Each request of the simulated clients has one job in it. */
+/**
+ * Checks O3: each request of the simulated clients has become only one job. Returns the violation, or null.
+ */
 export function jobTwice(state: View): string | null {
   const jobs = new Map<string, number>();
   for (const { id, request_id } of state.list('jobs')) {
@@ -57,7 +65,10 @@ const freedName = (input: OpInput): unknown =>
     ? input['instance_name']
     : bootedCopy(input);
 
-/** O11. To be asked when all jobs have ended, and none has been forgotten. */
+/**
+ * Checks O11: every instance was created by a successful job. Call this only if all jobs have ended and none
+ * has been archived or dropped.
+ */
 export function notUndone(state: View): string | null {
   const made = new Map<unknown, number>();
   for (const job of state.list('jobs')) {
@@ -79,7 +90,10 @@ export function notUndone(state: View): string | null {
   return null;
 }
 
-/** A job that could not take everything back has said so (src/ops/engine/undo.ts). */
+/**
+ * Returns whether a job has reported that it could not roll back everything for this instance
+ * (src/ops/engine/undo.ts).
+ */
 function excused(jobs: readonly Job[], name: string): boolean {
   return jobs.some((job) =>
     job.ops.some(

@@ -1,19 +1,27 @@
 /**
- * What property P rests on, judged from outside, before a guest has run twice: a keeper's deadline is that of
- * a grant which came over the wire, counted from the sending of the renewal it answers
- * (docs/internals/fencing.md, "Rules for the leader", "The node"); a renewal that is sent when a leader of a
- * later term is elected already is granted by no leader of an earlier one, as the round that a grant waits
- * for needs a majority that knows no later term; and an epoch of an instance is started in one boot of one
- * host only ("Ownership"). They must never ask an agent.
+ * Checks the lease rules that keep a guest from running twice (property P in docs/internals/fencing.md), so
+ * that a bug is found before a guest really runs twice. The checks only observe, and must never query an
+ * agent.
+ * - A keeper's deadline comes from a grant that arrived over the network, counted from the sending of the
+ *   renewal ("Rules for the leader" and "The node" in that page).
+ * - No leader of an earlier term grants a renewal that was sent after a later leader was elected, because a
+ *   grant waits for a majority that knows no later term.
+ * - An epoch of an instance is started in only one boot of one host ("Ownership").
  */
 
-/** Deadlines are sums of the same two numbers on both sides: they differ by rounding at most. */
+/**
+ * The oracle and the agent compute a deadline from the same two numbers, so the results differ only by
+ * rounding.
+ */
 const rounding_ms = 1e-6;
-/** Grants remembered a host: one may be taken in long after it came, but not after that many others. */
+/**
+ * The number of grants that are remembered per host. A keeper may get a grant long after it arrived, but not
+ * after this many newer ones.
+ */
 const grants_kept = 64;
 
 export interface Grant {
-  /** Of the leader. */
+  /** The leader's Raft term. */
   readonly term: number;
   readonly sent_at_ms: number;
   readonly lease_ms: number;
@@ -22,14 +30,16 @@ export interface Grant {
 export class LeaseOracles {
   readonly #fail: (what: string) => void;
   readonly #boots = new Map<string, number>();
-  /** Ends of the leases granted to a host in this boot, on its clock; oldest first. */
+  /**
+   * The end times of the leases granted to each host in its current boot, on that host's clock, oldest first.
+   */
   readonly #granted = new Map<string, number[]>();
-  /** The latest term that somebody was elected in, by generation of the cluster. */
+  /** The latest term in which a leader was elected, by generation of the cluster. */
   readonly #elected = new Map<number, number>();
-  /** Host and boot by instance and epoch. */
+  /** The host and boot in which each epoch of an instance was started. */
   readonly #started = new Map<string, string>();
 
-  /** Of a clone, returns its original while that has a lease. Set by the cluster. */
+  /** For a clone, returns the name of its original if that has a lease. The cluster sets this function. */
   rivalOf: (host: string) => string | undefined = () => undefined;
 
   constructor(fail: (what: string) => void) {
@@ -46,7 +56,7 @@ export class LeaseOracles {
     this.#elected.set(generation, Math.max(term, this.latestTerm(generation)));
   }
 
-  /** The latest term, as of now, in which somebody was elected; 0: nobody was. */
+  /** Returns the latest term in which a leader was elected, or 0 if none was. */
   latestTerm(generation: number): number {
     return this.#elected.get(generation) ?? 0;
   }
@@ -62,7 +72,7 @@ export class LeaseOracles {
       );
   }
 
-  /** The answer is to the host's own renewal, so its keeper may rely on it. */
+  /** Records a grant for the host's own renewal. Its keeper may rely on this grant. */
   granted(host: string, grant: Grant, latest_term: number): void {
     this.checkTerm(host, grant, latest_term);
     const original = this.rivalOf(host);
@@ -73,7 +83,7 @@ export class LeaseOracles {
     this.#granted.set(host, ends);
   }
 
-  /** A host's keeper was told until when its lease lasts. */
+  /** Checks that the lease deadline which a host's keeper has received matches a grant. */
   leased(host: string, deadline_ms: number): void {
     const ends = this.#granted.get(host) ?? [];
     if (ends.some((end_ms) => Math.abs(end_ms - deadline_ms) <= rounding_ms)) return;
@@ -83,7 +93,10 @@ export class LeaseOracles {
     );
   }
 
-  /** A guest's process begins. */
+  /**
+   * Called when a guest's process starts. Checks that its epoch was not started on another host or in another
+   * boot.
+   */
   started(host: string, instance: string, epoch: number): void {
     const place = `${host} in boot ${this.#boots.get(host)}`;
     const key = `${instance} ${epoch}`;

@@ -1,6 +1,7 @@
 /**
- * O28: the wall clock ends no token, session or timed tag for good, and extends none. It issues them with the
- * clock of a host, as the API does, and then judges the leader's state by true time.
+ * Oracle O28: a wrong wall clock neither permanently ends nor extends a token, a session or a timed tag. The
+ * oracle issues such records with a host's clock, as the API does, and then checks the leader's state against
+ * true time.
  */
 import { hash } from 'node:crypto';
 import type { StateView } from '../../../src/config/api.ts';
@@ -15,10 +16,10 @@ import type { SimHost } from '../host/sim-host.ts';
 export const timed_kinds = ['api-token', 'join-token', 'session', 'tag'] as const;
 export type TimedKind = (typeof timed_kinds)[number];
 
-const look_every_ms = 2_000;
-/** Boot-time clocks run at different rates. */
+const poll_ms = 2_000;
+/** The tolerance for the different rates of the hosts' boot-time clocks. */
 const rate_error = 0.06;
-/** For the entry that records the end, with slow disks and links. */
+/** The time allowed to commit the Raft entry that records the expiry, even with slow disks and links. */
 const record_ms = 60_000;
 const day_s = 86_400;
 
@@ -26,15 +27,15 @@ interface Issued {
   readonly kind: TimedKind;
   readonly id: string;
   readonly node: string;
-  /** By the issuing host's wall clock. */
+  /** The time of issue, by the issuing host's wall clock. */
   readonly time: number;
   readonly expires: number;
-  /** By true time. */
+  /** The time of the request, in true time. */
   readonly asked_ms: number;
 }
 
 const secretOf = (id: string): string => `skein_${id}_secret`;
-/** Only the cluster's pause has an effect, so this one changes no repair. */
+/** The tag is set on a node, where it does not affect repairs. Only a pause tag on the cluster would. */
 const tagOf = ({ expires }: Issued): string => `ganeti:watcher:pause:until:${expires}`;
 
 function commandFor(state: StateView, record: Issued): Command {
@@ -58,7 +59,7 @@ function commandFor(state: StateView, record: Issued): Command {
   }
 }
 
-/** Whether a host with this state and this wall clock honors it. */
+/** Returns whether a host with this state and this wall clock accepts the record. */
 function works(state: StateView, record: Issued, wall_s: number): boolean {
   const { kind, id, node } = record;
   if (kind === 'tag') return state.get('nodes', node)?.tags.includes(tagOf(record)) === true;
@@ -76,7 +77,10 @@ function works(state: StateView, record: Issued, wall_s: number): boolean {
 
 export class LifetimeOracle {
   readonly #cluster: SimCluster;
-  /** With the Raft index and the generation that have them, and the true time at which that was known. */
+  /**
+   * The issued records, each with its Raft index, its cluster generation, and the true time at which it was
+   * confirmed.
+   */
   readonly #records = new Map<Issued, { index: number; generation: number; known_ms: number }>();
   #lead: { readonly member: Member; readonly term: number; readonly since_ms: number } | null = null;
   #count = 0;
@@ -85,7 +89,7 @@ export class LifetimeOracle {
     this.#cluster = cluster;
   }
 
-  /** A request that fails or stays unanswered is not judged. */
+  /** Issues a record through a host. If the request fails or gets no answer, the record is not checked. */
   issue(host: SimHost, kind: TimedKind, for_s: number): void {
     const { member } = host;
     const { time: clock } = this.#cluster;
@@ -111,7 +115,7 @@ export class LifetimeOracle {
 
   #look(): void {
     const { time } = this.#cluster;
-    time.after(look_every_ms, () => this.#look());
+    time.after(poll_ms, () => this.#look());
     const member = this.#cluster.leader()?.member;
     if (member === undefined) {
       this.#lead = null;
@@ -123,7 +127,7 @@ export class LifetimeOracle {
       this.#lead = { member, term, since_ms: time.now_ms };
     for (const [record, { index, generation, known_ms }] of this.#records) {
       if (generation !== member.file.generation || state.index < index) continue;
-      // A downgrade drops all lifetimes. A removed node takes its tags along.
+      // A downgrade drops all lifetimes, and removing a node removes its tags.
       const is_void =
         state.get('cluster', 'cluster')!.feature_level < lifetimes_level ||
         state.get('nodes', record.node) === undefined;
@@ -132,7 +136,7 @@ export class LifetimeOracle {
     }
   }
 
-  /** @param led_ms for how long one leader has known it without a break */
+  /** @param led_ms How long the current leader has known the record without interruption. */
   #judge(state: StateView, record: Issued, led_ms: number): void {
     const { kind, id, time, expires, asked_ms } = record;
     const fail = (what: string): void => this.#cluster.fail(`O28: the ${kind} ${id} ${what}`);

@@ -1,7 +1,7 @@
 /**
- * O2: of mirrored disks no acknowledged write is lost. Judged at each acknowledgement, by what is committed
- * then: whoever acknowledges owns a copy that counts, and every copy that counts has the write. And at each
- * start of a guest: the copy that it starts from has all that was acknowledged.
+ * Oracle O2 for mirrored disks: no acknowledged write is lost. Each acknowledgement is checked against the
+ * committed configuration: the acknowledging host has a replica that is in sync, and every replica that is in
+ * sync has the write. Each start of a guest is checked too: its replica has all acknowledged writes.
  */
 
 import { isSwitched } from '../../../src/config/disks/switched.ts';
@@ -10,7 +10,7 @@ import type { Member } from '../../../src/node/base/member-types.ts';
 
 export interface MirrorOracleDeps {
   members(): readonly { readonly host: { readonly name: string }; readonly member: Member }[];
-  /** The number written last to a host's copy. */
+  /** Returns the last number that was written to a host's replica. */
   copyOf(host: string, disk: string): number | undefined;
   /** Judges the guests that a failover has left behind on hung storage. */
   checkStuckGuests?(state: Member['state']): void;
@@ -20,9 +20,9 @@ export interface MirrorOracleDeps {
 interface Committed {
   readonly mirror: DiskMirror;
   readonly stage: number;
-  /** Hosts whose copies count. */
+  /** The hosts whose replicas are in sync. */
   readonly names: readonly string[];
-  /** Hosts that have one. */
+  /** All hosts that have a replica. */
   readonly nodes: readonly string[];
 }
 
@@ -35,7 +35,10 @@ export class MirrorOracle {
     this.#deps = deps;
   }
 
-  /** At once: an agent may act on an entry and die before any other has applied it. */
+  /**
+   * Records a member's state as soon as it has applied an entry, because an agent may act on the entry and
+   * die before any other has applied it.
+   */
   applied(member: Member): void {
     this.#deps.checkStuckGuests?.(member.state);
     for (const { uuid, mirror } of member.state.list('disks')) if (mirror) this.#learn(member, uuid, mirror);
@@ -60,7 +63,10 @@ export class MirrorOracle {
     });
   }
 
-  /** As the replica had it that had applied most of what happened to the disk; it may be gone by now. */
+  /**
+   * Returns the most recent mirror state of the disk that any member has applied, even if that member is gone
+   * by now. Returns null if no running member has the disk.
+   */
   committed(disk: string): Committed | null {
     let exists = false;
     for (const { member } of this.#deps.members()) {
@@ -75,7 +81,7 @@ export class MirrorOracle {
   acknowledged(host: string, disk: string, written: number): void {
     this.#acknowledged.set(disk, Math.max(written, this.#acknowledged.get(disk) ?? 0));
     const committed = this.committed(disk);
-    // Removed, with its instance.
+    // The disk has been removed with its instance.
     if (committed === null) return;
     const { mirror, names } = committed;
     if (!names.includes(host)) {
@@ -105,7 +111,7 @@ export class MirrorOracle {
       );
   }
 
-  /** A guest is about to run whose hypervisor was told that there is nothing to copy. */
+  /** Checks that all replicas are equal when a guest is about to start without a resync. */
   takenForSame(host: string, disk: string): void {
     const names = this.committed(disk)?.nodes ?? [];
     const copies = names.map((name) => this.#deps.copyOf(name, disk) ?? 0);
@@ -115,7 +121,10 @@ export class MirrorOracle {
       );
   }
 
-  /** Of a copy that counts, in peace: what it lacks; null: nothing. */
+  /**
+   * Checks, after the faults have ended, that every replica that is in sync has all acknowledged writes.
+   * Returns the violation, or null.
+   */
   lacking(disk: string): string | null {
     const acknowledged = this.#acknowledged.get(disk) ?? 0;
     for (const name of this.committed(disk)?.names ?? []) {

@@ -1,8 +1,11 @@
 /**
- * What must hold whatever goes wrong, judged from outside the agents: O1 no instance runs twice, O3 no
- * acknowledged write is lost, O4 one leader a term, who knows all that was applied before, and one holder of
- * the master address, O5 the same index hashes the same on every replica, O10 bounds. They look at what the
- * hosts really do, never at what an agent says of itself alone.
+ * The safety rules that must hold under any fault. They are checked against what the hosts really do, never
+ * only against what an agent reports about itself.
+ * - O1: No instance runs twice.
+ * - O3: No acknowledged change is lost.
+ * - O4: There is one leader per term, which has applied all earlier entries, and one holder of the master IP.
+ * - O5: The same Raft index has the same state hash on every replica.
+ * - O10: Logs, queues and frames stay within their bounds.
  */
 import type { State } from '../../../src/config/api.ts';
 import { limits } from '../../../src/config/limits.ts';
@@ -20,24 +23,39 @@ import type { MirrorOracle } from './mirror.ts';
 import { PlacementOracle } from './placement.ts';
 import type { TimingOracle } from './timing.ts';
 
-/** A leader that can act lets go within its deadline, a keeper's look, and a stop script that hangs. */
-const most_address_overlap_ms = 2_500;
-/** One whose agent is gone can commit nothing; but its keeper may have to start anew first. */
-const most_dead_overlap_ms = 5_000;
-/** Logs are compacted; nothing else on the log's disk grows. Reserve, segments, snapshots under way. */
-const most_log_bytes = 160 * 1024 * 1024;
-/** What the configuration may keep of things that come and go. */
-const most_rows = [
+/**
+ * The longest that two hosts may hold the master IP if the old leader's agent still runs. It covers the
+ * leader's deadline, the keeper's next check and a stop script that hangs.
+ */
+const max_address_overlap_ms = 2_500;
+/**
+ * The same limit if the old leader's agent is gone. It can then commit nothing, but its keeper may have to
+ * restart before it removes the address.
+ */
+const max_dead_overlap_ms = 5_000;
+/**
+ * The limit for the disk of the Raft log, which holds the reserve file, the segments and snapshots in
+ * progress. The log is compacted, and nothing else there grows.
+ */
+const max_log_bytes = 160 * 1024 * 1024;
+/** The maximum number of rows in the configuration's tables of short-lived objects. */
+const max_rows = [
   ['jobs', limits.pending_jobs + limits.finished_jobs],
   ['requests', limits.requests],
   ['tokens', limits.tokens],
   ['filters', limits.filters],
 ] as const;
-/** Of one host, to all others: a few for each job and instance, and renewals. */
-const most_calls = 500;
-/** Proposals of one leader: a few for each job, node and instance. Its own bound is eight times as many. */
-const most_proposals = 500;
-/** How many indices back a replica may still be, in the comparison of hashes. */
+/**
+ * The limit for one host's pending calls to all others. It needs a few for each job and instance, plus lease
+ * renewals.
+ */
+const max_calls = 500;
+/**
+ * The limit for one leader's pending proposals. It needs a few for each job, node and instance. The leader's
+ * own limit is eight times as high.
+ */
+const max_proposals = 500;
+/** How many Raft indices a replica may lag and still have its state hash compared. */
 const hashes_kept = 200_000;
 
 export class Oracles {
@@ -46,11 +64,14 @@ export class Oracles {
   /** Hosts on which an instance runs, by instance. */
   readonly #running = new Map<string, Set<string>>();
   readonly #address = new Map<string, number>();
-  readonly #stood_still = new Map<string, number>();
-  /** Which life of a host's agent took the address. */
+  readonly #keeper_stalled_ms = new Map<string, number>();
+  /** The member (one run of the agent) that took the master IP, by host. */
   readonly #taken_by = new Map<string, unknown>();
   readonly #leaders = new Map<number, string>();
-  /** By index, for each generation: one that was recovered goes on where its survivor's log ended. */
+  /**
+   * The state hashes by generation and index. A recovered generation reuses the indices after the end of its
+   * survivor's Raft log.
+   */
   readonly #hashes = new Map<number, Map<number, string>>();
   /**
    * By generation, then by the term that a replica was in: the highest index it had applied, and which
@@ -59,11 +80,11 @@ export class Oracles {
   readonly #known = new Map<number, Map<number, { readonly index: number; readonly host: string }>>();
   #generation = 1;
   #survives: ReadonlySet<number> = new Set();
-  /** Jobs that a client was told of: request by job. */
+  /** The request ID of each job that was acknowledged to a client, by job ID. */
   readonly acknowledged = new Map<number, string>();
-  /** The other way round: all requests are of one job. */
+  /** The job ID by request ID. Every repetition of a request must get the same job. */
   readonly #job_of = new Map<string, number>();
-  /** Indices that a replica has applied, in all. */
+  /** The total number of state hashes that have been compared. */
   hashes_compared = 0;
   readonly leases: LeaseOracles;
   readonly quotas: QuotaOracle;
@@ -79,7 +100,10 @@ export class Oracles {
 
   // ---- O1
 
-  /** What no time can fence is not judged: a host without a watchdog that stood still for too long. */
+  /**
+   * If true, O1 is not checked. Set it when a host without a watchdog is frozen for too long, which
+   * time-based fencing cannot handle.
+   */
   unfenced = false;
 
   runs(host: string, instance: string, runs: boolean): void {
@@ -97,7 +121,7 @@ export class Oracles {
 
   // ---- O2
 
-  /** Set by the cluster. */
+  /** The oracle for mirrored disks. The cluster sets it. */
   mirrors: Pick<MirrorOracle, 'acknowledged' | 'applied' | 'copyStarts' | 'takenForSame'> | null = null;
 
   wrote(host: string, disk: string, written: number): void {
@@ -114,15 +138,15 @@ export class Oracles {
 
   // ---- O7
 
-  /** Set by the cluster. */
+  /** Called when a guest is paused, frozen or killed. The cluster sets it. */
   harmed: (host: string, instance: string, harm: Harm) => void = () => undefined;
 
   // ---- marks
 
-  /** Set by the cluster. */
+  /** Callbacks for changes of leadership and for thawed guests. The cluster sets them. */
   leading: (host: string, what: Leading) => void = () => undefined;
   thawed: (instance: string, epoch: number) => void = () => undefined;
-  /** Set by whoever waits for a moment to strike. */
+  /** Called when the leader has applied an entry. Faults that wait for a certain moment set it. */
   leaderApplied: (host: SimHost, member: Member) => void = () => undefined;
 
   hostsRunning(instance: string): ReadonlySet<string> {
@@ -137,7 +161,7 @@ export class Oracles {
       this.#taken_by.set(host, this.actingOn(host));
       this.timing?.tookAddress(host, this.holders);
       if (this.#address.size > 1)
-        for (const most_ms of [most_address_overlap_ms, most_dead_overlap_ms])
+        for (const most_ms of [max_address_overlap_ms, max_dead_overlap_ms])
           this.#time.after(most_ms, () => this.#checkOverlap(most_ms));
       return;
     }
@@ -145,36 +169,39 @@ export class Oracles {
   }
 
   keeperStoodStill(host: string): void {
-    this.#stood_still.set(host, this.#time.now_ms);
+    this.#keeper_stalled_ms.set(host, this.#time.now_ms);
     this.timing?.excuse(host);
   }
 
-  /** Called while a host stands still, too: `frozen` says so. */
+  /**
+   * Checks that no two hosts have both held the master IP for this long. Hosts that are frozen, or recently
+   * were, are exempt.
+   */
   #checkOverlap(most_ms: number): void {
     const sameLife = (host: string) => this.actingOn(host) === this.#taken_by.get(host);
     const now_ms = this.#time.now_ms;
     const holders = [...this.#address].filter(
       ([host, since_ms]) =>
         now_ms - since_ms >= most_ms &&
-        now_ms - (this.#stood_still.get(host) ?? Number.NEGATIVE_INFINITY) > most_ms &&
+        now_ms - (this.#keeper_stalled_ms.get(host) ?? Number.NEGATIVE_INFINITY) > most_ms &&
         !this.frozen(host) &&
-        (most_ms >= most_dead_overlap_ms || sameLife(host)),
+        (most_ms >= max_dead_overlap_ms || sameLife(host)),
     );
-    // Those that still act were told of before.
-    const told = most_ms >= most_dead_overlap_ms && holders.every(([host]) => sameLife(host));
-    if (holders.length > 1 && !told)
+    // If all holders still run the same agent, the check with the shorter limit has already reported them.
+    const was_reported = most_ms >= max_dead_overlap_ms && holders.every(([host]) => sameLife(host));
+    if (holders.length > 1 && !was_reported)
       this.#fail(
         `O4: the master address is on ${holders.map(([host]) => host).join(' and ')} for ${most_ms} ms`,
       );
   }
 
   /**
-   * The member that runs there, whatever stands for it: another one cannot commit what the one before led to.
-   * Set by the cluster.
+   * Returns a value that identifies the member running on a host. A restarted agent is another member, which
+   * cannot commit entries of its predecessor's leadership. The cluster sets this function.
    */
   actingOn: (host: string) => unknown = () => null;
 
-  /** Whether a host stands still as a whole. Set by the cluster. */
+  /** Returns whether neither the keeper nor the agent of a host can act. The cluster sets this function. */
   frozen: (host: string) => boolean = () => false;
 
   get holders(): readonly string[] {
@@ -183,7 +210,7 @@ export class Oracles {
 
   // ---- O14
 
-  /** Set by the cluster. */
+  /** The oracle for adaptive timing. The cluster sets it. */
   timing: TimingOracle | null = null;
 
   tookRole(host: string, role: string): void {
@@ -196,14 +223,14 @@ export class Oracles {
 
   // ---- O11
 
-  /** Set by the cluster. */
+  /** Called when a leader asks a node to run a step. The cluster sets it. */
   asksForStep: (host: string, key: StepKey) => void = () => undefined;
 
-  // ---- O4: what a leader knows
+  // ---- O4: a new leader has applied all earlier entries
 
   /**
-   * At each thing that a replica has applied: in a term of which it has heard, so it was committed in that or
-   * before.
+   * Records the index that a Raft replica has applied, under its current term. The entry was committed in
+   * that term or an earlier one.
    */
   knows(host: string, member: Member): void {
     const { generation } = member.file;
@@ -214,7 +241,10 @@ export class Oracles {
     if (index > (terms.get(term)?.index ?? 0)) terms.set(term, { index, host });
   }
 
-  /** A leader takes up its duties. */
+  /**
+   * Called when a leader starts its work. Checks that it has applied everything that any replica applied in
+   * earlier terms.
+   */
   leads(host: string, member: Member): void {
     const { term } = member.replica.status();
     const { index } = member.state;
@@ -225,11 +255,11 @@ export class Oracles {
         );
   }
 
-  // ---- O3, O4, O5: at each thing that a replica has applied
+  // ---- O3, O4, O5: checks after each applied entry
 
   /**
-   * O5: what it has applied is what others had at this index. A hash costs what has changed since the last
-   * one.
+   * Checks O5: the member's state hash equals that of the others at this index. The cost of a hash is
+   * proportional to the changes since the last one.
    */
   compareHash(host: SimHost, member: Member): void {
     const { index, hash } = member.stateHash();
@@ -261,9 +291,9 @@ export class Oracles {
   }
 
   /**
-   * The cluster is to go on from a survivor: what only the lost hosts knew is no promise any more, once it
-   * does.
-   * @param kept the jobs that the survivor has applied
+   * Called before the cluster is recovered on a survivor. After the recovery, acknowledged jobs that only the
+   * lost hosts knew may be missing.
+   * @param kept The jobs that the survivor has applied.
    */
   recovering(kept: ReadonlySet<number>): void {
     this.#survives = kept;
@@ -283,9 +313,9 @@ export class Oracles {
     return this.#generation > 1;
   }
 
-  /** A client was told that its job is accepted, by a member of that generation. */
+  /** Records that a member of this generation has acknowledged a job to a client. */
   jobAcknowledged(job: number, request_id: string, generation = this.#generation): void {
-    // By hosts that the cluster was recovered without.
+    // Ignore acknowledgements from hosts that the cluster was recovered without.
     if (generation < this.#generation) return;
     const before = this.acknowledged.get(job);
     if (before !== undefined && before !== request_id)
@@ -303,12 +333,12 @@ export class Oracles {
   }
 
   calls(host: string, waiting: number): void {
-    if (waiting > most_calls) this.#fail(`O10: ${waiting} calls of ${host} wait for an answer`);
+    if (waiting > max_calls) this.#fail(`O10: ${waiting} calls of ${host} wait for an answer`);
   }
 
   #checkWaiting({ name, agent, queued_bytes }: SimHost): void {
     const { count = 0, bytes = 0 } = agent?.waiting_proposals ?? {};
-    if (count > most_proposals || bytes > proposal_limits.bytes)
+    if (count > max_proposals || bytes > proposal_limits.bytes)
       this.#fail(`O10: ${count} proposals of ${bytes} bytes wait on ${name}`);
     for (const { member, raft, rpc } of queued_bytes)
       if (raft > mesh_limits.raft_queue_bytes || rpc > mesh_limits.rpc_hard_queue_bytes)
@@ -317,10 +347,10 @@ export class Oracles {
 
   checkBounds(hosts: readonly SimHost[]): void {
     for (const host of hosts) {
-      if (host.log_disk.used_bytes > most_log_bytes)
+      if (host.log_disk.used_bytes > max_log_bytes)
         this.#fail(`O10: the log of ${host.name} takes ${host.log_disk.used_bytes} bytes`);
       this.#checkWaiting(host);
-      for (const [table, most] of most_rows) {
+      for (const [table, most] of max_rows) {
         const rows = host.member?.state.list(table).length ?? 0;
         if (rows > most) this.#fail(`O10: ${host.name} keeps ${rows} ${table}: expected ${most} at most`);
       }

@@ -1,8 +1,8 @@
 /**
- * O9, an instance goes only where it may, as far as there are rules: whenever the configuration gives one to
- * another node, that node takes new instances, and has the memory for all that it is to run. Judged on the
- * leader's configuration right after the entry that gave it; never for what stays where it was. That it is
- * still well is no rule: it may be lost while a job that chose it goes on.
+ * Oracle O9: whenever the configuration assigns an instance to another node, that node accepts new instances
+ * and has the memory for all guests that it is to run. This is checked on the leader's configuration right
+ * after the assignment, and never for instances that stay where they are. The node need not be healthy,
+ * because it may be lost while the job that chose it is running.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import type { Instance, Node } from '../../../src/config/model.ts';
@@ -11,17 +11,23 @@ import { leastMemory } from '../../../src/ops/planning/ballooning.ts';
 export class PlacementOracle {
   readonly #fail: (what: string) => void;
   readonly #total_memory_mib: number;
-  /** Whose configuration was looked at last: another one may have missed nothing, or much. */
+  /**
+   * The member whose configuration was checked last. Another member's configuration may differ by any number
+   * of entries, so its first check only records the owners.
+   */
   #of: unknown = null;
   readonly #owners = new Map<string, string>();
 
-  /** @param total_memory_mib of each host */
+  /** @param total_memory_mib The memory of each host. */
   constructor(total_memory_mib: number, fail: (what: string) => void) {
     this.#total_memory_mib = total_memory_mib;
     this.#fail = fail;
   }
 
-  /** @param of the member, in one life and term, whose configuration it is */
+  /**
+   * Checks the instances whose owner has changed since the last call.
+   * @param of Identifies the member that `state` belongs to.
+   */
   look(of: unknown, state: StateView): void {
     const known = of === this.#of;
     if (!known) this.#owners.clear();
@@ -61,8 +67,8 @@ function wentBack({ owner, owner_log }: Instance): boolean {
 }
 
 /**
- * A guest with replicated disks that was already down has nowhere else to go. A planned move has no such
- * excuse.
+ * Returns whether the instance has replicated disks and was already down, so that it had no other node to go
+ * to. A planned move does not qualify.
  */
 function hadNoOtherReplica(state: StateView, { disks, owner_log }: Instance): boolean {
   const was_down = ['horizon', 'power', 'word', 'boot', 'released'].includes(

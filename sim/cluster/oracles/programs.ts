@@ -1,14 +1,14 @@
 /**
- * O1 for programs of steps: once the log has ended a step because its node is lost, the disks are another
- * job's, and its program writes them no more.
+ * Oracle O1 for the programs that job steps run. Once the Raft log records that a step has ended because its
+ * node is lost, another job may use the disks, so the step's program must no longer write to them.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import { stepKey } from '../../../src/config/keys.ts';
 import type { Kernel } from '../host/kernel.ts';
 
 /**
- * The key of the open step that runs a script on this instance's disks; null when no other host can get
- * these.
+ * Returns the key of the open step that runs a script on this instance's disks. Returns null if there is
+ * none, or if no other host can access the disks.
  */
 export function writingStep(state: StateView, instance: string): string | null {
   if (!['sharedfile', 'mirror'].includes(state.get('instances', instance)?.disk_template ?? '')) return null;
@@ -21,7 +21,10 @@ export function writingStep(state: StateView, instance: string): string | null {
   return found === undefined ? null : stepKey(found.job, found.op, found.step);
 }
 
-/** The breach on this host; null: none. @param state a leader's */
+/**
+ * Returns the violation on this host, or null if there is none.
+ * @param state The state of a leader.
+ */
 export function writesOn(state: StateView, kernel: Kernel | null): string | null {
   if (kernel === null || kernel.frozen) return null;
   for (const { step, writes } of kernel.programs.values())

@@ -1,7 +1,7 @@
 /**
- * O16: no job delays a repair. O17: `ha what-if` predicts which guests fail over. Both judge a single fault
- * in a healthy cluster, so they cause that fault themselves. The exceptions are listed here, and are not
- * taken from the job engine.
+ * Oracles O16 (no job delays a repair) and O17 (`ha what-if` predicts which guests fail over). Both apply to
+ * a single fault in a healthy cluster (a drill), so this file causes that fault itself. The allowed
+ * exceptions are listed here independently of the job engine.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import { hasDisks, isShared } from '../../../src/config/disk-templates.ts';
@@ -13,21 +13,24 @@ import type { SimCluster } from '../cluster.ts';
 import type { SimHost } from '../host/sim-host.ts';
 
 const margin_ms = 15_000;
-const look_every_ms = 250;
+const poll_ms = 250;
 
-/** These change the owner or remove the instance, so every repair waits for them. */
+/** These opcodes change the owner or remove the instance, so every repair waits for them. */
 const taking_over: readonly string[] = ['OP_INSTANCE_FAILOVER', 'OP_INSTANCE_REMOVE'];
-/** While the host lives, these are changing the owner too. */
+/**
+ * These opcodes also change the owner, so the restart of a crashed guest may wait for them if its host is
+ * alive.
+ */
 const moving: readonly string[] = ['OP_INSTANCE_MIGRATE', 'OP_INSTANCE_MOVE'];
 
 interface Outage {
   readonly uuid: string;
-  /** null: only the guest has crashed. */
+  /** The host that has died, or null if only the guest has crashed. */
   readonly dead: SimHost | null;
   readonly since_ms: number;
   /** Whether the guest can run again, as judged at the time of the fault. */
   readonly expected: boolean;
-  /** The same according to `ha what-if`; null if it was not asked. */
+  /** Whether `ha what-if` predicted that the guest runs again. Null if there is no prediction. */
   readonly predicted: boolean | null;
   deadline_ms: number;
 }
@@ -71,7 +74,7 @@ export class RepairOracle {
     this.#cluster = cluster;
   }
 
-  /** Every fault has been judged. */
+  /** Whether all injected faults have been checked. */
   get idle(): boolean {
     return this.#pending === 0;
   }
@@ -138,13 +141,13 @@ export class RepairOracle {
 
   #watch(outage: Outage): void {
     this.#pending += 1;
-    this.#cluster.time.after(look_every_ms, () => {
+    this.#cluster.time.after(poll_ms, () => {
       this.#pending -= 1;
       if (!this.#judge(outage)) this.#watch(outage);
     });
   }
 
-  /** Returns whether the outage needs no further look. */
+  /** Checks an outage. Returns true if it needs no further check. */
   #judge(outage: Outage): boolean {
     const cluster = this.#cluster;
     const { uuid, dead, expected } = outage;

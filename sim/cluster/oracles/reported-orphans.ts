@@ -9,7 +9,10 @@ import type { NodeVerbs } from '../../../src/ops/verbs/node-verbs.ts';
 export class ReportedOrphans {
   readonly #files = new Set<string>();
 
-  /** Call it for each entry that a leader applies, because steps are forgotten when their job ends. */
+  /**
+   * Records the disks that were left on lost nodes. Call this for each entry that a leader applies, because
+   * steps are deleted when their job ends.
+   */
   look(state: StateView): void {
     for (const { status, verb, name, node, args } of state.list('steps')) {
       if (status !== 'node-lost' || verb !== 'disk.discard' || !name.includes('announce-')) continue;
@@ -19,7 +22,7 @@ export class ReportedOrphans {
     }
   }
 
-  /** @param path of a file, or the UUID of a DRBD disk */
+  /** @param path The path of a file, or the UUID of a DRBD disk. */
   has(host: string, path: string): boolean {
     return this.#files.has(`${host} ${path}`);
   }

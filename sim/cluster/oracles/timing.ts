@@ -10,12 +10,12 @@ import type { SimHost } from '../host/sim-host.ts';
 /** A fault that ended this recently may still have swallowed the probes. */
 const aftermath_ms = 1_000;
 /** A network that is slower than this may delay a probe's answer for too long. */
-const most_round_trip_ms = 40;
+const max_round_trip_ms = 40;
 
 export class TimingOracle {
   readonly #cluster: SimCluster;
   readonly #roles = new Map<string, string>();
-  /** Agents that have been elected. */
+  /** The members (runs of an agent) that have been elected leader. */
   readonly #leaders = new WeakSet<object>();
   /** Hosts that have led without a fault or a handover since they took the master IP. */
   readonly #steady = new Map<string, { readonly member: unknown; readonly term: number }>();
@@ -37,10 +37,10 @@ export class TimingOracle {
     const { hosts, links } = this.#cluster;
     const voter = hosts.find((host) => host.name === name);
     const target = hosts.find((host) => host.member?.file.member === leader);
-    // An agent that is not the one that led has restarted meanwhile.
+    // Skip the check if the leader's agent has restarted since it was elected.
     if (!voter || !target?.member || !this.#leaders.has(target.member)) return;
     if (hasOldAddress(voter, target)) return;
-    if (links.wasSound(voter.peer_id, target.peer_id, aftermath_ms, most_round_trip_ms))
+    if (links.wasSound(voter.peer_id, target.peer_id, aftermath_ms, max_round_trip_ms))
       this.#cluster.fail(`O14: ${name} gives up its leader ${target.name}, whose host it can reach`);
   }
 
@@ -50,7 +50,10 @@ export class TimingOracle {
     this.#roles.set(name, role);
   }
 
-  /** The host no longer relies on its quorum rounds alone, or cannot act on them. */
+  /**
+   * Exempts a host from the master IP rule, because it is handing over the leadership or its keeper was
+   * stalled.
+   */
   excuse(name: string): void {
     this.#steady.delete(name);
   }

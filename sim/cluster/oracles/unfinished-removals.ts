@@ -5,7 +5,10 @@
 import type { Acts } from '../acts.ts';
 import type { SimCluster } from '../cluster.ts';
 
-/** @param repeated the requests that were already submitted, to which this adds */
+/**
+ * Submits each such removal again.
+ * @param repeated The requests that were already submitted. New ones are added to it.
+ */
 export function repeatRemovals(cluster: SimCluster, acts: Acts, repeated: Set<string>): void {
   const state = cluster.leader()?.member.state;
   if (state === undefined) return;

@@ -1,8 +1,10 @@
 /**
- * How things really stand between the simulated hosts, looked at from outside a few times a second: who is
- * well, whom the leader reaches, where a majority is together. Oracles of liveness judge by it. It must never
- * ask an agent how it feels, only what is being done to it; who leads, who votes and who is sent a snapshot
- * is read off the replicas.
+ * Samples the true connectivity of the simulated cluster several times a second: which hosts are healthy,
+ * which of them the leader reaches, and where a majority is connected. The liveness oracles rely on this
+ * history.
+ *
+ * Health is derived from the injected faults, never from what an agent reports. Only the leader, the voters
+ * and the recipients of Raft snapshots are read from the Raft replicas.
  */
 import { cluster_key, meta_key } from '../../../src/config/keys.ts';
 import { levelHas } from '../../../src/config/levels.ts';
@@ -11,15 +13,18 @@ import type { SimCluster } from '../cluster.ts';
 import { hasOldAddress } from '../faults/host-changes.ts';
 import type { SimHost } from '../host/sim-host.ts';
 
-const look_every_ms = 200;
-/** The mesh's longest silence of a connection, and a moment to make another. */
+const poll_ms = 200;
+/** The time after which the mesh closes a connection without traffic, plus the time to open a new one. */
 const old_connection_ms = 8_000;
-/** Connections are made anew, a renewal goes round. */
+/** The time that hosts need to reconnect and to renew a lease. */
 const reconnect_ms = 2_000;
-/** Slower links than that are a fault, not weather (mean of one way). */
-const most_mean_delay_ms = 20;
+/** A network whose mean one-way delay exceeds this counts as faulty. */
+const max_mean_delay_ms = 20;
 
-/** Since when something has held without a break, and what it is tied to: another tie begins anew. */
+/**
+ * A period in which a condition has held without interruption. `tie` identifies its context, such as the
+ * leader and its term. A change of `tie` starts a new period.
+ */
 interface Spell {
   readonly tie: string;
   readonly from_ms: number;
@@ -43,35 +48,35 @@ export class Weather {
   start(): void {
     this.#look();
     this.#cluster.rare.look();
-    this.#cluster.time.after(look_every_ms, () => this.start());
+    this.#cluster.time.after(poll_ms, () => this.start());
   }
 
   /**
-   * For how long the host has had the same leader in reach, and that leader a majority, after all of them had
-   * the time to connect: who makes up the majority may change, from hosts that are lost to others that have
-   * just come back.
+   * Returns how long the host has reached the same leader while that leader had a majority. Hosts count only
+   * after they have had time to connect. The members of the majority may change, for example from lost hosts
+   * to hosts that have just returned.
    */
   servedMs(host: string): number {
     return this.#ageMs(this.#served, host);
   }
 
   /**
-   * For how long the host has been in one unchanged company of well hosts that all reach one another and hold
-   * a majority.
+   * Returns how long the host has belonged to an unchanged group of healthy hosts that all reach each other
+   * and form a majority.
    */
   quorateMs(host: string): number {
     return this.#ageMs(this.#quorate, host);
   }
 
   /**
-   * For how long the host has been in such a company while somebody outside of it leads, with a majority of
-   * its own: nobody else is elected, and this host hears no entries.
+   * Returns how long the host has been in such a group but out of reach of a leader that has its own
+   * majority. No new leader is elected then, and the host receives no Raft entries.
    */
   passedOverMs(host: string): number {
     return this.#ageMs(this.#passed_over, host);
   }
 
-  /** For how long no host has lacked one of its two networks. */
+  /** Returns the time since any host last lacked one of its two networks. */
   bothNetworksMs(): number {
     return this.#cluster.time.now_ms - this.#network_failed_ms;
   }
@@ -83,31 +88,32 @@ export class Weather {
 
   #look(): void {
     const { hosts, links } = this.#cluster;
-    const slow = links.mean_ms > most_mean_delay_ms;
-    // Hosts that the cluster was recovered without are in reach, and get nothing.
+    const slow = links.mean_ms > max_mean_delay_ms;
+    // Only the newest generation counts. Hosts that the cluster was recovered without may be reachable, but
+    // get no lease.
     const newest = Math.max(...hosts.map((host) => host.member?.file.generation ?? 0));
     if (links.hasFailed('primary') || links.hasFailed('secondary'))
       this.#network_failed_ms = this.#cluster.time.now_ms;
     const of = hosts.filter((host) => host.member?.file.generation === newest);
     const leader = this.#cluster.leader();
     const loading = this.#loading(leader);
-    const well =
+    const healthy =
       slow || awaited(of) || (links.hasFailed('primary') && !knowSecondaryNetwork(of))
         ? []
-        : of.filter((host) => this.#isWell(host) && !loading.has(host.member!.file.member));
+        : of.filter((host) => this.#isHealthy(host) && !loading.has(host.member!.file.member));
     for (const host of hosts) {
       if (host.member === null) this.#members.delete(host);
       else this.#members.set(host, host.member);
     }
     const reached =
-      leader === null || !well.includes(leader.host)
+      leader === null || !healthy.includes(leader.host)
         ? []
-        : well.filter((host) => host === leader.host || this.#touch(host, leader.host));
+        : healthy.filter((host) => host === leader.host || this.#areConnected(host, leader.host));
     const tie = leader === null ? '' : `${leader.host.name} ${leader.member.replica.status().term}`;
     this.#note(this.#reached, reached, tie);
     const connected = reached.filter((host) => this.#ageMs(this.#reached, host.name) >= reconnect_ms);
     this.#note(this.#served, majority(connected) ? connected : [], tie);
-    const company = this.#company(well);
+    const company = this.#company(healthy);
     this.#note(this.#quorate, majority(company) ? company : [], company.map((host) => host.name).join());
     const in_reach = new Set(reached);
     const passed_over = majority(reached) ? company.filter((host) => !in_reach.has(host)) : [];
@@ -121,21 +127,26 @@ export class Weather {
       if (spells.get(name)?.tie !== tie) spells.set(name, { tie, from_ms: this.#cluster.time.now_ms });
   }
 
-  /** Nothing is being done to it, its agent is the one of the last look, and the configuration wants it. */
-  #isWell(host: SimHost): boolean {
+  /**
+   * Returns whether a host is healthy: no fault affects it, its agent has not restarted since the last
+   * sample, and it is a node that is not offline.
+   */
+  #isHealthy(host: SimHost): boolean {
     const { member } = host;
     if (member === null || this.#members.get(host) !== member || host.stands_still) return false;
     if (host.disk_is_slow) return false;
     if (host.was_readdressed && this.#cluster.hosts.some((other) => hasOldAddress(other, host))) return false;
-    // Nobody was told that it lost its power: others take their old connections for good until it has asked
-    // to be dialled, which a cut or a slow network may delay, or they have been silent for long.
+    // After a power cut, the other hosts still consider their old connections to this host valid. That ends
+    // when it asks them to reconnect, which a cut or a slow network may delay, or when those connections time
+    // out.
     if (this.#cluster.time.now_ms - host.on_since_ms < old_connection_ms) return false;
     const node = member.state.get('nodes', member.node_uuid);
     return node !== undefined && !node.offline;
   }
 
   /**
-   * To whom a run with tiny chunks (run-seed.ts) sends a snapshot: that takes as long as the state is large.
+   * Returns the members that are receiving a Raft snapshot in a run with tiny chunks (run-seed.ts). Such a
+   * transfer takes time in proportion to the size of the state.
    */
   #loading(leader: ReturnType<SimCluster['leader']>): ReadonlySet<number> {
     if (leader === null || this.#cluster.options.habits.raft_limits === undefined) return new Set();
@@ -143,17 +154,20 @@ export class Weather {
     return new Set(progress.filter(({ state }) => state === 'snapshot').map(({ id }) => id));
   }
 
-  #touch(a: SimHost, b: SimHost): boolean {
+  #areConnected(a: SimHost, b: SimHost): boolean {
     return this.#cluster.links.works(a.peer_id, b.peer_id);
   }
 
-  /** Whoever reaches the fewest of the others goes, until all that are left reach one another. */
-  #company(well: readonly SimHost[]): readonly SimHost[] {
-    if (!this.#cluster.links.has_cuts) return well;
-    const left = [...well];
+  /**
+   * Returns a group of hosts that all reach each other. It repeatedly removes the host that reaches the
+   * fewest others.
+   */
+  #company(healthy: readonly SimHost[]): readonly SimHost[] {
+    if (!this.#cluster.links.has_cuts) return healthy;
+    const left = [...healthy];
     const lacks = left.map((host) => {
       let count = 0;
-      for (const other of left) if (other !== host && !this.#touch(host, other)) count += 1;
+      for (const other of left) if (other !== host && !this.#areConnected(host, other)) count += 1;
       return count;
     });
     for (;;) {
@@ -161,15 +175,15 @@ export class Weather {
       if (out < 0 || lacks[out] === 0) return left;
       const [gone] = left.splice(out, 1);
       lacks.splice(out, 1);
-      // Only what this one lacked, or was lacked by, counts anew.
-      for (const [at, other] of left.entries()) if (!this.#touch(other, gone!)) lacks[at]! -= 1;
+      // Only the counts of the hosts that could not reach the removed one change.
+      for (const [at, other] of left.entries()) if (!this.#areConnected(other, gone!)) lacks[at]! -= 1;
     }
   }
 }
 
 /**
- * Of the voters of both configurations, by the newest one that is known among them; damaged storage counts
- * for nothing.
+ * Returns whether the hosts are a majority of the voters, in both parts of a joint configuration. It uses the
+ * newest Raft configuration among them. Voters with damaged storage do not count.
  */
 function majority(hosts: readonly SimHost[]): boolean {
   const members = hosts.flatMap((host) => (host.member === null ? [] : [host.member]));
@@ -196,8 +210,8 @@ function knowSecondaryNetwork(hosts: readonly SimHost[]): boolean {
 }
 
 /**
- * After a recovery leaders may grant nothing for T, as long as there is a node not seen since that nobody
- * said is off.
+ * Returns whether a cluster recovery still waits for a node that has neither been seen since nor been
+ * confirmed off. Leaders may then refuse leases for the failover timeout.
  */
 function awaited(hosts: readonly SimHost[]): boolean {
   return hosts.some((host) => {

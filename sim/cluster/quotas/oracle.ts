@@ -1,4 +1,7 @@
-/** O18: no entry raises a project's usage above a limit, and a quota refuses nothing else. */
+/**
+ * Oracle O18: no Raft entry raises a project's usage above a limit, and a quota refuses only changes that
+ * would do so.
+ */
 import type { State } from '../../../src/config/api.ts';
 import type { ApplyResult, Command } from '../../../src/config/commands.ts';
 import { jobKey } from '../../../src/config/keys.ts';
@@ -35,7 +38,10 @@ export class QuotaOracle {
   readonly #watched = new WeakSet<State>();
   /** The highest limit while a job was open. A job may finish what it began before the limit was lowered. */
   readonly #highest = new Map<string, number>();
-  /** The last index that was judged, by generation. O5 makes one replica enough. */
+  /**
+   * The last Raft index that was checked, by generation. One replica is enough, because O5 checks that all
+   * replicas have the same state.
+   */
   readonly #judged = new Map<number, number>();
   refusals = 0;
   rises = 0;
@@ -108,7 +114,7 @@ export class QuotaOracle {
   }
 }
 
-/** What the step was, if no quota should have refused it. */
+/** Returns a description of the step if no quota should have refused it, and otherwise null. */
 function wronglyRefused(state: State, step: StepEnd): string | null {
   const id = state.get('jobs', jobKey(step.job))!.ops[step.op]!.input.OP_ID;
   if (step.status === 'undone') return `the rollback of ${id}`;

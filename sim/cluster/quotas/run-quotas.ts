@@ -27,7 +27,7 @@ const contenders: readonly Recipe[] = [
   ),
 ];
 
-/** @throws Breach */
+/** @throws Breach if an oracle is violated. */
 export async function runQuotas(seed: number, turn: Turn): Promise<QuotaOracle> {
   const { cluster, acts, jobs, finish, rest } = await startQuietCluster(seed, 4, turn);
   const knobs = new Knobs(seed);

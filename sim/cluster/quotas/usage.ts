@@ -1,4 +1,7 @@
-/** A project's usage as the guide defines it. It shares no code and no index with src/config/projects. */
+/**
+ * Computes a project's usage as docs/guide/projects.md defines it. It deliberately shares no code and no
+ * index with src/config/projects, which it is used to check.
+ */
 import type { StateView } from '../../../src/config/api.ts';
 
 export const resources = ['instances', 'vcpus', 'memory', 'disk', 'addresses'] as const;

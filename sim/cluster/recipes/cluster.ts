@@ -1,4 +1,4 @@
-/** Recipes for the cluster, its groups, networks and nodes. */
+/** Recipes (generators of random jobs) for the cluster, its groups, networks and nodes. */
 import { type Frame, needing, onInstance, op, type Recipe, recipe } from './recipe.ts';
 
 const names = { output_fields: ['name'] };

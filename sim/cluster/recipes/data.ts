@@ -1,4 +1,4 @@
-/** Recipes for backups, schedules, exports, snapshots, clones and images. */
+/** Recipes (generators of random jobs) for backups, schedules, exports, snapshots, clones and images. */
 import { snapshotsOf } from '../../../src/config/snapshots/snapshots.ts';
 import { needing, onInstance, type Recipe, recipe, type Subject, whileStopped } from './recipe.ts';
 

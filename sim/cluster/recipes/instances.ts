@@ -1,4 +1,4 @@
-/** Recipes for the life of an instance and its disks. */
+/** Recipes (generators of random jobs) for the life cycle of an instance and its disks. */
 import { sim_os } from '../host/sim-drivers.ts';
 import { onInstance, op, type Params, type Recipe, recipe, type Subject, whileStopped } from './recipe.ts';
 

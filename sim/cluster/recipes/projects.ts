@@ -1,4 +1,7 @@
-/** Recipes for projects. Quotas are drawn close to the usage, so that the jobs of other recipes meet them. */
+/**
+ * Recipes (generators of random jobs) for projects. Quotas are set close to the current usage, so that the
+ * jobs of other recipes run into them.
+ */
 import { countUsage, resources } from '../quotas/usage.ts';
 import { recipe_templates, smallInstance } from './instances.ts';
 import { type Frame, needing, onInstance, op, type Recipe, recipe, whileStopped } from './recipe.ts';

@@ -1,9 +1,12 @@
-/** A recipe draws a job that contains one particular opcode, after the ops that create what it needs. */
+/**
+ * Defines recipes. A recipe generates a random job that contains one particular opcode, preceded by the
+ * opcodes that create what it needs.
+ */
 import type { StateView } from '../../../src/config/api.ts';
 import type { Instance, OpInput } from '../../../src/config/model.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 
-/** What a job is about. The fields with names are called like the parameters of opcodes. */
+/** The objects that a generated job works on. The name fields are spelled like the parameters of opcodes. */
 export interface Subject {
   readonly state: StateView;
   readonly knobs: Knobs;

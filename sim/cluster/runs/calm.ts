@@ -1,22 +1,24 @@
 /**
- * How much calmer a long run is than a short one. Long ones are there for what takes long (repairs,
- * maintenance, compaction, clocks that drift apart): with all that happens in a short one, at the same rate,
- * most of their time would go into what short ones show as well. Some seeds have almost as many faults all
- * the same.
+ * The factors that make a long run calmer than a short one. Long runs exist to test slow processes: repairs,
+ * maintenance, compaction and clock drift. At the event rate of a short run, they would spend most of their
+ * time on cases that short runs already cover. Some seeds still have almost the full fault rate.
  */
 import { Knobs } from '../../kit/knobs.ts';
 import type { RunOptions } from './run-seed.ts';
 
 export interface Calm {
-  /** Between two jobs, or two operations on a register, is so many times the usual time. */
+  /** The factor for the time between two jobs, and between two operations on a register. */
   readonly work: number;
-  /** Between two faults of a kind, too. */
+  /** The factor for the time between two faults of the same kind. */
   readonly faults: number;
-  /** At most so many hosts at the beginning. */
+  /** The maximum number of hosts at the start. */
   readonly nodes: number;
-  /** Chance of short leases: they cost twice the work for each simulated second. */
+  /** The probability of short leases, which double the CPU time per simulated second. */
   readonly scaled_leases: number;
-  /** Chance that a majority is lost for good, which happens once in a run at most, however long. */
+  /**
+   * The probability that a majority is permanently lost. This happens at most once per run, regardless of its
+   * length.
+   */
   readonly disaster: number;
 }
 

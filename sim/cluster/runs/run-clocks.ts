@@ -45,7 +45,7 @@ async function oneHost(quiet: QuietCluster, knobs: Knobs, years: number): Promis
 
 async function oneBoot(quiet: QuietCluster, knobs: Knobs, years: number): Promise<void> {
   const { cluster, acts } = quiet;
-  // Under the wrong date, the leader must last until it looks for jobs to archive.
+  // With the wrong date, the run must last long enough for the leader to check for jobs to archive.
   for (const [by_years, for_ms] of [
     [years, 630_000],
     [0, 130_000],
@@ -59,7 +59,10 @@ async function oneBoot(quiet: QuietCluster, knobs: Knobs, years: number): Promis
   }
 }
 
-/** Leaders change more often than the period lasts, so none of them sees all of it. */
+/**
+ * Checks that `ha disarm` ends on time. The leader changes several times during the period, so that no leader
+ * sees all of it.
+ */
 async function disarm(quiet: QuietCluster, years: number): Promise<void> {
   const { cluster, acts } = quiet;
   const isDisarmed = (): boolean => cluster.leader()?.member.state.list('meta')[0]?.disarmed !== undefined;
@@ -75,7 +78,10 @@ async function disarm(quiet: QuietCluster, years: number): Promise<void> {
   setClocks(quiet, cluster.hosts, 0);
 }
 
-/** A suspension that is over must not come back with a clock that is behind. O16 judges the failover. */
+/**
+ * Checks that an expired suspension of repairs does not return when the clock is set back. Oracle O16 checks
+ * the failover that follows.
+ */
 async function failover(quiet: QuietCluster, years: number): Promise<void> {
   const { cluster, acts, finish } = quiet;
   const { member } = cluster.leader()!;
@@ -92,7 +98,7 @@ async function failover(quiet: QuietCluster, years: number): Promise<void> {
   acts.healAll();
 }
 
-/** @throws Breach */
+/** @throws Breach if an oracle is violated. */
 export async function runClocks(seed: number, turn: Turn): Promise<void> {
   const quiet = await startQuietCluster(seed, 4, turn);
   const knobs = new Knobs(seed);

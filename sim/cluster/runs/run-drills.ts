@@ -8,7 +8,7 @@ import { settle } from './run-seed.ts';
 const nodes = 4;
 const duration_ms = 240_000;
 
-/** @throws Breach */
+/** @throws Breach if an oracle is violated. */
 export async function runDrills(seed: number, turn: Turn): Promise<void> {
   const { cluster, acts, jobs } = await startQuietCluster(seed, nodes, turn);
   await new Drills(cluster, acts, jobs).run(duration_ms);

@@ -1,7 +1,8 @@
 /**
- * Hosts that are only partly broken, in a cluster in which nothing else goes wrong. O36: if a protected guest
- * could work on some host, it soon does. It is restarted only if it cannot migrate, it never returns to a
- * host that it has left, and it stays where it is if no host is better or its repair is suspended.
+ * A run with hosts that are only partly broken, and no other faults. It checks oracle O36: if a guest that is
+ * eligible for failover could work on some host, it soon does. It is restarted only if it cannot migrate, it
+ * never returns to a host that it has left, and it stays where it is if no host is better or its repair is
+ * suspended.
  */
 import { suspend_tag } from '../../../src/config/ha/protected.ts';
 import { Knobs } from '../../kit/knobs.ts';
@@ -17,8 +18,11 @@ import { quietOptions } from './quiet-cluster.ts';
 import { settle } from './run-seed.ts';
 
 const partial_salt = 0x9a27;
-const look_every_ms = 250;
-/** The limits for a guest to work again, and for one that is cut off but cannot migrate. */
+const poll_ms = 250;
+/**
+ * The time within which a guest must work again. The longer limit applies to a guest that has lost its
+ * network and cannot migrate.
+ */
 const repair_ms = 60_000;
 const restart_ms = 75_000;
 const watch_ms = 80_000;
@@ -126,14 +130,14 @@ async function playEpisode(cluster: SimCluster, acts: Acts, knobs: Knobs, episod
   const began_ms = cluster.time.now_ms;
   await strike(cluster, acts, faulty, episode);
   while (cluster.time.now_ms - began_ms < watch_ms) {
-    await cluster.run(look_every_ms);
+    await cluster.run(poll_ms);
     for (const { uuid, name, must_move, limit_ms, path } of guests) {
       const [host] = cluster.oracles.hostsRunning(uuid);
       const fail = (what: string): void =>
         cluster.fail(`O36: ${name} ${what} (${fault} on ${faulty}; it ran on ${path})`);
       if (host !== undefined && host !== path.at(-1)) {
         if (path.includes(host)) fail(`has moved back to ${host}`);
-        // Nothing tells repair beforehand that guests die on the next host too.
+        // Repair cannot know in advance that guests die on the next host too.
         const may_try = fault === 'guests-die' && faulty.includes(path[0]!) && !name.startsWith('suspended');
         if (!must_move && !may_try) fail(`has moved to ${host} without need`);
         if (cutsOff(fault) && !name.startsWith('fixed') && lastEvidence(uuid) !== 'migrated')
@@ -150,7 +154,10 @@ async function playEpisode(cluster: SimCluster, acts: Acts, knobs: Knobs, episod
   await settle(cluster, acts);
 }
 
-/** Plays each fault once. @throws Breach */
+/**
+ * Plays each fault once.
+ * @throws Breach if an oracle is violated.
+ */
 export async function runPartialFailures(
   seed: number,
   turn: Turn,

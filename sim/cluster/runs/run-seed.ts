@@ -1,6 +1,7 @@
 /**
- * One run from one seed: found, join, go wrong for a while under load, heal, converge. The seed decides
- * everything; the same seed gives the same run, to the last line of its trace.
+ * Runs one simulation from one seed: it creates a cluster, joins the hosts, injects faults under load, ends
+ * the faults and waits for convergence. The seed determines everything, so the same seed gives the same
+ * trace.
  */
 
 import { default_ha, scaled_ha } from '../../../src/config/defaults.ts';
@@ -30,28 +31,33 @@ import { drawCalm } from './calm.ts';
 
 export interface RunOptions {
   readonly seed: number;
-  /** Hosts at the beginning; drawn when null. */
+  /** The number of hosts at the start. If null, it is random. */
   readonly nodes: number | null;
   /** Virtual minutes of load and faults. */
   readonly minutes: number;
-  /** Instances become protected, and cease to be, while they run. */
+  /** Whether running instances gain and lose their eligibility for automatic failover during the run. */
   readonly protection_changes: boolean;
-  /** Guests that are migrated go on before all of their memory is there; drawn when null. */
+  /** Whether migrations use post-copy. If null, this is decided at random. */
   readonly postcopy?: boolean | null;
   /** Most replicated instances use DRBD. */
   readonly drbd?: boolean;
-  /** Lease, pool and first instances as of this cluster, instead of drawn ones. */
+  /**
+   * If set, the lease, the candidate pool size and the first instances come from this description of a real
+   * cluster instead of being random.
+   */
   readonly shape?: Shape | null;
   readonly turn: Turn;
-  /** Sees each line of the trace. */
+  /** Called with each line of the trace. */
   readonly sink?: (line: string) => void;
-  /** Is given what clients saw of the registers, at the end of the run, a breach too. */
+  /**
+   * Called with the clients' history of register operations at the end of the run, even after a violation.
+   */
   readonly history?: (records: readonly HistoryRecord[]) => void;
-  /** Is shown the cluster before anything happens; it may look, and must change nothing. */
+  /** Called with the cluster before the run starts. It may observe the cluster, but must not change it. */
   readonly observe?: (cluster: SimCluster) => void;
-  /** Is told of every act as it happens: all of them, played again, give the same run. */
+  /** Called with every action as it is performed. Replaying all of them gives the same run. */
   readonly record?: (timed: TimedAct) => void;
-  /** Instead of what the seed would have drawn. */
+  /** The actions to replay, instead of those that the seed would generate. */
   readonly play?: readonly TimedAct[];
 }
 
@@ -59,7 +65,7 @@ export interface RunResult {
   readonly hash: string;
   readonly lines: number;
   readonly nodes: number;
-  /** Virtual seconds, founding and convergence included. */
+  /** The virtual seconds of the whole run, including the creation of the cluster and the convergence. */
   readonly simulated_s: number;
   readonly converged_s: number;
   readonly events: number;
@@ -67,11 +73,17 @@ export interface RunResult {
   readonly marks: Marks<Mark>;
 }
 
-/** A repair that failed again and again is tried every five minutes at last. */
-const most_convergence_ms = 420_000;
-/** After everything else is well, for repair to begin with what still stands still. */
-const most_repair_ms = 60_000;
-const look_every_ms = 500;
+/**
+ * The time limit for convergence. It must exceed five minutes, which is the longest interval between retries
+ * of a failing repair.
+ */
+const max_convergence_ms = 420_000;
+/**
+ * The additional time, after everything else has converged, for repair to start on guests that are still
+ * down.
+ */
+const max_repair_ms = 60_000;
+const poll_ms = 500;
 const bounds_every_ms = 5_000;
 const kept_lines = 60;
 /** A run of at least this length has jobs of every opcode, and begins with drills. */
@@ -99,8 +111,9 @@ function drawHabits(knobs: Knobs, seed: number): HostHabits {
 }
 
 /**
- * With the product's limits a run is too short for any member to need a snapshot, and a snapshot is over in a
- * moment. Draws of their own: all others stay as they are.
+ * Lowers the Raft compaction and transfer limits in half of the runs. With the production limits, a run is
+ * too short for any member to need a snapshot, and a transfer ends almost at once. The caller passes a
+ * separate random generator, so that the other random numbers do not change.
  */
 function drawRaftLimits(knobs: Knobs): Pick<HostHabits, 'raft_limits'> {
   if (knobs.chance(0.5)) return {};
@@ -109,7 +122,10 @@ function drawRaftLimits(knobs: Knobs): Pick<HostHabits, 'raft_limits'> {
   return { raft_limits: { compaction, transfer } };
 }
 
-/** The shortest that a keeper asks for, the usual one, and one that makes T longer. */
+/**
+ * Gives the hosts watchdogs in some runs. The timeouts are the shortest that a keeper requests, the default,
+ * and one that lengthens the failover timeout.
+ */
 function drawWatchdog(knobs: Knobs): Pick<HostHabits, 'watchdog_ms'> {
   return knobs.chance(0.3) ? { watchdog_ms: knobs.pick([2_000, 5_000, 15_000]) } : {};
 }
@@ -127,11 +143,12 @@ function drawPostcopy(seed: number): boolean {
   return new Knobs(seed ^ 0x9057).chance(0.25);
 }
 
-/** @throws Error with the one-line replay and the last lines of the trace. */
+/** @throws Error that contains the command to replay the seed and the last lines of the trace. */
 export async function runSeed(options: RunOptions): Promise<RunResult> {
   const knobs = new Knobs(options.seed ^ 0x5eed);
   const trace = new Trace(kept_lines, options.sink ?? null);
-  // What clusters run with mostly; the scaled times cost twice the work for each simulated second.
+  // Most runs use the default lease, as real clusters do. The scaled lease doubles the CPU time per simulated
+  // second.
   const calm = drawCalm(options);
   const drawn_lease = knobs.chance(calm.scaled_leases) ? 'scaled' : 'default';
   const lease = options.shape?.lease ?? drawn_lease;
@@ -155,7 +172,7 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     options.observe?.(cluster);
     await cluster.found();
     await cluster.joinAll();
-    // A whole millisecond, as acts want it.
+    // Actions must begin at a whole millisecond.
     await cluster.run(Math.ceil(cluster.time.now_ms) - cluster.time.now_ms);
     const acts = new Acts(cluster);
     registers = acts.registers;
@@ -170,7 +187,7 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     if (options.record !== undefined) acts.onAct = options.record;
     if (options.play !== undefined) acts.play(options.play);
     else {
-      // A cluster of a given shape has only its own instances.
+      // A cluster that is modeled on a real one (`shape`) gets no additional instances from recipes.
       if (options.minutes >= every_opcode_minutes && !options.shape) {
         await new Drills(cluster, acts, recipes).run(drill_share * duration_ms);
         recipes.start(calm.work * recipe_every_ms);
@@ -201,14 +218,14 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
 }
 
 /**
- * Waits until nothing is under way and everything is as it should be; at most `most_ms` from when the queue
- * was last shorter than ever: a long one may take its time, as long as it moves.
- * @throws Breach
+ * Waits until no work is in progress and the cluster has converged. The time limit restarts whenever the
+ * number of open jobs reaches a new minimum, so a long queue may take longer as long as it makes progress.
+ * @throws Breach if the cluster does not converge in time.
  */
 export async function settle(
   cluster: SimCluster,
   acts: Acts,
-  most_ms: number = most_convergence_ms,
+  most_ms: number = max_convergence_ms,
 ): Promise<void> {
   acts.registers.stop();
   const wrong = () => notConverged(cluster) ?? lostJob(cluster) ?? leftOver(cluster);
@@ -220,7 +237,7 @@ export async function settle(
   while (cluster.time.now_ms < until_ms) {
     const held = await cluster.run(Math.ceil(until_ms - cluster.time.now_ms), () => {
       if (cluster.time.now_ms < next_look_ms) return false;
-      next_look_ms = cluster.time.now_ms + look_every_ms;
+      next_look_ms = cluster.time.now_ms + poll_ms;
       const open = openJobs(cluster) ?? fewest_open;
       if (open < fewest_open) [fewest_open, until_ms] = [open, cluster.time.now_ms + most_ms];
       if (!acts.idle) return false;
@@ -232,15 +249,15 @@ export async function settle(
     const unexplained = await notExplained(cluster);
     if (unexplained === null) return acts.registers.finish();
     converged_ms ??= cluster.time.now_ms;
-    if (cluster.time.now_ms - converged_ms > most_repair_ms) throw new Breach(unexplained);
-    await cluster.run(look_every_ms);
-    until_ms = Math.max(until_ms, cluster.time.now_ms + look_every_ms);
+    if (cluster.time.now_ms - converged_ms > max_repair_ms) throw new Breach(unexplained);
+    await cluster.run(poll_ms);
+    until_ms = Math.max(until_ms, cluster.time.now_ms + poll_ms);
   }
   noteWarnings(cluster);
   throw new Breach(`O8: not converged in ${most_ms / 1000} s: ${wrong()}`);
 }
 
-/** null: nobody leads. */
+/** Returns the number of jobs that have not ended, or null if there is no leader. */
 function openJobs(cluster: SimCluster): number | null {
   const jobs = cluster.leader()?.member.state.list('jobs');
   return jobs === undefined ? null : [...jobs].filter((job) => job.end_timestamp === null).length;
@@ -276,7 +293,7 @@ async function converge(cluster: SimCluster, acts: Acts, trace: Trace): Promise<
   };
 }
 
-/** What jobs had to complain of: the first place to look when something is left over. */
+/** Writes the jobs' warnings to the trace. They are the first place to look when something is left over. */
 function noteWarnings(cluster: SimCluster): void {
   for (const job of cluster.leader()?.member.state.list('jobs') ?? []) {
     for (const op of job.ops) {

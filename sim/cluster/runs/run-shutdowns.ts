@@ -17,10 +17,13 @@ import { quietOptions } from './quiet-cluster.ts';
 import { settle } from './run-seed.ts';
 
 const shutdown_salt = 0x5d07;
-const look_every_ms = 100;
-/** A secondary that just vanishes stalls its guest for 2 s. */
-const most_stall_ms = 1_500;
-/** Guests on the hosts that stay up would be paused within this time, if they were to be. */
+const poll_ms = 100;
+/**
+ * The longest allowed stall of a guest. It is below the 2 s that a secondary causes if it vanishes without
+ * notice.
+ */
+const max_stall_ms = 1_500;
+/** Long enough for guests on the remaining hosts to be paused, if the shutdown were going to cause that. */
 const outage_ms = 30_000;
 const ways = ['cluster', 'together', 'in turn'] as const;
 
@@ -51,7 +54,7 @@ class GuestWatch {
       const wrong = this.#wrong(guest);
       if (wrong !== null) this.#cluster.fail(`O27: ${guest.guest.name} ${wrong} during a planned shutdown`);
     }
-    time.after(look_every_ms, () => this.#look());
+    time.after(poll_ms, () => this.#look());
   }
 
   #wrong(guest: SimGuest): string | null {
@@ -68,7 +71,7 @@ class GuestWatch {
       return 'was shut down before a guest with a lower priority';
     if (!this.#cluster.stalls(guest)) this.#stalled_since_ms.delete(guest);
     else if (!this.#stalled_since_ms.has(guest)) this.#stalled_since_ms.set(guest, time.now_ms);
-    return time.now_ms - (this.#stalled_since_ms.get(guest) ?? Infinity) > most_stall_ms
+    return time.now_ms - (this.#stalled_since_ms.get(guest) ?? Infinity) > max_stall_ms
       ? 'was stalled'
       : null;
   }
@@ -118,7 +121,7 @@ async function shutDown(
   return hosts;
 }
 
-/** Acts happen at whole milliseconds. */
+/** Advances to the next whole millisecond, because actions must happen on one. */
 const wholeMillisecond = (cluster: SimCluster): Promise<unknown> =>
   cluster.run(Math.ceil(cluster.time.now_ms) - cluster.time.now_ms);
 
@@ -163,7 +166,10 @@ async function playEpisode(
   await settle(cluster, acts);
 }
 
-/** Plays each way of shutting down once. @throws Breach */
+/**
+ * Plays each way of shutting down once.
+ * @throws Breach if an oracle is violated.
+ */
 export async function runShutdowns(seed: number, turn: Turn, trace: Trace = new Trace()): Promise<void> {
   const knobs = new Knobs(seed ^ shutdown_salt);
   const options = quietOptions(seed, knobs.integer(3, 6), turn, trace);

@@ -1,6 +1,6 @@
 /**
- * What happens to two sites between two recoveries. Each episode gets a site that is the primary of some
- * instances.
+ * The episodes of the two-site simulation. Each is a sequence of jobs and faults, after which the sites are
+ * repaired. An episode is given a site that is the primary of some instances.
  */
 
 import type { OpInput } from '../../../src/config/model.ts';
@@ -137,7 +137,10 @@ export const episodes: Readonly<Record<string, Episode>> = {
     peer.acts.perform({ do: 'power-off', host: knobs.pick(peer.cluster.hosts).name });
     await run(knobs.pick([5_000, 90_000]));
   },
-  /** The source dies while a point is being written, and returns to a peer that answers slowly. */
+  /**
+   * The primary site loses power while the other one writes a recovery point to a standby. It returns after
+   * the promotion, over a slow link.
+   */
   async disaster(pair, site) {
     const { peer } = site;
     await awaitCalm(pair);
@@ -149,7 +152,10 @@ export const episodes: Readonly<Record<string, Episode>> = {
     site.acts.healAll();
     await pair.run(45_000);
   },
-  /** The old guests keep running, and transfers that hang hold their locks when the link returns. */
+  /**
+   * The other site is promoted while the link is cut. The old guests keep running, and hung transfers still
+   * hold their locks when the link returns.
+   */
   async split(pair, site) {
     await awaitCalm(pair);
     site.store.work_ms = Number.POSITIVE_INFINITY;
@@ -161,7 +167,9 @@ export const episodes: Readonly<Record<string, Episode>> = {
     pair.link.heal();
     await awaitSingleGuests(pair);
   },
-  /** O16 judges the repair of a guest whose transfer hangs. */
+  /**
+   * Crashes a guest or its host while its transfer hangs. Oracle O16 checks that the repair is not delayed.
+   */
   async drill(pair, site) {
     const { knobs, run } = pair;
     const { cluster, acts, store } = site;

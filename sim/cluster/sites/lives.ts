@@ -1,6 +1,8 @@
 /**
- * O29 and O30: both sites remove, restore, replace, rename and promote instances, with the link up and down.
- * A tag names each guest, so the oracles do not depend on the identity that Skein keeps.
+ * The last part of a two-site run. Both sites remove, restore, replace, rename and promote instances, with
+ * the link up and down. It checks that no guest runs at both sites after the faults end (oracle O29), and
+ * that every primary gets a standby (O30). Each guest is identified by a tag, so that the oracles do not
+ * depend on the identity that Skein tracks.
  */
 
 import type { Instance, OpInput } from '../../../src/config/model.ts';
@@ -19,7 +21,7 @@ const guestsAt = ({ state }: SimSite): readonly Instance[] => state.list('instan
 const isPrimary = ({ state }: SimSite, { uuid }: Instance): boolean =>
   (state.get('site_replicas', uuid)?.role ?? 'primary') === 'primary';
 
-/** Any of these jobs may be refused. */
+/** Submits each op as a job and waits for it. Any of them may be refused. */
 async function attempt({ run }: Pair, site: SimSite, ...ops: readonly OpInput[]): Promise<void> {
   for (const each of ops) {
     const request = site.submit(each);
@@ -96,7 +98,10 @@ function runningTwice({ sites, oracle }: Pair): string | null {
   return twice ? `${twice.name} runs at both sites` : null;
 }
 
-/** Every primary has a standby with a new point, and every other standby is known to be removed. */
+/**
+ * Checks O30: every primary has a standby with a new recovery point, and a standby is marked as removed
+ * exactly if its original is gone.
+ */
 function misjudged(site: SimSite, earlier: ReadonlySet<string>): string | null {
   const { state, peer } = site;
   for (const one of guestsAt(site)) {
@@ -146,7 +151,10 @@ async function prepare({ sites, oracle }: Pair): Promise<void> {
       await site.finish(each);
 }
 
-/** Call it when the sites are at rest and have no rule. @throws Breach */
+/**
+ * Plays these rounds. Call this when the sites are idle and have no replication rule.
+ * @throws Breach if an oracle is violated.
+ */
 export async function runLives(pair: Pair, rounds: number): Promise<void> {
   const { knobs, sites } = pair;
   await prepare(pair);

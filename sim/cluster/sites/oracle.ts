@@ -1,7 +1,8 @@
 /**
- * O19 to O24. A number stands for the content of a disk: a guest writes a new one to all of its disks
- * whenever it begins or ceases to run, and at each capture. The oracle learns what hosts do and what the
- * operator has asked for, and reads no roles.
+ * The oracles O19 to O24 (docs/internals/simulator.md), which check that replication between two sites loses
+ * and corrupts no data. The content of a disk is a number: a guest writes a new one to all of its disks
+ * whenever it starts or stops running, and at each capture. The oracle sees only what hosts do and what the
+ * operator has requested, and never reads the sites' replication roles.
  */
 
 /** One copy of an instance, with the names of its volumes. */
@@ -16,19 +17,19 @@ interface History {
   /** The newest write that must not be lost. */
   latest: number;
   readonly captured: Set<number>;
-  /** By site: the last write of its guest. */
+  /** The guest's last write at each site. */
   readonly written: Map<string, number>;
   /** The writes that the other site's guest has started from, or that the operator has given up. */
   readonly dispensable: Set<number>;
-  /** By site. */
+  /** The running copy at each site. */
   readonly running: Map<string, Copy>;
 }
 
-/** The content of a new volume, and of one that is partly written. */
+/** The content of a new volume. `torn` is the content of a partly written one. */
 export const blank = 0;
 export const torn = -1;
 
-/** The least that the workload's rules ask for. */
+/** The shortest interval and the smallest retention that the workload's replication rules use. */
 export const least_schedule = { every_s: 20, keep: 3 } as const;
 
 export class SiteOracle {
@@ -36,9 +37,12 @@ export class SiteOracle {
   readonly forced = new Set<string>();
   /** While it is set, no guest of a promoted instance may start at this site. */
   cold_site: string | null = null;
-  /** There are no more rehearsals, and any new instance may be restored or promoted by force. */
+  /**
+   * If true, every new instance is tracked and may be restored or promoted by force. Set it when there are no
+   * more rehearsals.
+   */
   watches_all = false;
-  /** How often each rule had something to judge. */
+  /** How often each checked situation has occurred. */
   readonly counts = {
     switched: 0,
     promoted: 0,
@@ -50,7 +54,7 @@ export class SiteOracle {
   };
   readonly #contents = new Map<string, number>();
   readonly #histories = new Map<string, History>();
-  /** By volume: the instance that has written it. */
+  /** The UUID of the instance that has written each volume. */
   readonly #owners = new Map<string, string>();
   readonly #fail: (what: string) => void;
   #writes = 0;
@@ -59,7 +63,10 @@ export class SiteOracle {
     this.#fail = fail;
   }
 
-  /** Call it before the instance's guest first runs. All other guests are taken for rehearsal copies. */
+  /**
+   * Starts tracking an instance. Call this before its guest first runs. Untracked guests count as rehearsal
+   * copies.
+   */
   watch(uuid: string): void {
     const [captured, dispensable] = [new Set([blank]), new Set<number>()];
     this.#histories.set(uuid, {
@@ -94,7 +101,7 @@ export class SiteOracle {
     this.#write(copy, history);
   }
 
-  /** Something writes these volumes that is neither their own guest nor replication. */
+  /** Checks a write to these volumes that comes from neither their own guest nor replication. */
   writtenByOther({ site, name, volumes }: Copy): void {
     if (volumes.some((volume) => this.#owners.has(volume)))
       this.#fail(`O23: a rehearsal at ${site} writes to the disks of a replicated instance, as ${name}`);
@@ -109,7 +116,7 @@ export class SiteOracle {
     return content;
   }
 
-  /** Replication is about to replace the content of a copy. */
+  /** Called before replication replaces the content of a copy. */
   loadBegins({ site, uuid, name, volumes }: Copy, content: number): void {
     const { written, dispensable } = this.#historyOf(uuid)!;
     const present = this.contentOf(volumes);
@@ -132,7 +139,7 @@ export class SiteOracle {
     dispensable.add(written.get(site) ?? blank);
   }
 
-  /** The sites agree again, and from now on no write of this copy may be lost. */
+  /** Called when the sites agree on their roles again. From then on, no write of this copy may be lost. */
   agreed({ uuid, volumes }: Copy): void {
     if (this.forced.delete(uuid)) this.#historyOf(uuid)!.latest = this.contentOf(volumes);
   }
@@ -146,7 +153,7 @@ export class SiteOracle {
       );
   }
 
-  /** A backup has been written to new disks, whose content counts as this site's own. */
+  /** Called when a backup has been restored to new disks. Their content counts as written at this site. */
   restored(copy: Copy): void {
     this.counts.restored += 1;
     this.#write(copy, this.#historyOf(copy.uuid)!);

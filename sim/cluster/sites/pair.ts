@@ -13,7 +13,10 @@ import { type SharedParts, SimSite } from './site.ts';
 export interface Pair extends SharedParts {
   readonly knobs: Knobs;
   readonly sites: readonly [SimSite, SimSite];
-  /** Lets time pass at both sites. @throws Breach */
+  /**
+   * Advances virtual time at both sites.
+   * @throws Breach if an oracle is violated.
+   */
   run(limit_ms: number, reached?: () => boolean): Promise<boolean>;
 }
 
@@ -28,7 +31,10 @@ export const rule = { rule_name: 'all', all: true, ...least_schedule };
 export const withRole = ({ state }: SimSite, ...roles: SiteReplica['role'][]): readonly SiteReplica[] =>
   state.list('site_replicas').filter(({ role }) => roles.includes(role));
 
-/** The points are on shared storage, or in the default target on the first node. */
+/**
+ * Pairs the site with its peer. Its recovery points go either to shared storage or to the default target on
+ * the first node.
+ */
 async function addPeer(site: SimSite, knobs: Knobs, method: string, more: object): Promise<unknown> {
   const { cluster, name, peer } = site;
   const settings = knobs.chance(0.5) ? { target: 'points' } : {};

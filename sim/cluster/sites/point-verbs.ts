@@ -26,10 +26,10 @@ export interface SimPoint extends StoredBackup {
 
 /** What one site has on its storage. */
 export class PointStore {
-  /** By id: the files of transfers, and the points that were made of them. */
+  /** The received transfers, and (in `points`) the recovery points that were created from them, by ID. */
   readonly uploads = new Map<string, SimPoint>();
   readonly points = new Map<string, SimPoint>();
-  /** By volume: the increment that is partly written to it. */
+  /** The ID of the increment that is partly written, by volume. */
   readonly unfinished = new Map<string, string>();
   /** The points with which a disk has been compared. */
   readonly compared = new Set<string>();
@@ -77,7 +77,10 @@ function capture(
   });
 }
 
-/** An increment gives the point only on top of its base, or when it is repeated. */
+/**
+ * Writes a recovery point to a standby's disks. An increment gives the right content only on top of its base,
+ * or when it is repeated.
+ */
 function createLoad(deps: PointDeps): Actions['replica.load'] {
   const { oracle, here } = deps;
   return (node, { instance, id, from }, ctx) =>
@@ -126,7 +129,8 @@ export function pointVerbs(others: Actions, deps: PointDeps): Partial<Actions> {
       await work(deps, ctx);
       const volume = deps.copyOf(node, instance).volumes[disk]!;
       const is_equal = oracle.contentOf([volume]) === need(here.points, id).content;
-      // Some first reads fail, so that repairs meet the faults of the workload.
+      // Some first comparisons fail, so that the repair of standbys is also tested under the workload's
+      // faults.
       const is_unreadable = !here.compared.has(id) && knobs.chance(0.2);
       here.compared.add(id);
       return { differing_bytes: is_equal && !is_unreadable ? 0 : 1 };

@@ -9,7 +9,8 @@ import type { SimSite } from './site.ts';
 
 const convergence_ms = 420_000;
 /**
- * From the moment at which all hosts have leases. It includes the timeouts of calls that were lost before.
+ * The time within which a guest that runs at both sites must stop at one, counted from when all hosts have
+ * leases. It includes the timeouts of calls that were lost earlier.
  */
 const stop_ms = 30_000;
 
@@ -79,7 +80,8 @@ async function releaseDiverged({ sites, oracle, knobs, run }: Pair): Promise<voi
   for (const site of sites) {
     const diverged = withRole(site, 'diverged');
     if (diverged.length === 0) continue;
-    // The new primary gets the time to overwrite the disks too early.
+    // Sometimes wait before the release, so that the oracle would notice if the new primary overwrote the
+    // disks too early.
     await run(knobs.pick([0, 30_000]));
     for (const { instance } of diverged) oracle.released(site.name, instance);
     await site.finish(op('SITE_RELEASE', { site_name: site.peer.name }));

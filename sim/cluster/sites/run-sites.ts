@@ -1,6 +1,6 @@
 /**
- * One run of two sites: every episode once, in an order that the seed decides, and then the rounds of
- * lives.ts.
+ * One run of the two-site simulation. It plays every episode of episodes.ts once, in a random order, and then
+ * the rounds of lives.ts.
  */
 
 import { Trace } from '../../kit/trace.ts';
@@ -13,7 +13,10 @@ import type { SiteOracle } from './oracle.ts';
 import { type Pair, rule, startPair, withRole } from './pair.ts';
 import { awaitCalm, recover } from './recover.ts';
 
-/** The oracles of a single cluster look for leftovers only when no job runs. */
+/**
+ * Stops replication and checks each cluster for convergence. The single-cluster oracles look for leftovers
+ * only when no job runs.
+ */
 async function windUp(pair: Pair): Promise<void> {
   const [prod, dr] = pair.sites;
   await awaitCalm(pair);
@@ -24,7 +27,7 @@ async function windUp(pair: Pair): Promise<void> {
   for (const { cluster, acts } of pair.sites) await settle(cluster, acts);
 }
 
-/** @throws Breach */
+/** @throws Breach if an oracle is violated. */
 export async function runSites(
   seed: number,
   turn: Turn,
@@ -33,7 +36,7 @@ export async function runSites(
 ): Promise<SiteOracle['counts']> {
   const pair = await startPair(seed, turn, trace);
   const { knobs, sites } = pair;
-  // This fault meets the first transfers and the creation of the standbys.
+  // This fault hits the first transfers and the creation of the standbys.
   await pair.run(knobs.range(0, 3_000));
   injectFault(pair);
   await pair.run(knobs.pick([1_000, 40_000]));

@@ -1,4 +1,7 @@
-/** One of two simulated sites: a cluster whose hosts have the link and the stand-ins for recovery points. */
+/**
+ * One of the two simulated sites. It is a cluster whose hosts also have a link to the other site, and
+ * simulated verbs for recovery points.
+ */
 
 import type { StateView } from '../../../src/config/api.ts';
 import type { Instance, Job, OpInput } from '../../../src/config/model.ts';

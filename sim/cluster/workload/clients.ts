@@ -1,8 +1,11 @@
 /**
- * What people ask of agents, and how they go on when they are not answered: a client that does not know
- * whether its job was taken asks again, elsewhere, under the same request id. What chance a request needs is
- * its own. An operator who recovers a cluster types what docs/internals/consensus.md says, once; one whose
- * new host is in the configuration and in no cluster tries on, each time with a new token.
+ * Simulates the clients and operators that send requests to agents, including their retries. Each request has
+ * its own random generator.
+ * - A client that does not know whether its job was accepted retries on another host with the same request
+ *   ID.
+ * - An operator who recovers a cluster runs the command of docs/internals/consensus.md once.
+ * - An operator whose new host is in the configuration but has not finished joining keeps retrying, each time
+ *   with a new token.
  */
 
 import type { OpInput } from '../../../src/config/model.ts';
@@ -12,10 +15,10 @@ import { seedOf } from '../../kit/seed.ts';
 import { cluster_name, type SimCluster } from '../cluster.ts';
 import type { SimHost } from '../host/sim-host.ts';
 
-const most_tries = 6;
+const max_attempts = 6;
 
 export class Clients {
-  /** The host that the last refusal of a recovery has named as the better one. */
+  /** The host that the last refused recovery has named as having a newer Raft log, or null. */
   advised_survivor: string | null = null;
   readonly #cluster: SimCluster;
   /** How often each request was made so far. */
@@ -27,12 +30,12 @@ export class Clients {
     this.#cluster = cluster;
   }
 
-  /** No client waits for an answer. */
+  /** Whether no client is waiting for an answer. */
   get idle(): boolean {
     return this.#under_way === 0;
   }
 
-  /** @param by asks this host only, and once */
+  /** @param by If set, the client asks only this host, and only once. */
   submit(request: string, ops: readonly OpInput[], by: string | null): void {
     const times = (this.#asked.get(request) ?? 0) + 1;
     this.#asked.set(request, times);
@@ -47,7 +50,7 @@ export class Clients {
     const job = jobs.find((one) => one.request_id === request)?.id;
     if (job === undefined) return;
     this.#cluster.note('client', `cancels job ${job}`);
-    // It may have ended, or the host be down.
+    // The call may fail because the job has ended or the host is down.
     host.agent
       ?.call('job.cancel', { job })
       .catch((error: Error) => this.#cluster.note('client', `cancel of ${job}: ${error.message}`));
@@ -59,21 +62,21 @@ export class Clients {
     if (job !== undefined) this.tell(host, 'job.hold', { job, why });
   }
 
-  /** The host is powered on and joined. */
+  /** Powers the host on and joins it to the cluster. */
   join(host: SimHost | undefined): void {
     this.#joins += 1;
     const knobs = new Knobs(seedOf(this.#cluster.options.seed, `join ${this.#joins}`));
     if (host !== undefined) this.#track(this.#join(host, knobs));
   }
 
-  /** An operator's work of several commands, with draws of its own. */
+  /** Runs an operator's procedure of several commands, with its own random generator. */
   operate(what: string, work: (knobs: Knobs) => Promise<void>): void {
     const times = (this.#asked.get(what) ?? 0) + 1;
     this.#asked.set(what, times);
     this.#track(work(new Knobs(seedOf(this.#cluster.options.seed, `${what} ${times}`))));
   }
 
-  /** The cluster goes on from this survivor, if its agent finds nothing against it. */
+  /** Recovers the cluster on this surviving host, unless its agent refuses. */
   recover(host: SimHost, off: readonly string[]): void {
     const kept = new Set(host.member?.state.list('jobs').map(({ id }) => id));
     this.#cluster.oracles.recovering(kept);
@@ -82,7 +85,7 @@ export class Clients {
     });
   }
 
-  /** An order to one host's agent, which may refuse it. */
+  /** Calls a method on one host's agent, once. `refused` receives the error message if the call fails. */
   tell(
     host: SimHost,
     method: string,
@@ -104,7 +107,10 @@ export class Clients {
     );
   }
 
-  /** The API accepts wrong parameters. The job would then fail among many others, and test nothing. */
+  /**
+   * Fails the run if an op has invalid parameters. The API would accept them, and the job would then fail
+   * unnoticed and test nothing.
+   */
   #checkParameters(request: string, op: OpInput): void {
     try {
       opcodes.get(op.OP_ID)?.parse(op);
@@ -124,7 +130,7 @@ export class Clients {
 
   async #ask(request_id: string, ops: readonly OpInput[], knobs: Knobs, by: string | null): Promise<void> {
     const cluster = this.#cluster;
-    for (let attempt = 1; attempt <= most_tries; attempt += 1) {
+    for (let attempt = 1; attempt <= max_attempts; attempt += 1) {
       const drawn = knobs.pick(cluster.hosts);
       const host = by === null ? drawn : (cluster.hosts.find((one) => one.name === by) ?? drawn);
       if (attempt > 1) cluster.marks.hit('submit repeated');
@@ -150,10 +156,10 @@ export class Clients {
   async #join(host: SimHost, knobs: Knobs): Promise<void> {
     const cluster = this.#cluster;
     host.powerOn();
-    for (let attempt = 1; attempt <= most_tries || this.#isHalfIn(host); attempt += 1) {
+    for (let attempt = 1; attempt <= max_attempts || this.#isHalfIn(host); attempt += 1) {
       await cluster.time.sleep(knobs.range(1_000, 10_000));
       if (host.member !== null || host.lost) return;
-      // It joined, and its agent is about to begin as a member.
+      // The host has joined, and its agent is about to start as a member.
       if (host.membership.count > 0) continue;
       try {
         const by = knobs.pick(cluster.hosts);
@@ -174,7 +180,10 @@ export class Clients {
     }
   }
 
-  /** It is a node, and in no cluster. */
+  /**
+   * Returns whether the host has no member file although the configuration lists it as a node, or may list
+   * it.
+   */
   #isHalfIn(host: SimHost): boolean {
     const nodes = this.#cluster.leader()?.member.state.list('nodes');
     return host.membership.count === 0 && nodes?.some(({ peer_id }) => peer_id === host.peer_id) !== false;

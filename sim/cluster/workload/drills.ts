@@ -25,7 +25,10 @@ export class Drills {
   readonly #acts: Acts;
   readonly #jobs: RecipeJobs;
   readonly #knobs: Knobs;
-  /** When each instance was last chosen. One that fails again too soon is restarted with a backoff. */
+  /**
+   * When each instance was last chosen as the victim. An instance that fails again too soon would be
+   * restarted with a backoff.
+   */
   readonly #chosen_ms = new Map<string, number>();
 
   constructor(cluster: SimCluster, acts: Acts, jobs: RecipeJobs) {
@@ -35,7 +38,10 @@ export class Drills {
     this.#knobs = new Knobs(cluster.options.seed ^ drill_salt);
   }
 
-  /** Begins drills for this long, and finishes the last one. @throws Breach */
+  /**
+   * Starts new drills for `duration_ms`, and waits for the last one to end.
+   * @throws Breach if an oracle is violated.
+   */
   async run(duration_ms: number): Promise<void> {
     const acts = this.#acts;
     const until_ms = acts.now_ms + duration_ms;
@@ -88,7 +94,7 @@ export class Drills {
     this.#chosen_ms.set(victim.uuid, acts.now_ms);
   }
 
-  /** It waits in whole seconds, because acts happen at whole milliseconds. */
+  /** Waits in whole seconds, because actions must happen at whole milliseconds. */
   async #wait(limit_ms: number, reached: () => boolean): Promise<void> {
     for (let waited_ms = 0; waited_ms < limit_ms; waited_ms += 1_000) {
       await this.#cluster.run(1_000);

@@ -1,7 +1,7 @@
 /**
- * What people do with a cluster now and then, beside their daily work (workload.ts): other disks, another
- * operating system, other leases, an hour without repairs, a node that is drained for a while. Draws of its
- * own.
+ * The occasional jobs that operators submit in addition to the everyday ones (workload.ts): changing disks,
+ * reinstalling the OS, changing the lease time, disarming HA, and draining a node for a while. They use
+ * separate random generators.
  */
 import { isReplicated } from '../../../src/config/disk-templates.ts';
 import { Knobs } from '../../kit/knobs.ts';
@@ -17,7 +17,7 @@ export class OddJobs {
   readonly #cluster: SimCluster;
   readonly #acts: Acts;
   readonly #knobs: Knobs;
-  /** Chance that with a job of the daily work comes one of these. */
+  /** The probability that an everyday job is accompanied by one of these. */
   readonly #chance: number;
   readonly #drains: Knobs;
   readonly #drain_chance: number;
@@ -41,7 +41,7 @@ export class OddJobs {
     else this.#toCluster();
   }
 
-  /** `skein node drain`, and `undrain` later, whether that is done by then or not. */
+  /** Runs `skein node drain`, and later `undrain`, even if the drain has not finished by then. */
   #drain(): void {
     const node_name = this.#drains.pick(this.#cluster.hosts).name;
     this.#submit({ OP_ID: 'OP_NODE_EVACUATE', node_name, mode: 'primary-only', skein_drain: true });

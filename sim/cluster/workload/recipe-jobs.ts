@@ -89,7 +89,8 @@ export class RecipeJobs {
       this.draw(knobs.pick(knobs.chance(0.3) ? data_recipes : all), instance);
     const first = any();
     const both = [...first, ...(knobs.chance(0.15) ? any() : [])];
-    // A job that waits for jobs of its own would block them with the locks of its other ops.
+    // An op that waits for its own child jobs is not combined with another recipe, whose locks would block
+    // those jobs.
     this.submit(both.some(({ OP_ID }) => opcodes.get(OP_ID)?.waits_for_jobs) ? first : both);
   }
 
@@ -102,7 +103,10 @@ export class RecipeJobs {
     return request;
   }
 
-  /** Maintenance that meets a failure waits for an administrator, and this one gives it up. */
+  /**
+   * Cancels a maintenance job if it is on hold. After a failure it would otherwise wait for an administrator
+   * forever.
+   */
   #cancelIfHeld(request: string): void {
     this.#acts.after(30_000, () => {
       const leader = this.#cluster.leader();

@@ -1,14 +1,17 @@
 /**
- * Registers in the replicated state, and clients that read and change them through the agents' API on any
- * host. What each asked and was told is a history (docs/internals/testing.md), which must be linearizable key
- * by key (O3): no change that was acknowledged is lost, no read is older than what anybody had been told.
+ * Tests the replicated state for linearizability (oracle O3). Clients read and change registers in it through
+ * the API of any host's agent. Their requests and answers form a history (docs/internals/testing.md), which
+ * must be linearizable for each key: no acknowledged change is lost, and no read returns a value older than
+ * one that any client has already seen.
  *
- *   tag/a, tag/b   a tag of the node group, replaced: refused unless the old one is there, which is compare-and-set
- *   os             a parameter of an OS that nothing uses: set without a condition
+ * The registers are:
+ * - `tag/a` and `tag/b`: tags of the node group. Replacing a tag is refused unless the old one is present, so
+ *   this is a compare-and-set.
+ * - `os`: a parameter of an unused OS. It is written unconditionally.
  *
- * Clients take what the API promises and nothing better: a change that may have reached an agent and was not
- * surely refused is of unknown outcome. They end with the first generation of the cluster: what a recovery
- * keeps of promises is another matter (docs/internals/consensus.md).
+ * Clients rely only on what the API guarantees. A change that may have reached an agent and was not clearly
+ * refused has an unknown outcome. The clients stop when the cluster is recovered, because a recovery gives
+ * weaker guarantees (docs/internals/consensus.md).
  */
 import type { Command } from '../../../src/config/commands.ts';
 import { type CheckResult, checkHistory } from '../../history/check.ts';
@@ -20,13 +23,14 @@ import type { SimHost } from '../host/sim-host.ts';
 import type { Mark } from '../mark-names.ts';
 import { begin_wall_s } from '../world.ts';
 
-/** Beyond this a client gives up; the agent may still be at it. */
-const patience_ms = 5_000;
+/** A client gives up after this time, although the agent may still execute the request. */
+const timeout_ms = 5_000;
 /**
- * Of a run. Judged in a second or two, however many are of unknown outcome, since no register is both written
- * and compared-and-set: with both, ways in which it may have gone multiply.
+ * The limit per run. This many operations are checked in a second or two, even if many have unknown outcomes.
+ * That relies on no register getting both plain writes and compare-and-sets, which would multiply the
+ * possible orders.
  */
-const most_operations = 20_000;
+const max_operations = 20_000;
 const last_reads = 8;
 const last_read_ms = 30_000;
 
@@ -39,30 +43,33 @@ const tagKey = (tag: Tag): string => `tag/${tag}`;
 
 const read_share = 0.45;
 const cas_share = 0.35;
-/** How often a client goes on at once: what was told just now is what a stale answer is told from. */
+/**
+ * The probability that a client continues almost at once. A stale read is only detectable shortly after a
+ * newer answer.
+ */
 const hurry = 0.5;
 const hurry_ms = 30;
 
 /**
- * Codes of the API that promise that nothing was done (src/node/cluster/leader/leader-client.ts,
+ * The API error codes that guarantee that nothing was changed (src/node/cluster/leader/leader-client.ts,
  * api-server.ts).
  */
 const not_done: ReadonlySet<string> = new Set(['no-quorum', 'no-cluster', 'refused']);
 
 type Answer =
   | { readonly outcome: 'ok'; readonly value: unknown }
-  /** `refused`: by the state machine, since what was expected is not there. */
+  /** `refused` means that the state machine has rejected the change because the expected value is absent. */
   | { readonly outcome: Exclude<Outcome, 'ok'> | 'refused' };
 type Begun = Pick<HistoryRecord, 'client' | 'op' | 'key' | 'value' | 'expected' | 'call_us'>;
 
-/** The end of a run waits for all clients. */
+/** Pauses are limited because the end of a run waits for all clients. */
 const longest_pause_ms = 120_000;
 
 export class Registers {
   readonly #cluster: SimCluster;
   readonly #ended: HistoryRecord[] = [];
   readonly #open = new Set<Begun>();
-  /** What a tag was last seen to be, by anybody; none: it was not set. */
+  /** The last value of each tag that any client has seen. A tag that was never set has no entry. */
   readonly #seen = new Map<Tag, number>();
   #group = '';
   #on = false;
@@ -75,12 +82,14 @@ export class Registers {
     this.#cluster = cluster;
   }
 
-  /** No client waits for an answer. */
+  /** Whether no client is waiting for an answer. */
   get idle(): boolean {
     return this.#running === 0;
   }
 
-  /** `clients` of them, each with an operation every `every_ms` on the average. Once only. */
+  /**
+   * Starts `clients` clients, each with one operation every `every_ms` on average. Later calls do nothing.
+   */
   start(clients: number, every_ms: number): void {
     if (this.#clients > 0) return;
     this.#on = true;
@@ -93,20 +102,21 @@ export class Registers {
     this.#track(begin());
   }
 
-  /** Nothing new is asked. */
+  /** Stops the clients from starting new operations. */
   stop(): void {
     this.#on = false;
   }
 
-  /** All that was asked so far, as it became known; what is under way last. */
+  /** All operations so far, in the order in which they ended. Those still in progress come last. */
   get records(): readonly HistoryRecord[] {
     const open = [...this.#open].map((begun) => ({ ...begun, return_us: null, outcome: 'unknown' as const }));
     return [...this.#ended, ...open];
   }
 
   /**
-   * When all is well again: what every agent shows now belongs to the history, which is judged.
-   * @throws Breach
+   * Reads the registers through several agents, adds those reads to the history, and checks it. Call this
+   * after the cluster has converged.
+   * @throws Breach if the history is not linearizable.
    */
   async finish(): Promise<void> {
     if (this.#clients === 0) return;
@@ -123,7 +133,7 @@ export class Registers {
     this.judge();
   }
 
-  /** @throws Breach */
+  /** @throws Breach if the history is not linearizable. */
   judge(): void {
     const verdict = judged(this.records);
     if (!verdict.ok) throw new Breach(`O3: register ${verdict.key} is not linearizable: ${verdict.reason}`);
@@ -138,14 +148,18 @@ export class Registers {
       });
   }
 
-  /** Both tags, while nobody else is at them: added without a condition, so once only. */
+  /**
+   * Creates both tags before the other clients start. The write is unconditional, so it must not be repeated
+   * if it may have succeeded.
+   */
   async #setUp(): Promise<void> {
     const client = this.#nextClient();
     for (let tries = 0; tries < 3 && this.#on; tries += 1) {
       const leader = this.#cluster.leader();
       const group = leader?.member.state.list('groups').find(({ name }) => name === group_name);
       if (leader !== null && group !== undefined) {
-        // Asked once: a host that begins anew knows of no group, and would have all of its clients refused.
+        // Look the group up only once. A host that starts with an empty state does not know it, and all of
+        // its clients would be refused.
         this.#group = group.uuid;
         const values = tags.map((tag) => ({ tag, value: this.#nextValue() }));
         const begun = values.map(({ tag, value }) => this.#begin(client, 'write', tagKey(tag), { value }));
@@ -166,7 +180,7 @@ export class Registers {
       const pause_ms = knobs.exponential(knobs.chance(hurry) ? hurry_ms : 2 * every_ms);
       await time.sleep(Math.min(longest_pause_ms, pause_ms));
       const host = knobs.pick(this.#cluster.hosts);
-      if (oracles.was_recovered || this.#ended.length > most_operations) return;
+      if (oracles.was_recovered || this.#ended.length > max_operations) return;
       if (!this.#on || !this.#serves(host)) continue;
       if ((await this.#operate(client, knobs, host)) === 'unknown') client = this.#nextClient();
     }
@@ -228,7 +242,9 @@ export class Registers {
     return this.#end(begun, found === null ? 'fail' : 'ok', text === undefined ? null : Number(text));
   }
 
-  /** The wanted row, empty where there should be one; null: no answer. */
+  /**
+   * Returns the wanted row, an empty object if the answer has no such row, or null if there was no answer.
+   */
   async #read(
     host: SimHost,
     params: Record<string, unknown>,
@@ -245,7 +261,7 @@ export class Registers {
 
   #call(host: SimHost, method: string, params: Record<string, unknown>): Promise<Answer> {
     return new Promise((resolve) => {
-      const cancel = this.#cluster.time.after(patience_ms, () => resolve({ outcome: 'unknown' }));
+      const cancel = this.#cluster.time.after(timeout_ms, () => resolve({ outcome: 'unknown' }));
       host.agent!.call(method, params).then(
         (value) => {
           cancel();
@@ -271,7 +287,7 @@ export class Registers {
     return begun;
   }
 
-  /** @param result of a read or a compare-and-set that was answered */
+  /** @param result The result of a read or a compare-and-set that was answered. */
   #end(begun: Begun, outcome: Outcome, result?: unknown): Outcome {
     this.#open.delete(begun);
     const answered = outcome === 'ok' && begun.op !== 'write' ? { result } : {};
@@ -281,7 +297,10 @@ export class Registers {
     return outcome;
   }
 
-  /** Of the same moment, but one after the other: which was first is never in doubt. */
+  /**
+   * Returns a strictly increasing timestamp in microseconds, so that events at the same virtual time still
+   * have a clear order.
+   */
   #moment(): number {
     this.#last_us = Math.max(this.#last_us + 1, Math.floor(this.#cluster.time.now_ms * 1000));
     return this.#last_us;
@@ -306,7 +325,7 @@ export class Registers {
   }
 }
 
-/** Every register holds nothing at first. */
+/** Checks a history for linearizability. Every register is initially empty. */
 export function judged(records: readonly HistoryRecord[]): CheckResult {
   return checkHistory(records.map(operationOf).filter((op) => op !== null));
 }
@@ -314,8 +333,8 @@ export function judged(records: readonly HistoryRecord[]): CheckResult {
 const tagOf = (tag: Tag, value: number): string => `${tag}:${value}`;
 
 /**
- * The value of one tag; null: it is not set; what no client can have made is shown as it is, and cannot be
- * placed.
+ * Returns the value of one tag, or null if it is not set. If the tag has several values, which no client can
+ * cause, it returns them all, so that the check fails.
  */
 function tagValue(tag: Tag, all: readonly string[]): unknown {
   const mine = all.filter((one) => one.startsWith(`${tag}:`));

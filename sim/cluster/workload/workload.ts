@@ -1,7 +1,7 @@
 /**
- * What people do with the cluster while things go wrong: jobs of every kind from clients on any host. A
- * client that does not know whether its job was taken asks again, elsewhere, under the same request id: it
- * must get the same job.
+ * The everyday workload of a random run: jobs of many kinds, submitted by clients on any host while faults
+ * happen. A client that does not know whether its job was accepted retries on another host with the same
+ * request ID, and must get the same job.
  */
 import { isReplicated } from '../../../src/config/disk-templates.ts';
 import { Knobs } from '../../kit/knobs.ts';
@@ -19,34 +19,46 @@ export interface WorkKnobs {
   /** Mean time between two jobs, in ms. */
   readonly every_ms: number;
   readonly instances: number;
-  /** Whether nodes come and go. */
+  /** Whether nodes are added and removed during the run. */
   readonly membership: boolean;
-  /** Whether tags take instances out of repair's care and back while they run. */
+  /** Whether tags suspend and resume the automatic repair of running instances. */
   readonly protection_changes: boolean;
   /** Chance that a request is made twice at once, through two hosts. */
   readonly asks_twice: number;
   /** Whether nodes are marked offline, or made unable to run guests, and back. */
   readonly capability: boolean;
-  /** How many of the new instances have mirrored disks, as a fraction. */
+  /** The fraction of new instances that have mirrored disks. */
   readonly mirrored: number;
-  /** Chance that with a job comes one that moves many, or second copies, as a fraction. */
+  /**
+   * The probability that a job is accompanied by one that moves many instances or replaces secondary
+   * replicas.
+   */
   readonly wholesale: number;
-  /** What instances take, in MiB: one of these. */
+  /** The memory sizes from which each instance's is chosen. */
   readonly memory_mib: readonly number[];
-  /** How often somebody acts when a host is lost, before repair does. */
+  /**
+   * The probability that an operator fails instances over manually when a host is lost, before automatic
+   * repair does.
+   */
   readonly rescues: number;
-  /** Hosts have out-of-band programs. */
+  /** Whether hosts have out-of-band programs. */
   readonly out_of_band: boolean;
-  /** And what is silent, with guests that wait, is switched off by them. */
+  /**
+   * Whether the cluster uses those programs to switch off an unreachable host whose guests are waiting to
+   * fail over.
+   */
   readonly power_off: boolean;
-  /** Hosts go away for longer than T, with guests that wait for a person or for power (absences.ts). */
+  /**
+   * Whether hosts are away for longer than the failover timeout, with guests that need a manual confirmation
+   * or a power-off to fail over (absences.ts).
+   */
   readonly absences: boolean;
-  /** Clients of the registers, and the mean time between two operations of one, in ms. */
+  /** The number of register clients (registers.ts), and the mean time between two operations of each. */
   readonly register_clients: number;
   readonly register_every_ms: number;
 }
 
-/** Some so large that a host takes one of them. */
+/** Memory sizes, some so large that only one such instance fits on a host. */
 const large_mib = [256, 8_192, 24_576, 40_960];
 const later_salt = 0x20b5;
 const mirror_salt = 0x2d15;
@@ -63,7 +75,8 @@ export function drawWork(
   calm: Calm,
 ): WorkKnobs {
   const pace = calm.work;
-  // Drawn apart, so that a seed keeps what it drew before these were thought of.
+  // These settings use separate random generators, so that adding them did not change the other settings of a
+  // seed.
   const later = new Knobs(seed ^ later_salt);
   const registers = new Knobs(seed ^ register_salt);
   const mirrors = new Knobs(seed ^ mirror_salt);
@@ -91,9 +104,9 @@ export function drawWork(
 
 /** Repair leaves an instance with this tag alone (Ganeti's autorepair). */
 export const suspend_tag = 'ganeti:watcher:autorepair:suspend';
-const most_hosts_added = 2;
-const most_rescued = 3;
-/** Of the new instances, in a cluster with DRBD. */
+const max_hosts_added = 2;
+const max_rescued = 3;
+/** The fraction of new instances that use DRBD, in a cluster where it is enabled. */
 const drbd_share = 0.6;
 
 export class Workload {
@@ -110,7 +123,7 @@ export class Workload {
   #requests = 0;
   #hosts_added = 0;
 
-  /** @param first makes i1, i2, … at the beginning; drawn when null */
+  /** @param first The ops that create the first instances (i1, i2, …). If null, they are random. */
   constructor(cluster: SimCluster, acts: Acts, settings: WorkKnobs, first: readonly Op[] | null = null) {
     this.#cluster = cluster;
     this.#acts = acts;
@@ -210,7 +223,7 @@ export class Workload {
     this.#on = true;
     const { register_clients: clients, register_every_ms: every_ms } = this.#settings;
     this.#acts.perform({ do: 'registers', clients, every_ms });
-    // Not by #submit, which draws.
+    // This bypasses `#submit`, which would consume random numbers.
     const ndparams = { oob_program: '/oob' };
     if (this.#settings.out_of_band)
       this.#acts.perform({
@@ -243,15 +256,15 @@ export class Workload {
   }
 
   /**
-   * A person who sees a host gone moves what is on it, at once and without knowing whether it runs there
-   * still.
+   * Simulates an operator who sees that a host is gone and fails its instances over at once, without knowing
+   * whether they still run there.
    */
   hostLost(host: SimHost): void {
     if (!this.#on || !this.#knobs.chance(this.#settings.rescues)) return;
     const state = this.#cluster.leader()?.member.state;
     const uuid = state?.list('nodes').find((node) => node.name === host.name)?.uuid;
     const here = (state?.list('instances') ?? []).filter((one) => one.owner.node === uuid);
-    for (const { name } of here.slice(0, most_rescued))
+    for (const { name } of here.slice(0, max_rescued))
       this.#acts.after(this.#knobs.range(500, 8_000), () => {
         if (this.#on) this.#submit([{ OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: name }]);
       });
@@ -273,7 +286,10 @@ export class Workload {
     }
   }
 
-  /** What moves all of a node, a cluster, or the second copies of an instance. Draws of its own. */
+  /**
+   * Returns an op that evacuates a node, balances the cluster or replaces an instance's secondary replicas.
+   * It uses a separate random generator.
+   */
   #many(): Op {
     const knobs = this.#wholesale;
     const node_name = knobs.pick(this.#cluster.hosts).name;
@@ -305,7 +321,7 @@ export class Workload {
     this.#requests += 1;
     const act = { do: 'submit', request: `client-${this.#requests}`, ops } as const;
     this.#acts.perform(act);
-    // A client without patience, or a proxy that repeats what it passes on.
+    // Simulates an impatient client, or a proxy that sends a request twice.
     if (this.#knobs.chance(this.#settings.asks_twice))
       this.#acts.after(this.#knobs.exponential(500), () => void this.#acts.perform(act));
   }
@@ -322,11 +338,11 @@ export class Workload {
     this.#acts.perform({ do: 'cancel', request: request_id, host: name });
   }
 
-  /** A node joins, or one without instances is removed, every now and then. */
+  /** Periodically joins a new node or removes one that has no instances. */
   #churn(): void {
     this.#acts.after(this.#knobs.range(20_000, 120_000), () => {
       if (!this.#on) return;
-      if (this.#hosts_added < most_hosts_added && this.#knobs.chance(0.5)) {
+      if (this.#hosts_added < max_hosts_added && this.#knobs.chance(0.5)) {
         this.#hosts_added += 1;
         this.#acts.perform({ do: 'join' });
       } else {
@@ -350,7 +366,7 @@ export class Workload {
     const sizes = this.#settings.memory_mib;
     const memory_mib = sizes.length === 1 ? sizes[0] : this.#knobs.pick(sizes);
     const disks = disk_template === 'diskless' ? [] : [{ size: this.#knobs.integer(1, 64) }];
-    // Each DRBD disk loses and regains its peer by itself.
+    // Some instances get a second disk, because each DRBD disk loses and regains its peer independently.
     if (disk_template === 'drbd' && this.#mirrors.chance(0.25)) disks.push({ size: 8 });
     return {
       OP_ID: 'OP_INSTANCE_CREATE',

@@ -1,12 +1,13 @@
 /**
- * The connection of two DRBD devices, and the resync that runs over it. Each side notices its loss by itself.
+ * The connection between two DRBD devices, and the resync that runs over it. Each side detects a lost
+ * connection independently.
  */
 import type { Device, Surroundings } from './device.ts';
 import { type Outcome, refused, shakeHands } from './handshake.ts';
 import { all_blocks, setBase } from './volume.ts';
 
-const most_partial_resync_ms = 1_500;
-const most_full_resync_ms = 6_000;
+const max_partial_resync_ms = 1_500;
+const max_full_resync_ms = 6_000;
 
 export interface Resync {
   readonly source: Device;
@@ -75,11 +76,11 @@ export class Connection {
     target.volume.current = source.volume.base;
     target.volume.consistent = false;
     target.data = 'inconsistent';
-    const left_ms = draws.range(50, dirty === all_blocks ? most_full_resync_ms : most_partial_resync_ms);
+    const left_ms = draws.range(50, dirty === all_blocks ? max_full_resync_ms : max_partial_resync_ms);
     this.resync = { source, target, left_ms };
   }
 
-  /** The resync has had so much more time. */
+  /** Advances the resync by `elapsed_ms`. */
   progress(elapsed_ms: number): void {
     const { resync } = this;
     if (resync === null || !this.alive) return;

@@ -15,7 +15,7 @@ import type { Kernel } from '../kernel.ts';
 import { Connection } from './connection.ts';
 import { all_blocks, beginGeneration, blockOf, just_created, type Volume } from './volume.ts';
 
-/** Is told what devices do, before it takes effect. */
+/** Is notified of each device operation before it takes effect. */
 export interface DeviceObserver {
   promoted(device: Device): void;
   /** A write of `from` reaches its peer's disk. */
@@ -34,10 +34,12 @@ export interface Surroundings {
   diskFails(host: string): boolean;
   /** How much longer than usual a write from this host takes to reach the peer. */
   congestionMs(host: string): number;
-  /** The device that this one's link leads to, if that one's link leads back. */
+  /** Returns the device that this device's link points to, provided that the peer's link points back. */
   findPeer(device: Device): Device | undefined;
   haveSameSecret(a: Device, b: Device): boolean;
-  /** Runs the fence-peer handler. true: it exited with 7. */
+  /**
+   * Runs the fence-peer handler. Returns true if it exited with code 7, which lets the device write alone.
+   */
   runHandler(device: Device): Promise<boolean>;
   newId(): number;
 }
@@ -45,15 +47,15 @@ export interface Surroundings {
 interface Write {
   readonly record: number;
   readonly done: (ok: boolean) => void;
-  /** `waiting`: it came while I/O was frozen, and is on no disk yet. */
+  /** `waiting` means that the write arrived while I/O was frozen, and is on no disk yet. */
   state: 'waiting' | 'unsent' | 'sent';
 }
 
 const tick_ms = 250;
-/** How long a silent peer is waited for. */
-const least_patience_ms = 3_000;
-const most_patience_ms = 6_000;
-/** At each tick. */
+/** The range of the timeout after which a device gives up on a peer that does not respond. */
+const min_peer_timeout_ms = 3_000;
+const max_peer_timeout_ms = 6_000;
+/** The probability per tick that two disconnected devices try to connect. */
 const connect_chance = 0.3;
 
 export class Device {
@@ -63,7 +65,7 @@ export class Device {
   readonly #around: Surroundings;
   role: ReplicaRole = 'secondary';
   data: ReplicaData = 'detached';
-  /** null: standalone. */
+  /** Null if the device is standalone. */
   link: ReplicaLink | null = null;
   connection: Connection | null = null;
   crashed = false;
@@ -72,7 +74,10 @@ export class Device {
   #peer_data: ReplicaData | null = null;
   #write: Write | null = null;
   #give_up_ms = 0;
-  /** A handler's answer is void if there was a connection since it was asked. */
+  /**
+   * Counts the connections. The fence-peer handler's answer is ignored if the device has connected since the
+   * handler was started.
+   */
   #connections = 0;
   #down = false;
 
@@ -123,7 +128,9 @@ export class Device {
     if (this.volume.peer_outdated) this.#peerIsFenced();
   }
 
-  /** Discarding can only be chosen while it is standalone. */
+  /**
+   * Sets the link to the peer. The options that discard data take effect only if the device is standalone.
+   */
   connect(link: ReplicaLink): void {
     if (!link.two_primaries && this.role === 'primary' && this.#peer_role === 'primary')
       throw new DriverError('failed', 'both sides are primary');
@@ -135,7 +142,7 @@ export class Device {
     this.link = link;
   }
 
-  /** @returns whether the volumes were new */
+  /** Marks two new, connected volumes as in sync. Returns false if they were not new. */
   initialize(): boolean {
     if (this.volume.current !== just_created) return false;
     if (this.connection?.alive !== true) throw new DriverError('failed', 'the replicas are not connected');
@@ -157,7 +164,7 @@ export class Device {
 
   async promote(): Promise<void> {
     if (this.role === 'primary') return;
-    // DRBD asks the peer, and so finds out that it is gone.
+    // DRBD asks the peer before a promotion, so wait until it has noticed that a dead connection is gone.
     while (this.connection?.alive === false && this.kernel.on) await this.#around.time.sleep(tick_ms);
     const whole = this.data === 'up-to-date' || this.data === 'consistent';
     if (this.connection === null && whole && !this.#peerIsBehind()) await this.#fencePeer();
@@ -187,7 +194,7 @@ export class Device {
     this.connection?.exchange();
   }
 
-  /** DRBD does this whatever it knows of the peer. */
+  /** Resumes frozen I/O. DRBD does this regardless of the peer's state. */
   resume(): void {
     if (this.frozen && this.connection === null) this.#beginGeneration();
     this.thaw();
@@ -212,7 +219,7 @@ export class Device {
 
   // ---- Writes
 
-  /** One at a time. `done` is told whether it succeeded. */
+  /** Starts a write. Only one write may be pending. `done` receives whether it succeeded. */
   write(record: number, done: Write['done']): void {
     this.#write = { record, done, state: 'waiting' };
     this.#advance();
@@ -265,7 +272,10 @@ export class Device {
     return true;
   }
 
-  /** A disk that fails is detached. Nothing freezes and no handler runs, because the connection stays. */
+  /**
+   * Returns whether the disk works, and detaches it if it has failed. I/O does not freeze and no handler
+   * runs, because the connection stays up.
+   */
   diskWorks(): boolean {
     if (this.data !== 'detached' && this.#around.diskFails(this.host)) {
       this.#around.observer.detached(this);
@@ -290,7 +300,7 @@ export class Device {
 
   hear({ role, data }: Device): void {
     const { time, draws } = this.#around;
-    this.#give_up_ms = time.now_ms + draws.range(least_patience_ms, most_patience_ms);
+    this.#give_up_ms = time.now_ms + draws.range(min_peer_timeout_ms, max_peer_timeout_ms);
     this.#peer_role = role;
     this.#peer_data = data;
     if (this.data === 'detached') return;

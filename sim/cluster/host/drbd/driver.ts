@@ -11,7 +11,7 @@ import { newVolume, type Volume } from './volume.ts';
 
 export const isDrbd = (template: string): boolean => isReplicated(template) && !usesDiskGate(template);
 
-/** @param base answers the calls that do not depend on DRBD */
+/** @param base The driver that answers the calls that do not depend on DRBD. */
 export function createSimDrbd(
   deps: DrbdDeps,
   base: StorageDriver,
@@ -69,7 +69,7 @@ export function createSimDrbd(
       await replication.promote(disk);
       return { kind: 'block', path: `${device_prefix}${addressesOf(deps, disk).minor}` };
     },
-    // It fails only for a device that is open, which is left alone.
+    // Demoting fails only if the device is still open. It then stays primary.
     deactivate: (disk) => replication.demote(disk).catch(() => undefined),
   };
 }

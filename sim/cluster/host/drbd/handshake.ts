@@ -1,11 +1,14 @@
-/** What two DRBD devices decide when they meet. Pure. */
+/**
+ * The handshake of two DRBD devices: pure functions that decide whether they connect, resync or refuse the
+ * connection.
+ */
 import type { ReplicaLink, ReplicationStatus } from '../../../../src/drivers/storage/replication.ts';
 import { compareGenerations, type Volume } from './volume.ts';
 
 export interface Side extends Pick<ReplicationStatus, 'role' | 'data'> {
   readonly volume: Volume;
   readonly link: ReplicaLink | null;
-  /** Its host crashed while it was primary. */
+  /** Whether the device's host crashed while the device was primary. */
   readonly crashed: boolean;
 }
 

@@ -24,7 +24,10 @@ export interface Addresses {
   readonly secret: string;
 }
 
-/** One boot of a host. Both maps are by disk, and only the volumes survive the boot. */
+/**
+ * The DRBD state of a host during one boot. Both maps are keyed by disk UUID. Only the volumes survive a
+ * reboot.
+ */
 export interface DrbdHost {
   readonly kernel: Kernel;
   readonly ip: string;
@@ -50,11 +53,11 @@ export class DrbdNet implements Surroundings {
   readonly time: World['time'];
   readonly observer: DrbdObserver;
   readonly #world: DrbdWorld;
-  /** By disk. */
+  /** The number of the last record written, by disk UUID. */
   readonly #last_record = new Map<string, number>();
   /** The writes that each guest waits for, and what happens when one of them ends. */
   readonly #waiting = new WeakMap<SimGuest, { writes: number; next: (() => void) | null }>();
-  /** By host. */
+  /** The time at which the congestion ends, by host name. */
   readonly #congested_until_ms = new Map<string, number>();
   #draws: Knobs | null = null;
   #last_id = 0;
@@ -65,7 +68,10 @@ export class DrbdNet implements Surroundings {
     this.observer = observer;
   }
 
-  /** Forked at the first use, so that runs without DRBD keep their draws. */
+  /**
+   * The random generator. It is created at first use, so that it does not change the random numbers of runs
+   * without DRBD.
+   */
   get draws(): Knobs {
     this.#draws ??= this.#world.fork();
     return this.#draws;
@@ -80,8 +86,8 @@ export class DrbdNet implements Surroundings {
   }
 
   /**
-   * Its writes wait in the network for so long. DRBD's pings have a socket of their own, so the connections
-   * stay.
+   * Delays the host's writes in the network for `duration_ms`. DRBD's pings use a separate socket, so the
+   * connections stay up.
    */
   congest(host: string, duration_ms: number): void {
     this.#congested_until_ms.set(host, this.time.now_ms + duration_ms);
@@ -126,7 +132,7 @@ export class DrbdNet implements Surroundings {
 
   // ---- Guests
 
-  /** @throws DriverError unless all its DRBD devices are primary */
+  /** @throws DriverError unless all of the guest's DRBD devices are primary. */
   checkOpen(host: string, guest: GuestSpec): void {
     for (const disk of drbdDisks(guest))
       if (this.hosts.get(host)?.devices.get(disk)?.role !== 'primary')
@@ -144,7 +150,9 @@ export class DrbdNet implements Surroundings {
     return [...kernel.guests.values()].some(({ guest }) => drbdDisks(guest).includes(disk));
   }
 
-  /** Whether it waits for a write. It can neither be paused nor end meanwhile. */
+  /**
+   * Returns whether the guest is waiting for a write. It can neither be paused nor exit until the write ends.
+   */
   stalls(guest: SimGuest): boolean {
     return (this.#waiting.get(guest)?.writes ?? 0) > 0;
   }
@@ -171,18 +179,19 @@ export class DrbdNet implements Surroundings {
       const { next } = waiting;
       waiting.next = null;
       next?.();
-      if (ok) this.#tell(guest, device, record);
+      if (ok) this.#acknowledge(guest, device, record);
       else this.#writeSoon(guest, device);
     });
   }
 
   /**
-   * A guest that is frozen learns of the write only when it is thawed, and one that was killed never does.
+   * Acknowledges a write to the guest. A frozen guest gets the acknowledgement only when it is thawed, and a
+   * killed guest never does.
    */
-  #tell(guest: SimGuest, device: Device, record: number): void {
+  #acknowledge(guest: SimGuest, device: Device, record: number): void {
     if (guest.gone || guest.stuck) return;
     if (guest.frozen) {
-      guest.waiting.push(() => this.#tell(guest, device, record));
+      guest.waiting.push(() => this.#acknowledge(guest, device, record));
       return;
     }
     this.observer.acknowledged(device, record);

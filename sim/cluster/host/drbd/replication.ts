@@ -25,7 +25,8 @@ export interface DrbdDeps {
 }
 
 /**
- * The effect comes first and the answer later, so an agent that dies in between does not know of the effect.
+ * Simulates a DRBD command. It takes effect before it returns, so an agent that dies in between does not know
+ * of the effect.
  */
 export async function command<T>({ net, proc }: DrbdDeps, effect: () => T | Promise<T>): Promise<T> {
   const outcome = proc.answer(net.draws.range(2, 60), effect);
@@ -34,7 +35,10 @@ export async function command<T>({ net, proc }: DrbdDeps, effect: () => T | Prom
   return outcome;
 }
 
-/** null: this host is neither of the disk's nodes. */
+/**
+ * Returns this host's minor, port and secret for a disk, or null if this host is not one of the disk's two
+ * nodes.
+ */
 function findAddresses({ host }: DrbdDeps, { logical_id }: ReplicatedDisk): Addresses | null {
   const [first, second, port, first_minor, second_minor, secret] = logical_id;
   const minor = [first_minor, second_minor][[first, second].indexOf(host.nodeUuid())];
@@ -96,7 +100,10 @@ function connect(
   deps.net.addresses.set(device, { ...addresses, secret });
 }
 
-/** Unlike DRBD, the driver asks even if the peer is known to be behind. */
+/**
+ * Makes a device primary. Unlike DRBD, the driver asks the agent for permission to write alone even if the
+ * peer is known to be out of sync.
+ */
 async function promote({ net, here, proc }: DrbdDeps, device: Device): Promise<void> {
   if (device.role === 'primary') return;
   const ask = () => Promise.race([here.askAgent?.(device.disk), proc.sleep(handler_timeout_ms)]);

@@ -1,6 +1,6 @@
 /**
- * What DRBD keeps on a host's disk, and how two such volumes tell which one is newer. It survives a power
- * cut.
+ * Models the data and metadata that DRBD stores on a host's disk, which survive a power cut. Also compares
+ * two volumes to find the newer one.
  */
 
 /** The number of the last record in each block; 0 for a block that was never written. */
@@ -12,13 +12,13 @@ export const all_blocks = 2 ** block_count - 1;
 export const emptyBlocks = (): Blocks => Array.from({ length: block_count }, () => 0);
 
 /**
- * Each block is written half as often as the one before, so a record that a replica missed is not soon
- * overwritten.
+ * Maps a record number to its block. Each block is written half as often as the previous one, so a record
+ * that a replica missed is not soon overwritten.
  */
 export const blockOf = (record: number): number => (31 - Math.clz32(record & -record)) % block_count;
 
 export interface Volume {
-  /** MiB */
+  /** The size in MiB. */
   size: number;
   readonly blocks: Blocks;
   /** The blocks that the peer may lack, one bit each. */
@@ -32,9 +32,12 @@ export interface Volume {
   /** Earlier generations, the latest first. */
   history: readonly number[];
   consistent: boolean;
-  /** The peer was outdated or inconsistent when it was last known. DRBD then asks no handler. */
+  /**
+   * Whether the peer was outdated or inconsistent when its state was last known. DRBD then does not run the
+   * fence-peer handler.
+   */
   peer_outdated: boolean;
-  /** Set while it is primary, and after a crash as a primary until the next resync. */
+  /** Set while the device is primary, and after a crash as a primary until the next resync. */
   was_primary: boolean;
 }
 
@@ -60,7 +63,7 @@ export function setBase(volume: Volume, base: number): void {
   volume.base = base;
 }
 
-/** The data is about to differ from the peer's. */
+/** Starts a new data generation, because the data is about to differ from the peer's. */
 export function beginGeneration(volume: Volume, id: number): void {
   if (volume.base !== 0) return;
   volume.base = volume.current;
