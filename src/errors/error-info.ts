@@ -12,7 +12,7 @@ export type ErrorInfo<R extends Reason = Reason> = {
 /** Jobs store fields, and many of them repeat what a user has typed. */
 export const max_field_chars = 255;
 
-/** The codes of the system, the drivers and the Raft log that say as much as a reason. */
+/** The codes of the system, the drivers, the Raft log and Ganeti that say as much as a reason. */
 const reasons_by_code: ReadonlyMap<unknown, Reason> = new Map<unknown, Reason>([
   ['ENOSPC', 'no-space'],
   ['EDQUOT', 'no-space'],
@@ -20,6 +20,8 @@ const reasons_by_code: ReadonlyMap<unknown, Reason> = new Map<unknown, Reason>([
   ['missing-program', 'missing-program'],
   ['no-quorum', 'no-quorum'],
   ['over-quota', 'quota-exceeded'],
+  ['exists', 'already-exists'],
+  ['already_exists', 'already-exists'],
 ]);
 
 /** Returns a reason with its fields. Like messages, the fields have no passwords of URLs. */
@@ -31,17 +33,29 @@ export function because<R extends Reason>(reason: R, fields?: ReasonFields<R>): 
   return { reason, fields: Object.fromEntries(cleaned) } as ErrorInfo<R>;
 }
 
+export const invalidParameter = (parameter: string): ErrorInfo => because('invalid-parameter', { parameter });
+
+/** Returns the reason for a mistake that a zod schema has found. */
+export const issueInfo = (issue: {
+  readonly path: readonly PropertyKey[];
+  readonly message: string;
+}): ErrorInfo =>
+  because('invalid-parameter', {
+    ...(issue.path.length > 0 && { parameter: issue.path.map(String).join('.') }),
+    problem: issue.message,
+  });
+
 /** Returns the same error, which now has the reason. An undefined `info` changes nothing. */
 export const withInfo = <E extends object>(error: E, info: ErrorInfo | undefined): E =>
   Object.assign(error, info);
 
 /** Returns the reason and the fields of anything that was thrown. The reason is `other` if it has none. */
 export function infoOf(error: unknown): ErrorInfo {
-  const { reason, fields, code } = Object(error) as Record<string, unknown>;
+  const { reason, fields, code, ecode } = Object(error) as Record<string, unknown>;
   // OpenSSL's errors have a `reason` too, but no fields.
   if (typeof reason === 'string' && fields instanceof Object && reason !== 'other')
     return { reason, fields } as ErrorInfo;
-  return because(reasons_by_code.get(code) ?? 'other');
+  return because(reasons_by_code.get(code ?? ecode) ?? 'other');
 }
 
 export const hasReason = (error: unknown, reason: Reason): boolean => infoOf(error).reason === reason;

@@ -44,8 +44,22 @@ export const reasons = {
 
   // Requests
   'invalid-parameter': row({
-    meaning: 'A parameter is unknown, is missing or has an invalid value.',
-    fields: { opcode: 'string', parameter: 'string', expected: 'string' },
+    meaning:
+      'A parameter is unknown, is missing or has an invalid value. The parameter can be a path with dots, and `value` is the beginning of its value.',
+    fields: { opcode: 'string', parameter: 'string', value: 'string', expected: 'string', problem: 'string' },
+  }),
+  'already-exists': row({ meaning: 'An object with this name or identity exists.' }),
+  'address-unavailable': row({
+    meaning: 'A NIC cannot have an IP address, because it is taken, is reserved or is not in its network.',
+    fields: { address: 'string' },
+  }),
+  'right-missing': row({
+    meaning: 'The user or the token lacks a right, such as `network:use`.',
+    fields: { right: 'string' },
+  }),
+  'credentials-refused': row({
+    meaning: 'An S3 server refused the keys, with the code `InvalidAccessKeyId` or `SignatureDoesNotMatch`.',
+    fields: { code: 'string' },
   }),
   'not-found': row({
     meaning: 'An object does not exist, or the caller may not see it.',
@@ -65,12 +79,14 @@ export const reasons = {
       `no node can take this request${shortages.length > 0 ? ` (${shortages.join(', ')})` : ''}; ask for less, or ask a cluster administrator`,
   }),
   'policy-violated': row({
-    meaning: 'The instance would violate its instance policy.',
+    meaning: 'The instance would violate its instance policy. The limits have names such as `memory-size`.',
+    fields: { limits: 'strings' },
     hint: () => policy_hint,
   }),
   'quota-exceeded': row({
-    meaning: 'The project would exceed a quota.',
-    fields: { project: 'string' },
+    meaning:
+      'The project would exceed a quota. The resources are `instances`, `vCPUs`, `memory`, `disk space` and `addresses`.',
+    fields: { project: 'string', resources: 'strings' },
     hint: ({ project }) => project && `skein project info ${project}`,
   }),
   'project-refuses': row({ meaning: 'A project does not exist, or its settings do not allow the request.' }),

@@ -43,6 +43,12 @@ const patterns: readonly (readonly [RegExp, Reason, fields?: object])[] = [
   [/ violates policy: /, 'policy-violated'],
   [/\b(must|expected it to) be (down|stopped)\b/, 'instance-running'],
   [/^(there is|your project has) no (?<kind>[\w ]+) "(?<name>[^"\\]*)"/, 'not-found'],
+  [/ is excluded by policy: /, 'policy-violated'],
+  [/^[\w ]+ \S+ already exists/, 'already-exists'],
+  [/^(OP_\w+: )?invalid (?<parameter>\w+)( ["[{\d-].*?)?: expected (?<expected>.*)$/s, 'invalid-parameter'],
+  [/^(OP_\w+: )?(?<parameter>\w+) is (required|".*?"): expected (?<expected>.*)$/s, 'invalid-parameter'],
+  [/^(OP_\w+: )?invalid (?<parameter>[a-z_ ]*[a-z])( ".*)?: /is, 'invalid-parameter'],
+  [/^[\w.-]+: ✖ (?<problem>[^✖→]*[^✖→ ]) +→ at (?<parameter>[\w.]+)/, 'invalid-parameter'],
   [/\bproject\b/, 'project-refuses'],
 ];
 
@@ -57,10 +63,14 @@ export function releasedInfo(message: string, code?: unknown): ErrorInfo {
   if (code === 'insufficient_resources' && found?.[1] !== 'quota-exceeded')
     return because('no-capacity', { shortages: shortages.filter((cause) => message.includes(cause)) });
   if (found === undefined) return because('other');
-  const [pattern, reason, fields] = found;
+  const [, reason, fields] = found;
+  // One pattern finds the opcode of an invalid parameter, and another finds the parameter.
+  const groups = patterns
+    .filter((row) => row[1] === reason)
+    .map(([pattern]) => pattern.exec(message)?.groups);
   const details = message.slice(message.indexOf(': ') + 2).split('; ');
   const causes = reason === 'node-unsuitable' && { causes: releasedReasons(details) };
-  return because(reason, { ...pattern.exec(message)?.groups, ...fields, ...causes });
+  return because(reason, Object.assign({}, ...groups.reverse(), fields, causes));
 }
 
 /** Returns the distinct reasons of the lines of a report that has none, without `other`. */
@@ -199,3 +209,42 @@ export function withReplicaCauses(lines: readonly string[]): readonly string[] {
 
 /** Whether a note of an import says that a whole object is left out, and not only one of its settings. */
 export const isLeftOutNote = (text: string): boolean => text.startsWith('not imported');
+
+// The web interface and the command line
+
+/** Removes what only the clients of the API and the users of the command line need from an error. */
+export const withoutClientWording = (message: string): string =>
+  message
+    .replace(/^Invalid body parameters: /, '')
+    .replace(/ \(use --ignore-ipolicy to override\)|, or (use )?--[\w-]+$/, '')
+    .replace(/^[\w.-]+: (?=✖)/, '')
+    .replace(/✖ (.*?) +→ at (\S+)/g, '$2: $1');
+
+/** Removes the device with which an error begins, for a form that shows the error at that device. */
+export const withoutDevice = (message: string): string => message.replace(/^(nic|disk) \d+: /, '');
+
+/** Whether a released agent has refused an evacuation because of local disks. */
+export const blamesLocalDisks = (refusal: string): boolean => refusal.includes('cannot be relocated');
+
+// A rolling reboot records its progress only in the log of its job.
+
+/** Returns the nodes whose reboot this line starts or asks for. */
+export const rebootedNodes = (line: string): readonly string[] =>
+  /^reboot(?:ing)? (.+?)(?: manually now)?$/.exec(line)?.[1]?.split(', ') ?? [];
+
+/** Returns the list of nodes that this line asks the operator to reboot. */
+export const awaitedReboot = (line: string): string | undefined =>
+  /^reboot (.+) manually now$/.exec(line)?.[1];
+
+/** Returns how a batch has ended, or undefined if it has not. */
+export function batchOutcome(log: readonly string[], batch: number): 'canceled' | 'success' | undefined {
+  if (log.some((line) => line.startsWith(`canceled in group ${batch} `))) return 'canceled';
+  return log.some((line) => line.startsWith(`finished group ${batch} `)) ? 'success' : undefined;
+}
+
+/** Returns the nodes of each batch, which the first line lists. */
+export const loggedBatches = (log: readonly string[]): readonly (readonly string[])[] | undefined =>
+  /^\d+ groups: (.+)$/
+    .exec(log[0] ?? '')?.[1]
+    ?.split(' | ')
+    .map((batch) => batch.split(', '));

@@ -7,7 +7,7 @@
  */
 
 import type { Params } from '../config/model.ts';
-import { because, type ErrorInfo } from '../errors/error-info.ts';
+import { because, type ErrorInfo, invalidParameter } from '../errors/error-info.ts';
 import { redactUrls } from '../text/redact.ts';
 import type { Opcode, OpInput } from './types.ts';
 import { OpError } from './types.ts';
@@ -228,6 +228,11 @@ function notYet(key: string, value: unknown): string {
 
 export function wrongInput(message: string, info?: ErrorInfo): OpError {
   return new OpError('OpPrereqError', message, 'wrong_input', info);
+}
+
+/** Refuses a parameter if its check has returned a problem. */
+export function checkParameter(parameter: string, problem: string | null | undefined): void {
+  if (problem) throw wrongInput(problem, invalidParameter(parameter));
 }
 
 /** A value for an error message: short, on one line. */

@@ -3,30 +3,83 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from 'yaml';
 import * as z from 'zod';
+import { because, type ErrorInfo, infoOf, issueInfo, withInfo } from '../../src/errors/error-info.ts';
+import { releasedInfo } from '../../src/errors/released-messages.ts';
 import { opcodes } from '../../src/ops/opcodes/registry.ts';
+import { OpError, type OpInput } from '../../src/ops/types.ts';
 import { failureText } from '../../src/text/terms.ts';
-import { fieldError } from '../../ui/actions/refusal.ts';
+import { fieldError, name_taken, overPolicy, type Refusal } from '../../ui/actions/refusal.ts';
+import { refusalOf } from '../../ui/actions/refusal-text.ts';
 import { cloudInitAction, passwordProblem, userDataOf } from '../../ui/instances/settings/cloud-init.ts';
 import { blank_nic, nicChanges } from '../../ui/instances/settings/nic-settings.ts';
 import { whyParagraphs } from '../../ui/instances/why-text.ts';
 import { jobTitle } from '../../ui/jobs/job-text.ts';
 import { op_titles } from '../../ui/jobs/op-titles.ts';
 
+/** The error as the page gets it. Without `info`, a released leader has sent it. */
+const refusal = (message: string, info: ErrorInfo = releasedInfo(message)): Refusal =>
+  refusalOf(withInfo(new Error(failureText(message)), info));
+
+function refusalOfOp(op: OpInput): Refusal {
+  try {
+    opcodes.get(op.OP_ID)!.parse(op);
+  } catch (error) {
+    return refusalOf(withInfo(new Error('reworded'), infoOf(error)));
+  }
+  assert.fail('the opcode is valid');
+}
+
 test('an error goes to the field of its parameter, and to no other', () => {
-  const of_opcode = failureText(
-    'Invalid body parameters: OP_IMAGE_ADD: invalid image_name "a: b": expected letters',
-  );
+  const of_opcode = refusal('OP_IMAGE_ADD: invalid image_name "a: b": expected letters');
   assert.equal(fieldError(of_opcode, 'image_name'), 'Enter letters.');
   assert.equal(fieldError(of_opcode, 'name'), null);
   const { error } = z.object({ name: z.string('the name is missing') }).safeParse({});
-  assert.equal(
-    fieldError(`user.add: ${z.prettifyError(error!).replaceAll('\n', ' ')}`, 'name'),
-    'The name is missing.',
+  const message = `user.add: ${z.prettifyError(error!).replaceAll('\n', ' ')}`;
+  for (const info of [issueInfo(error!.issues[0]!), releasedInfo(message)])
+    assert.equal(fieldError(refusal(message, info), 'name'), 'The name is missing.');
+  const reserved = refusal(
+    'address ::1 is reserved; use another, or --no-conflicts-check',
+    because('address-unavailable'),
   );
   assert.equal(
-    fieldError('address ::1 is reserved; use another, or --no-conflicts-check', /address/),
+    fieldError(reserved, { reason: 'address-unavailable' }),
     'Address ::1 is reserved; use another.',
   );
+  assert.equal(fieldError(reserved, name_taken), null);
+});
+
+test('the reason finds the field, whatever the message says', () => {
+  const network = { OP_ID: 'OP_NETWORK_ADD', network_name: 'lan', network: '192.0.2.0/24' };
+  const wrong = {
+    network_name: 'a b',
+    network: '192.0.2.0/99',
+    gateway: '10.0.0.1',
+    add_reserved_ips: ['10.0.0.1'],
+  };
+  for (const [parameter, value] of Object.entries(wrong)) {
+    const refused = refusalOfOp({ ...network, [parameter]: value });
+    assert.deepEqual(
+      Object.keys(wrong).filter((param) => fieldError(refused, param)),
+      [parameter],
+    );
+  }
+  assert.equal(fieldError(refusal('image a already exists', because('other')), name_taken), null);
+  const taken = refusalOf(new OpError('OpPrereqError', 'it is taken', 'already_exists'));
+  assert.equal(fieldError(taken, name_taken), 'It is taken.');
+  const too_large = refusal('too large', because('policy-violated', { limits: ['memory-size'] }));
+  assert.equal(fieldError(too_large, overPolicy('memory-size')), 'Too large.');
+  assert.equal(fieldError(too_large, overPolicy('cpu-count')), null);
+});
+
+test('the common errors of a released leader still go to their fields', () => {
+  assert.equal(
+    fieldError(refusal('OP_IMAGE_ADD: source is required: expected a URL'), 'source'),
+    'Enter a URL.',
+  );
+  assert.ok(
+    fieldError(refusal('OP_PROJECT_ADD: invalid project name "a b": it has a space'), 'project_name'),
+  );
+  assert.ok(fieldError(refusal('security group web already exists'), name_taken));
 });
 
 test('a password joins the user data as valid YAML, or is refused', () => {

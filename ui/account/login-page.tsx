@@ -15,7 +15,7 @@ export function LoginPage() {
   const code = useSignal('');
   const needs_code = useSignal(false);
   const busy = useSignal(false);
-  const error = useSignal<string | null>(null);
+  const error = useSignal<Error | null>(null);
   const realms = useSignal<readonly Realm[]>([]);
   const realm = useSignal('');
   const namesOf = (type: Realm['type']) =>
@@ -40,7 +40,7 @@ export function LoginPage() {
       (refusal: ApiError) => {
         const asks_for_code = refusal.body['needs_code'] === true && !needs_code.value;
         if (asks_for_code) needs_code.value = true;
-        else error.value = refusal.message;
+        else error.value = refusal;
       },
     );
     busy.value = false;
@@ -54,7 +54,7 @@ export function LoginPage() {
         <form ref={form} class="card card-body" onSubmit={submit}>
           {session_error.value && (
             <Notice tone="warn">
-              <RequestError text={session_error.value} />
+              <RequestError error={session_error.value} />
             </Notice>
           )}
           <TextField label="User name" value={name} autocomplete="username" required />
@@ -80,7 +80,7 @@ export function LoginPage() {
           )}
           {error.value && (
             <Notice tone="bad">
-              <RequestError text={error.value} />
+              <RequestError error={error.value} />
             </Notice>
           )}
           <Button submit kind="primary">

@@ -24,7 +24,7 @@ import { plural } from '../format.ts';
 import { canIgnorePolicy, ignoringPolicy, isPolicyRefusal } from '../policy/ignore.ts';
 import { IgnorePolicyField } from '../policy/ignore-field.tsx';
 import type { Action } from './action.ts';
-import { refusalText } from './refusal.ts';
+import { refusalOf } from './refusal-text.ts';
 import { createRun, type Run } from './run.ts';
 
 interface Props<Answer> {
@@ -114,20 +114,21 @@ export function ActionDialog<Answer>({
   async function returnToField(): Promise<void> {
     const [job] = run.ids.value;
     const is_alone = action.jobs.length === 1 && !action.requests;
-    const message = job === undefined ? run.error.value : is_alone && (await jobRefusal(job));
-    if (!message || !open.current) return;
-    const is_policy = isPolicyRefusal(message) && canIgnorePolicy(asked);
+    const of_job = job !== undefined && is_alone && (await jobRefusal(job));
+    const refusal = job === undefined ? run.error.value : of_job && refusalOf(of_job);
+    if (!refusal || !open.current) return;
+    const is_policy = isPolicyRefusal(refusal.info) && canIgnorePolicy(asked);
     breaks_policy.value ||= is_policy;
     const form = is_policy ? errors : (page_errors ?? errors);
-    if (!is_policy && !hasFieldFor(form, message)) return;
+    if (!is_policy && !hasFieldFor(form, refusal)) return;
     run.reset();
-    form.message.value = message;
+    form.refusal.value = refusal;
     if (form === page_errors) closeDialog();
   }
 
   async function start(): Promise<void> {
     const outcome = await run.start(action);
-    const failure = outcome === 'success' ? null : (run.error.value ?? 'failed. See the jobs.');
+    const failure = outcome === 'success' ? null : (run.error.value?.text ?? 'failed. See the jobs.');
     if (failure === null || !open.current) toastOutcome(action.title, failure, run.warnings.value);
     if (outcome !== 'success') return returnToField();
     // A secret is sent only once, so it is shown even if the user has closed the dialog.
@@ -146,7 +147,7 @@ export function ActionDialog<Answer>({
     return (
       <Dialog title={action.title} footer={footer}>
         <Progress run={run} />
-        {run.error.value && <Failure text={run.error.value} />}
+        {run.error.value && <Failure {...run.error.value} />}
       </Dialog>
     );
   }
@@ -170,7 +171,7 @@ export function ActionDialog<Answer>({
         <TextField label={`Type ${action.confirm} to confirm`} value={typed} />
       )}
       {!incomplete && !action.obstacle && <Command commands={action.commands} />}
-      {run.error.value && errors.fields.value === 0 && <Failure text={refusalText(run.error.value)} />}
+      {run.error.value && errors.fields.value === 0 && <Failure {...run.error.value} />}
       {breaks_policy.value && <IgnorePolicyField value={ignores_policy} />}
     </Dialog>
   );

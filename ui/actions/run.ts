@@ -3,19 +3,23 @@
  * closed.
  */
 import { signal } from '@preact/signals';
+import { infoOf, withInfo } from '../../src/errors/error-info.ts';
 import { call } from '../api/calls.ts';
 import { ApiError, send } from '../api/client.ts';
 import { resync } from '../api/events.ts';
 import type { JobWarning } from '../api/job-warnings.ts';
 import { submitJobs, waitForJobs } from '../api/jobs.ts';
 import type { Action } from './action.ts';
+import type { Refusal } from './refusal.ts';
+import { refusalOf } from './refusal-text.ts';
 
 export type Run = ReturnType<typeof createRun>;
 
 /** A change whose answer was lost may have been made. */
 function warnIfUnanswered(error: Error): never {
   if (!(error instanceof ApiError) || ![0, 504].includes(error.status)) throw error;
-  throw new Error(`${error.message} (Check whether the change was made before you try again.)`);
+  const text = `${error.message} (Check whether the change was made before you try again.)`;
+  throw withInfo(new Error(text), infoOf(error));
 }
 
 export function createRun() {
@@ -26,7 +30,7 @@ export function createRun() {
   /** The answer to the last request. */
   const answer = signal<unknown>(undefined);
   const busy = signal(false);
-  const error = signal<string | null>(null);
+  const error = signal<Refusal | null>(null);
 
   function reset(): void {
     ids.value = [];
@@ -48,7 +52,7 @@ export function createRun() {
   async function start(action: Action): Promise<'success' | 'error'> {
     reset();
     busy.value = true;
-    const report = (reason: Error) => (error.value = reason.message);
+    const report = (reason: Error) => (error.value = refusalOf(reason));
     // If one job is refused, those that were accepted before it still run.
     await submit(action).catch(report);
     await waitForJobs(ids.value, (id, status, found) => {

@@ -1,4 +1,6 @@
 /** Calls the remote API of the node that served the page. */
+
+import { infoOf, withInfo } from '../../src/errors/error-info.ts';
 import { failureText } from '../../src/text/terms.ts';
 
 export class ApiError extends Error {
@@ -9,6 +11,7 @@ export class ApiError extends Error {
     super(message);
     this.body = body;
     this.status = status;
+    withInfo(this, infoOf(body));
   }
 
   /** Whether the same request may succeed soon, for example after an election. */

@@ -1,17 +1,21 @@
 /** The one event stream of the page. */
 import { signal } from '@preact/signals';
+import type { ClusterEvent } from '../../src/node/base/api/api-data.ts';
 import { ApiError, sleep } from './client.ts';
 import { watchNode } from './liveness.ts';
 import { readStream } from './stream.ts';
 
-export interface ClusterEvent {
-  readonly index: number;
-  readonly time: number;
-  /** `node`, `instance`, `job` or `leader`. `resync` means that events may have been missed. */
-  readonly kind: string;
-  readonly name: string;
-  readonly text: string;
-}
+/** The kind `resync` exists only in the page. It means that events may have been missed. */
+export type { ClusterEvent };
+
+export const jobHasEnded = ({ job }: ClusterEvent): boolean =>
+  job?.status === 'success' || job?.status === 'error';
+
+export const jobHasOpcode = ({ job }: ClusterEvent, op_ids: RegExp): boolean =>
+  job?.ops.some(({ op_id }) => op_ids.test(op_id)) ?? false;
+
+export const jobSucceeded = (event: ClusterEvent, op_ids: RegExp): boolean =>
+  event.job?.status === 'success' && jobHasOpcode(event, op_ids);
 
 /** `polling`: the user may not read the event stream, so pages reload periodically instead. */
 export const connection = signal<'connecting' | 'live' | 'lost' | 'polling'>('connecting');

@@ -1,5 +1,6 @@
 /** Submits jobs and follows them, also across a change of leader. */
 import { useEffect, useState } from 'preact/hooks';
+import { type ErrorInfo, infoOf, withInfo } from '../../src/errors/error-info.ts';
 import { failureText } from '../../src/text/terms.ts';
 import type { Op } from '../actions/action.ts';
 import { call } from './calls.ts';
@@ -74,7 +75,10 @@ async function submitJob(ops: readonly Op[]): Promise<number> {
     } catch (error) {
       if (!(error instanceof ApiError) || !error.temporary) throw error;
       if (Date.now() > deadline)
-        throw new Error(`${error.message} (Check the list of jobs before you try again.)`);
+        throw withInfo(
+          new Error(`${error.message} (Check the list of jobs before you try again.)`),
+          infoOf(error),
+        );
       await sleep(retry_ms);
     }
   }
@@ -158,12 +162,13 @@ export function useJob(id: number): LiveJob {
 }
 
 /** The error of a job that failed its first checks and so changed nothing. Otherwise null. */
-export async function jobRefusal(id: number): Promise<string | null> {
-  const job = await get<{ opresult: unknown[]; summary: string[] }>(`/2/jobs/${id}`).catch(() => null);
+export async function jobRefusal(id: number): Promise<Error | null> {
+  type Row = { opresult: unknown[]; operror: (ErrorInfo | null)[]; summary: string[] };
+  const [job] = await query<Row>('job', ['opresult', 'operror', 'summary'], ['=', 'id', id]).catch(() => []);
   const first = job?.opresult[0];
   // The nodes try a backup target's settings before they are stored.
   const only_tried = /^BACKUP_TARGET_(ADD|SET_PARAMS)/.test(job?.summary[0] ?? '');
   return Array.isArray(first) && (first[0] === 'OpPrereqError' || only_tried)
-    ? failureText(String(first[1]?.[0]))
+    ? withInfo(new Error(failureText(String(first[1]?.[0]))), job?.operror[0] ?? undefined)
     : null;
 }

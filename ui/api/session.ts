@@ -40,7 +40,7 @@ const retry_ms = 2_000;
 /** Undefined until the node has answered, and null if nobody is logged in. */
 export const session = signal<Session | null | undefined>(undefined);
 /** Why the node cannot tell whether somebody is logged in. */
-export const session_error = signal<string | null>(null);
+export const session_error = signal<Error | null>(null);
 
 let retry: ReturnType<typeof setTimeout> | undefined;
 /** Counts changes of the session, so that a late answer does not undo a login or a logout. */
@@ -68,7 +68,7 @@ export async function loadSession(): Promise<void> {
   if (!(answer instanceof ApiError)) setSession(answer);
   else if (answer.status === 401) setSession(null);
   else {
-    session_error.value = answer.message;
+    session_error.value = answer;
     session.value ??= null;
     clearTimeout(retry);
     retry = setTimeout(loadSession, retry_ms);

@@ -1,6 +1,7 @@
 /** The backups of the cluster's configuration in each encrypted target. */
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { call, type Result } from '../api/calls.ts';
+import { jobSucceeded } from '../api/events.ts';
 import { ownsCluster } from '../api/owner.ts';
 import { useResource } from '../api/resource.ts';
 import { Button } from '../components/button.tsx';
@@ -18,7 +19,7 @@ type Saved = Result<'config-backup.list'>['backups'][number];
 
 function TargetCard({ target }: { readonly target: string }) {
   const resource = useResource(`configurations ${target}`, () => call('config-backup.list', { target }), {
-    on: ({ text }) => /^success BACKUP_CONFIG/.test(text),
+    on: (event) => jobSucceeded(event, /^OP_BACKUP_CONFIG/),
   });
   const lacks_schedule = useSchedules().data?.every((each) => each.target !== target || each.paused);
   const enabled = resource.data?.enabled;

@@ -1,7 +1,7 @@
 import type { Retention } from '../../src/config/backups/backup-schedule.ts';
 import type { Action } from '../actions/action.ts';
 import { get, path } from '../api/client.ts';
-import type { ClusterEvent } from '../api/events.ts';
+import { type ClusterEvent, jobHasEnded, jobHasOpcode } from '../api/events.ts';
 import { type Resource, useResource } from '../api/resource.ts';
 import { hasRights, isMember, may, read_all } from '../api/session.ts';
 import type { BackupRef } from '../instances/backup-actions.ts';
@@ -45,8 +45,8 @@ export interface Schedule extends Readonly<Record<`keep_${keyof Retention}`, num
   readonly last_status: string;
 }
 
-const on = ({ kind, text }: ClusterEvent): boolean =>
-  kind === 'job' && /^(success|error) .*(BACKUP_|INSTANCE_REMOVE|INSTANCE_RENAME)/.test(text);
+const on = (event: ClusterEvent): boolean =>
+  jobHasEnded(event) && jobHasOpcode(event, /BACKUP_|INSTANCE_REMOVE|INSTANCE_RENAME/);
 const useUrl = <T>(url: string): Resource<T> => useResource(url, () => get<T>(url), { on });
 
 /** The list of all backups has each under the name that its instance had then. */

@@ -28,7 +28,7 @@ export function useEncodingFields(old?: Target) {
           <PasswordField
             label="Encryption key"
             value={pasted}
-            param={['encryption_key_secret', /encryption key|cannot encrypt/]}
+            param="encryption_key_secret"
             hint="Paste the saved key of this target. For a new one, run age-keygen -o backup.key on your own computer."
           />
           <CheckField

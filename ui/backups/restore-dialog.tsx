@@ -120,7 +120,7 @@ export function RestoreDialog({ backup }: { readonly backup: Backup }) {
                 ['replace', 'Use a free address'],
               ]}
               param={{
-                pattern: /--new-addresses/,
+                reason: 'address-unavailable',
                 text: 'Another instance has its address now. Choose “Use a free address”, or change the address of the other instance.',
               }}
               hint={

@@ -73,7 +73,7 @@ export function ScheduleDialog({
         required
         hint={`${old ? `Now: ${old.when}. ` : ''}Examples: “02:30”, “mon-fri 18:00”, “hourly”, or five cron fields.`}
       />
-      <TextField label="Time zone" value={form.timezone} param={/time ?zone/} required />
+      <TextField label="Time zone" value={form.timezone} param="timezone" required />
       <CheckField label={`Back up all instances${owner ? ` of ${owner}` : ''}`} value={form.all} />
       {!form.all.value && (
         <>

@@ -1,6 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
 import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
+import { name_taken } from '../actions/refusal.ts';
 import { get, path, query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { may } from '../api/session.ts';
@@ -40,7 +41,14 @@ function useS3Fields(old?: Target) {
       <TextField
         label="Access key"
         value={key}
-        param={['access_key', { pattern: /InvalidAccessKeyId/, text: 'The server does not know this key.' }]}
+        param={[
+          'access_key',
+          {
+            reason: 'credentials-refused',
+            fields: { code: 'InvalidAccessKeyId' },
+            text: 'The server does not know this key.',
+          },
+        ]}
         required
       />
       <PasswordField
@@ -48,7 +56,11 @@ function useS3Fields(old?: Target) {
         value={secret}
         param={[
           's3_key_secret',
-          { pattern: /SignatureDoesNotMatch/, text: 'The server refused this secret key.' },
+          {
+            reason: 'credentials-refused',
+            fields: { code: 'SignatureDoesNotMatch' },
+            text: 'The server refused this secret key.',
+          },
         ]}
         hint={unchanged && 'Leave it empty to keep the stored key.'}
       />
@@ -88,7 +100,7 @@ export function AddTargetDialog() {
         (is_s3 && !s3.complete)
       }
     >
-      <TextField label="Name" value={name} param={['target', 'target_name']} required />
+      <TextField label="Name" value={name} param={['target', 'target_name', name_taken]} required />
       <SelectField label="Kind" value={kind} options={Object.entries(target_kinds)} />
       {is_local && (
         <SelectField
@@ -100,7 +112,7 @@ export function AddTargetDialog() {
       <TextField
         label={is_s3 ? 'URL' : 'Directory'}
         value={location}
-        param={['location', 'S3_URL', /directory|path/]}
+        param={['location', 'S3_URL']}
         hint={location_hints[form.kind]}
         required
       />

@@ -54,7 +54,7 @@ function SettingField({ setting, initial, typed, problem }: Entry & { readonly p
     value: typed,
     hint: help,
     error,
-    param: [key ?? name, setting.refusal ?? []].flat(),
+    param: setting.refusal ?? key ?? name,
   };
   const choices = choicesOf(setting);
   if (choices)

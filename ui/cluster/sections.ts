@@ -10,6 +10,7 @@ import {
 import { default_beparams, default_nicparams } from '../../src/config/defaults.ts';
 import { type HaParameter, ha_parameters } from '../../src/config/ha/ha-parameters.ts';
 import { choice, integer, number, text } from '../../src/config/value-types.ts';
+import { reworded } from '../actions/refusal.ts';
 import type { Setting, Value } from './setting.ts';
 
 export interface Section {
@@ -46,8 +47,8 @@ export const cluster_sections: readonly Section[] = [
       parameter('require_authentication', 'Require authentication'),
       parameter('candidate_pool_size', 'Voting nodes'),
       parameter('max_running_jobs', 'Concurrent jobs'),
-      parameter('enabled_hypervisors', 'Hypervisors', { refusal: /hypervisor/ }),
-      parameter('mac_prefix', 'MAC prefix', { refusal: /MAC prefix/ }),
+      parameter('enabled_hypervisors', 'Hypervisors'),
+      parameter('mac_prefix', 'MAC prefix'),
     ],
   },
   {
@@ -78,9 +79,9 @@ export const cluster_sections: readonly Section[] = [
   {
     title: 'Storage',
     settings: [
-      parameter('enabled_disk_templates', 'Disk templates', { refusal: /template/ }),
-      parameter('file_storage_dir', 'Local directory', { refusal: /\bfile_storage_dir/ }),
-      parameter('shared_file_storage_dir', 'Shared directory', { refusal: /shared_file_storage_dir/ }),
+      parameter('enabled_disk_templates', 'Disk templates'),
+      parameter('file_storage_dir', 'Local directory'),
+      parameter('shared_file_storage_dir', 'Shared directory'),
       parameter('volume_group_name', 'Volume group'),
     ],
   },
@@ -102,10 +103,7 @@ export const timing_section: Section = {
   settings: [
     ha('renew_ms', 'Heartbeat interval', { help: 'How often each node renews its lease.' }),
     ha('lease_ms', 'Lease', {
-      refusal: {
-        pattern: /three times renew_ms/,
-        text: 'Enter at least three times the heartbeat interval.',
-      },
+      refusal: reworded('lease_ms', 'Enter at least three times the heartbeat interval.'),
       help: 'A node that is cut off pauses its guests within this time. It is at least three heartbeats.',
     }),
     ha('guard_slack_ms', 'Time to freeze guests'),

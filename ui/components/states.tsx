@@ -1,5 +1,6 @@
 /** What is shown instead of data: the loading, empty and error states. */
 import type { ComponentChildren } from 'preact';
+import { hasReason } from '../../src/errors/error-info.ts';
 import { ApiError } from '../api/client.ts';
 import type { Resource } from '../api/resource.ts';
 import type { Tone } from './badge.tsx';
@@ -62,11 +63,11 @@ export function ManualLink({
 }
 
 /** The error of a read or a login. Only the runbook for the quorum can apply, so this needs no table. */
-export function RequestError({ text }: { readonly text: string }) {
+export function RequestError({ error }: { readonly error: Error }) {
   return (
     <>
-      <div>{text}</div>
-      {/no (leader|quorum)/.test(text) && (
+      <div>{error.message}</div>
+      {hasReason(error, 'no-quorum') && (
         <ManualLink page="runbooks/quorum-lost.html">Runbook: Quorum is lost</ManualLink>
       )}
     </>
@@ -79,7 +80,7 @@ function LoadError({ resource: { error, data, reload } }: { readonly resource: R
       <Notice tone="warn">
         {data === undefined ? 'This cannot be loaded at the moment.' : 'This may be out of date.'} Trying
         again…
-        <RequestError text={error.message} />
+        <RequestError error={error} />
       </Notice>
     );
   if (error instanceof ApiError && error.status === 403)

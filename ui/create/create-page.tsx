@@ -125,7 +125,7 @@ function Advanced(props: SectionProps) {
             <TextField
               label="Tags"
               value={form.tags}
-              param={['tags', /\btag\b/]}
+              param="tags"
               hint="Optional. Separate tags with spaces."
             />
           )}
@@ -162,7 +162,7 @@ function CreateForm({ choices, project, field }: ProjectChoice & { readonly choi
     if (!instance) return;
     // An installer waits for the user at the console.
     const tab = instance.kind === 'iso' && mayInstance('console', instance) ? ['console'] : [];
-    errors.message.value = null;
+    errors.refusal.value = null;
     openDialog(
       <ActionDialog
         action={createAction(instance)}
@@ -191,8 +191,8 @@ function CreateForm({ choices, project, field }: ProjectChoice & { readonly choi
         ) : (
           <p class="muted">Enter a name, choose an operating system, and correct any marked fields.</p>
         )}
-        {errors.message.value && errors.fields.value === 0 && (
-          <Notice tone="bad">{errors.message.value}</Notice>
+        {errors.refusal.value && errors.fields.value === 0 && (
+          <Notice tone="bad">{errors.refusal.value.text}</Notice>
         )}
         {project && <PresentUsage name={project} />}
         <CheckField label="Start the instance" value={form.start} />

@@ -4,6 +4,7 @@
 import type { Signal } from '@preact/signals';
 import { useLayoutEffect } from 'preact/hooks';
 import { hasDisks, isReplicated } from '../../src/config/disk-templates.ts';
+import { overQuota } from '../actions/refusal.ts';
 import { SelectField, SizeField } from '../components/fields.tsx';
 import {
   type Choice,
@@ -98,13 +99,13 @@ export function Resources(props: SectionProps) {
   return (
     <>
       <div class="field-row">
-        <CountField label="vCPUs" value={form.vcpus} param={/cpu-count|vcpus|quota.*vCPUs/} />
-        <SizeField label="Memory" value={form.memory} param={/memory-size|maxmem|quota.*memory/} />
+        <CountField label="vCPUs" value={form.vcpus} param={['vcpus', overQuota('vCPUs')]} />
+        <SizeField label="Memory" value={form.memory} param={['maxmem', overQuota('memory')]} />
         {(!form.template.value || hasDisks(form.template.value)) && (
           <SizeField
             label="Disk"
             value={form.disk}
-            param={/disk-size|^disk 0|quota.*disk/}
+            param={overQuota('disk space')}
             error={diskProblem(props)}
           />
         )}

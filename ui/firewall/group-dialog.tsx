@@ -1,12 +1,16 @@
 import { useSignal } from '@preact/signals';
 import { ActionDialog } from '../actions/action-dialog.tsx';
+import { name_taken, type ParamMatch } from '../actions/refusal.ts';
 import { TextArea, TextField } from '../components/fields.tsx';
 import { useProjectChoice } from '../projects/fields.tsx';
 import { addSecurityGroup, editSecurityGroup, type GroupSettings, readRules } from './actions.ts';
 
 /** The cluster's error quotes the rule, or the beginning of a long one. */
-const ruleErrors = (rules: readonly string[]): readonly RegExp[] =>
-  rules.map((rule) => new RegExp(`invalid rule ${JSON.stringify(rule).slice(0, 40).replace(/\W/g, '\\$&')}`));
+const ruleErrors = (rules: readonly string[]): readonly ParamMatch[] =>
+  rules.map((rule) => ({
+    reason: 'invalid-parameter',
+    fields: { parameter: 'rule', value: rule.slice(0, 40) },
+  }));
 
 /** Without `group`, it adds one. */
 export function GroupDialog({ group }: { readonly group?: GroupSettings }) {
@@ -23,14 +27,7 @@ export function GroupDialog({ group }: { readonly group?: GroupSettings }) {
   const action = group ? editSecurityGroup(group, wanted) : addSecurityGroup(wanted, project);
   return (
     <ActionDialog action={action} incomplete={!wanted.name || action.jobs.length === 0}>
-      {!group && (
-        <TextField
-          label="Name"
-          value={name}
-          param={['firewall_name', /already exists|cannot name/]}
-          required
-        />
-      )}
+      {!group && <TextField label="Name" value={name} param={['firewall_name', name_taken]} required />}
       {!group && field}
       <TextField label="Description" value={description} param="description" placeholder="Optional" />
       <p class="hint">

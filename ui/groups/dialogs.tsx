@@ -1,6 +1,7 @@
 import { type Signal, signal, useSignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
 import { ActionDialog } from '../actions/action-dialog.tsx';
+import { name_taken } from '../actions/refusal.ts';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';
 import { addGroup, assignNodes, renameGroup, setGroupPolicy } from './actions.ts';
 
@@ -36,7 +37,7 @@ function useName(all: readonly Group[], label: string) {
       label={label}
       value={typed}
       error={error}
-      param={['group_name', 'new_name', /name/]}
+      param={['group_name', 'new_name', name_taken]}
       required
     />
   );

@@ -1,11 +1,13 @@
 import { useSignal } from '@preact/signals';
 import { useId, useRef } from 'preact/hooks';
 import { ActionDialog } from '../actions/action-dialog.tsx';
-import { refusalText } from '../actions/refusal.ts';
+import { name_taken, type Refusal } from '../actions/refusal.ts';
+import { refusalOf } from '../actions/refusal-text.ts';
 import { Button } from '../components/button.tsx';
 import { closeDialog, Dialog } from '../components/dialog.tsx';
 import { TextField } from '../components/fields.tsx';
 import { createFormErrors, FormErrorsContext } from '../components/form-errors.ts';
+import { Failure } from '../components/runbook-link.tsx';
 import { Notice } from '../components/states.tsx';
 import { bytes } from '../format.ts';
 import { useProjectChoice } from '../projects/fields.tsx';
@@ -41,19 +43,19 @@ const footer = (verb: string, disabled: boolean) => (
 export function UploadDialog() {
   const file = useSignal<File | undefined>(undefined);
   const [name, checksum, busy] = [useSignal(''), useSignal(''), useSignal(false)];
-  const error = useSignal<string | null>(null);
+  const error = useSignal<Refusal | null>(null);
   const errors = useRef(createFormErrors(error)).current;
   const { project, field } = useProjectChoice('admin');
   function choose(chosen: File | undefined): void {
     if (name.value === suggestedName(file.value)) name.value = suggestedName(chosen);
     file.value = chosen;
-    error.value = chosen?.size === 0 ? 'This file is empty.' : null;
+    error.value = chosen?.size === 0 ? refusalOf({ message: 'This file is empty.' }) : null;
   }
   async function begin(): Promise<void> {
     [busy.value, error.value] = [true, null];
     await beginUpload(file.value!, name.value.trim(), checksum.value.trim() || null, project).then(
       closeDialog,
-      (reason: Error) => (error.value = reason.message),
+      (reason: Error) => (error.value = refusalOf(reason)),
     );
     busy.value = false;
   }
@@ -66,11 +68,11 @@ export function UploadDialog() {
       <p>Keep this tab open until the file is sent. It is then checked and copied to a second node.</p>
       <FormErrorsContext.Provider value={errors}>
         <FileField onChoose={choose} />
-        <TextField label="Name" value={name} param={['image_name', /already exists/]} required />
+        <TextField label="Name" value={name} param={['image_name', name_taken]} required />
         <TextField label="Checksum" value={checksum} param="checksum" hint={checksum_hint} />
         {field}
       </FormErrorsContext.Provider>
-      {error.value && errors.fields.value === 0 && <Notice tone="bad">{refusalText(error.value)}</Notice>}
+      {error.value && errors.fields.value === 0 && <Failure {...error.value} />}
     </Dialog>
   );
 }

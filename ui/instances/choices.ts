@@ -5,6 +5,7 @@
 import { templateOf } from '../../src/config/disk-templates.ts';
 import type { InstanceChoices } from '../../src/node/services/api/choice-types.ts';
 import { get, path, query } from '../api/client.ts';
+import { jobSucceeded } from '../api/events.ts';
 import { type Resource, useResource } from '../api/resource.ts';
 import { may } from '../api/session.ts';
 import { mib } from '../format.ts';
@@ -49,7 +50,7 @@ export const useNodeOptions = (): readonly Choice[] => useUsableNodes().map(node
 export function useChoices(project: string | null, with_os = false): Resource<InstanceChoices> {
   const url = `/skein/v1/instance-choices?os=${Number(with_os)}${project ? path`&project=${project}` : ''}`;
   return useResource(url, () => get<InstanceChoices>(url), {
-    on: ({ kind, text }) => kind === 'node' || /^success (IMAGE|NETWORK)_/.test(text),
+    on: (event) => event.kind === 'node' || jobSucceeded(event, /^OP_(IMAGE|NETWORK)_/),
   });
 }
 

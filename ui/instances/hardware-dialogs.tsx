@@ -1,6 +1,7 @@
 /** The forms that change the hardware of an instance. */
 import { useSignal } from '@preact/signals';
 import { ActionDialog } from '../actions/action-dialog.tsx';
+import { overPolicy } from '../actions/refusal.ts';
 import { isBlankSize, parseSize, sizeText } from '../actions/sizes.ts';
 import { SelectField, SizeField, TextField } from '../components/fields.tsx';
 import { mib } from '../format.ts';
@@ -40,8 +41,8 @@ export function ResizeDialog({ instance }: Props) {
       action={resizeAction(instance.name, Object.fromEntries(changes) as Record<string, number>)}
       incomplete={too_high || changes.length === 0 || Object.values(wanted).includes(null)}
     >
-      <CountField label="vCPUs" value={vcpus} param={/cpu-count|vcpus/} />
-      <SizeField label="Memory" value={maximum} param={/memory-size/} />
+      <CountField label="vCPUs" value={vcpus} param={['vcpus', overPolicy('cpu-count')]} />
+      <SizeField label="Memory" value={maximum} param={overPolicy('memory-size')} />
       <SizeField
         label="Minimum memory"
         value={minimum}
@@ -57,7 +58,7 @@ export function AddDiskDialog({ instance }: Props) {
   const size = parseSize(text.value);
   return (
     <ActionDialog action={addDiskAction(instance.name, size ?? 0)} incomplete={size === null}>
-      <SizeField label="Size" param={/disk-size/} value={text} />
+      <SizeField label="Size" param={overPolicy('disk-size')} value={text} />
     </ActionDialog>
   );
 }
@@ -70,7 +71,7 @@ export function GrowDiskDialog({ instance, index }: Props & { readonly index: nu
     <ActionDialog action={growDiskAction(instance.name, index, size)} incomplete={size <= current}>
       <SizeField
         label="New size"
-        param={/disk-size/}
+        param={overPolicy('disk-size')}
         value={text}
         hint={`It must be more than ${mib(current)}.`}
       />

@@ -1,11 +1,12 @@
 import type { Signal } from '@preact/signals';
+import type { ParamMatch } from '../actions/refusal.ts';
 import { TextField } from '../components/fields.tsx';
 import { parseCount } from './form-values.ts';
 
 interface Props {
   readonly label: string;
   readonly value: Signal<string>;
-  readonly param?: RegExp;
+  readonly param?: ParamMatch | readonly ParamMatch[];
   readonly hint?: string | undefined;
 }
 

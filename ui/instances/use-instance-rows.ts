@@ -1,7 +1,7 @@
 /** Keeps the list of all instances current. An event reloads only the instances that it names. */
 import { useRef } from 'preact/hooks';
 import { query } from '../api/client.ts';
-import type { ClusterEvent } from '../api/events.ts';
+import { type ClusterEvent, jobHasEnded } from '../api/events.ts';
 import { type Resource, useResource } from '../api/resource.ts';
 import { type InstanceRow, row_fields } from './instance.ts';
 
@@ -10,11 +10,14 @@ const max_named = 50;
 const full_reload_ms = 10_000;
 
 /** The names or UUIDs of the instances that an event may have changed, or null if it may be any. */
-function subjectsOf({ kind, name, text }: ClusterEvent): readonly string[] | null {
+function subjectsOf(event: ClusterEvent): readonly string[] | null {
+  const { kind, name, job } = event;
   if (kind === 'instance') return [name];
-  if (kind !== 'job') return null;
-  if (!/^(success|error) /.test(text)) return [];
-  const subjects = [...text.matchAll(/(?:INSTANCE|TAGS)_\w+\(([^)]+)\)/g)].map((match) => match[1]!);
+  if (job === undefined) return null;
+  if (!jobHasEnded(event)) return [];
+  const subjects = job.ops.flatMap(
+    ({ op_id, subject }) => (/^OP_(INSTANCE|TAGS)_/.test(op_id) && subject) || [],
+  );
   return subjects.length > 0 ? subjects : null;
 }
 

@@ -1,4 +1,6 @@
 /** Compares the plan that was shown with the jobs that its run has submitted. Pure. */
+
+import { batchOutcome, loggedBatches, rebootedNodes } from '../../src/errors/released-messages.ts';
 import type { PlanStep, StepKind } from '../../src/node/services/api/plan-types.ts';
 import type { Op } from '../actions/action.ts';
 
@@ -62,14 +64,11 @@ function changeOf(planned: PlanStep, actual: PlanStep): string | null {
 
 /** A reboot is not a job of its own, so the log says how far it is. */
 function rebootStatus({ node, batch }: PlanStep, rows: readonly FollowedStep[], { log }: Run): string {
-  const names = (line: string) =>
-    /^reboot(?:ing)? (.+?)(?: manually now)?$/.exec(line)?.[1]?.split(', ') ?? [];
-  if (!log.some((line) => names(line).includes(node))) return 'planned';
+  if (!log.some((line) => rebootedNodes(line).includes(node))) return 'planned';
   const is_back = rows.some(
     ({ step, job }) => step.batch === batch && step.kind === 'undrain' && job !== null,
   );
-  if (log.some((line) => line.startsWith(`canceled in group ${batch} `))) return 'canceled';
-  return is_back || log.some((line) => line.startsWith(`finished group ${batch} `)) ? 'success' : 'running';
+  return batchOutcome(log, batch) ?? (is_back ? 'success' : 'running');
 }
 
 /** @param shown null if this browser has not shown the plan: the result then lists only what has run */
@@ -103,13 +102,13 @@ export function followPlan(shown: readonly PlanStep[] | null, run: Run): Followe
 
 /** Whether a rolling reboot has formed other batches than the plan. Its first log line lists them. */
 export function batchesChanged(shown: readonly PlanStep[], { log }: Run): boolean {
-  const actual = /^\d+ groups: (.+)$/.exec(log[0] ?? '')?.[1];
+  const actual = loggedBatches(log);
   const batches = Map.groupBy(
     shown.filter(({ kind }) => kind === 'reboot'),
     ({ batch }) => batch,
   );
-  const planned = [...batches.values()].map((steps) => steps.map(({ node }) => node).join(', '));
-  return actual !== undefined && actual !== planned.join(' | ');
+  const planned = [...batches.values()].map((steps) => steps.map(({ node }) => node));
+  return actual !== undefined && JSON.stringify(actual) !== JSON.stringify(planned);
 }
 
 /**

@@ -29,10 +29,7 @@ const typing_pause_ms = 250;
 const interrupts = ({ kind, to }: PlanStep): boolean =>
   ['failover', 'stop'].includes(kind) || (kind === 'copy' && to !== null);
 
-const stuckText = (reason: string): string =>
-  /^Instances of type \w+ cannot be relocated/.test(reason)
-    ? 'its disks are local. Choose what to do under “Guests with local disks”.'
-    : reason;
+const local_disks_text = 'its disks are local. Choose what to do under “Guests with local disks”.';
 
 function Findings({ plan: { stuck, refused, warnings, steps } }: { readonly plan: Plan }) {
   const interrupted = [...new Set(steps.filter(interrupts).map(({ instance }) => instance))];
@@ -43,9 +40,10 @@ function Findings({ plan: { stuck, refused, warnings, steps } }: { readonly plan
           <strong>This plan cannot run.</strong> {stuck.length === 0 && refused}
           {stuck.length > 0 && (
             <ul>
-              {stuck.map(({ instance, reason }) => (
+              {stuck.map(({ instance, reason, needs_local_disks }) => (
                 <li key={instance}>
-                  <InstanceLink name={instance} /> cannot be moved: {stuckText(reason)}
+                  <InstanceLink name={instance} /> cannot be moved:{' '}
+                  {needs_local_disks ? local_disks_text : reason}
                 </li>
               ))}
             </ul>

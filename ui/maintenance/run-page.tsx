@@ -1,6 +1,7 @@
 /** Follows a drain, a rebalance or a rolling reboot step by step, and points out where it leaves the plan. */
 
 import { useMemo } from 'preact/hooks';
+import { awaitedReboot } from '../../src/errors/released-messages.ts';
 import { query } from '../api/client.ts';
 import { isFinished, type Job, jobLog, jobWarnings, useJob } from '../api/jobs.ts';
 import { useResource } from '../api/resource.ts';
@@ -55,7 +56,7 @@ function Steps({ id, run }: { readonly id: number; readonly run: Run }) {
   const done = rows.filter(({ status }) => status === 'success').length;
   const reordered = shown !== null && batchesChanged(shown, run);
   const changed = reordered || rows.some(({ change }) => change !== null);
-  const ask = /^reboot (.+) manually now$/.exec(run.log.at(-1) ?? '')?.[1];
+  const ask = awaitedReboot(run.log.at(-1) ?? '');
   return (
     <>
       {ask && !isFinished(run.status) && (

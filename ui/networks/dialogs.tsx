@@ -1,5 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { ActionDialog } from '../actions/action-dialog.tsx';
+import { name_taken } from '../actions/refusal.ts';
 import { may } from '../api/session.ts';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';
 import { addNetwork, connectNetwork, editNetwork } from './actions.ts';
@@ -40,7 +41,7 @@ export function AddNetworkDialog({ groups, overlay }: Groups & { readonly overla
         !(given.network || given.network6)
       }
     >
-      <TextField label="Name" value={name} param={['network_name', /already exists|network name/]} required />
+      <TextField label="Name" value={name} param={['network_name', name_taken]} required />
       <div class="grid narrow">
         <TextField
           label="IPv4 subnet"
@@ -62,7 +63,7 @@ export function AddNetworkDialog({ groups, overlay }: Groups & { readonly overla
       <TextField
         label="Reserved addresses"
         value={reserved}
-        param={/reserved|is not in the network|range/}
+        param="add_reserved_ips"
         placeholder="Optional"
         hint="These are never assigned. Give addresses or ranges (FIRST-LAST), separated by commas."
       />
@@ -103,7 +104,9 @@ function useConnection(groups: readonly string[]) {
       <SelectField label="Node group" value={group} options={groups} />
       <SelectField label="Mode" value={mode} options={modes} />
       <TextField label={routed ? 'Routing table' : 'Bridge'} value={link} param="network_link" required />
-      {!routed && <TextField label="VLAN" value={vlan} param={/vlan/i} placeholder="Optional" />}
+      {!routed && (
+        <TextField label="VLAN" value={vlan} param={['vlan', 'network_vlan']} placeholder="Optional" />
+      )}
     </div>
   );
   return { connection, fields };

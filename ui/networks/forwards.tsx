@@ -32,7 +32,7 @@ export function ForwardDialog({ name }: { readonly name: string }) {
           type="number"
           value={port}
           error={port_error}
-          param={/already forwarded|cannot be forwarded,/}
+          param="forward.port"
           required
         />
       </div>
@@ -41,7 +41,7 @@ export function ForwardDialog({ name }: { readonly name: string }) {
           label="Target"
           value={target}
           hint="An instance or an IPv4 address."
-          param={/IPv4 address|cannot be forwarded to/}
+          param="forward.address"
           required
         />
         <TextField label="Target port" type="number" value={target_port} error={target_error} required />

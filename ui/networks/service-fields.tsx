@@ -29,7 +29,12 @@ export function useServices(before: Services, can_nat: boolean) {
       />
       {dhcp.value && (
         <div class="field-row">
-          <TextField label="DNS domain" value={domain} param="DNS_domain" placeholder="internal" />
+          <TextField
+            label="DNS domain"
+            value={domain}
+            param={['DNS_domain', 'skein_dns_domain']}
+            placeholder="internal"
+          />
           <TextField
             label="Upstream DNS servers"
             value={servers}

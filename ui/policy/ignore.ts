@@ -1,10 +1,13 @@
 /** Lets an action exceed the instance policy. Pure. */
+
+import type { ErrorInfo } from '../../src/errors/error-info.ts';
 import type { Action } from '../actions/action.ts';
 
 const opcodes = /^OP_(INSTANCE_(CREATE|CLONE|SET_PARAMS|GROW_DISK|MIGRATE|FAILOVER|MOVE)|BACKUP_RESTORE)$/;
 
-export const isPolicyRefusal = (message: string): boolean =>
-  /(violates|excluded by) policy|instance policy/.test(message);
+export const isPolicyRefusal = (info: ErrorInfo): boolean =>
+  info.reason === 'policy-violated' ||
+  (info.reason === 'no-capacity' && (info.fields.shortages ?? []).includes('policy'));
 
 export const canIgnorePolicy = ({ jobs }: Action): boolean =>
   jobs.length > 0 && jobs.flat().every(({ OP_ID }) => opcodes.test(OP_ID));

@@ -1,6 +1,7 @@
 /** Loads the projects that the user can see. */
 import type { Role, Usage } from '../../src/config/projects/project-schemas.ts';
 import { query } from '../api/client.ts';
+import { jobHasEnded } from '../api/events.ts';
 import { type Resource, useResource } from '../api/resource.ts';
 import { hasRights, isMember, read_all } from '../api/session.ts';
 import type { ProjectSettings } from './actions.ts';
@@ -33,7 +34,7 @@ export function useProjects(): Resource<readonly Project[]> {
   const load = async () =>
     hasRights(read_all) || isMember('viewer') ? query<Project>('project', fields) : [];
   return useResource('projects', load, {
-    on: ({ text }) => /^(success|error) /.test(text),
+    on: jobHasEnded,
     every_ms: 10_000,
   });
 }

@@ -3,6 +3,7 @@ import { useMemo } from 'preact/hooks';
 import { type BackupLimits, backupLimitsOf } from '../../src/config/projects/backup-limits.ts';
 import type { Quota } from '../../src/config/projects/project-schemas.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
+import { name_taken } from '../actions/refusal.ts';
 import { isBlankSize, parseSize, sizeText } from '../actions/sizes.ts';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
@@ -107,9 +108,7 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
           />
         </Notice>
       )}
-      {!project && (
-        <TextField label="Name" value={name} param={['project_name', /already exists/]} required />
-      )}
+      {!project && <TextField label="Name" value={name} param={['project_name', name_taken]} required />}
       <TextField label="Description" value={description} param="description" placeholder="Optional" />
       <p class="hint">These fields are the quota. Leave one empty for no limit.</p>
       <div class="field-row">{limits.filter(({ is_size }) => !is_size).map(limitField)}</div>

@@ -30,7 +30,11 @@ function MemberDialog({ project, grant }: { readonly project: string; readonly g
           <TextField
             label="Name"
             value={name}
-            param={['member', /no user|realm/]}
+            param={[
+              'member',
+              { reason: 'not-found', fields: { kind: 'user' } },
+              { reason: 'not-found', fields: { kind: 'realm' } },
+            ]}
             hint={kind.value === 'group' && 'With several realms, write REALM:GROUP.'}
             required
           />

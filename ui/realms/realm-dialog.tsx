@@ -3,6 +3,7 @@ import { useMemo } from 'preact/hooks';
 import { preset_names, realm_presets } from '../../src/config/access/realm-presets.ts';
 import type { Realm } from '../../src/config/access/realm-schemas.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
+import { name_taken, reworded } from '../actions/refusal.ts';
 import { PasswordField, SelectField, TextArea, TextField } from '../components/fields.tsx';
 import { addRealm, changeRealm, type RealmChanges } from './actions.ts';
 
@@ -41,12 +42,7 @@ function useSettings(type: string, stored: Readonly<Record<string, string>> | un
     shown
       .filter(({ rare = false }) => rare === are_rare)
       .map(({ key, label, text, required = false, placeholder = required ? '' : 'Default' }) => (
-        <TextField
-          key={key}
-          {...{ label, required, placeholder }}
-          value={text}
-          param={new RegExp(`^invalid --${key.replaceAll('_', '-')}`)}
-        />
+        <TextField key={key} {...{ label, required, placeholder }} value={text} param={`settings.${key}`} />
       ));
   return {
     fields,
@@ -54,7 +50,7 @@ function useSettings(type: string, stored: Readonly<Record<string, string>> | un
   };
 }
 
-const needs_password = { pattern: /needs a password/, text: 'Enter the password of the bind DN.' };
+const needs_password = reworded('secret', 'Enter the password of the bind DN.');
 
 /** Without `realm`, it adds one. */
 export function RealmDialog({ realm }: { readonly realm?: RealmRow }) {
@@ -83,7 +79,7 @@ export function RealmDialog({ realm }: { readonly realm?: RealmRow }) {
     >
       {!realm && (
         <div class="field-row">
-          <TextField label="Name" value={name} param={['realm_name', /already exists/]} required />
+          <TextField label="Name" value={name} param={['name', 'realm_name', name_taken]} required />
           <SelectField label="Type" value={type} options={Object.entries(realm_types)} />
         </div>
       )}
@@ -103,7 +99,7 @@ export function RealmDialog({ realm }: { readonly realm?: RealmRow }) {
       <PasswordField
         label={is_oidc ? 'Client secret' : 'Bind password'}
         value={secret}
-        param={['secret', needs_password]}
+        param={needs_password}
         hint={realm && 'Leave it empty to keep the stored one.'}
       />
       <details>
@@ -115,10 +111,10 @@ export function RealmDialog({ realm }: { readonly realm?: RealmRow }) {
             type="number"
             value={valid}
             placeholder="Default"
-            param={['valid_s', /must be valid for/]}
+            param="valid_s"
             hint="How long rights last without a new confirmation by the provider."
           />
-          <TextArea label="CA certificates" value={ca} param={/PEM/} placeholder="The CAs of the hosts" />
+          <TextArea label="CA certificates" value={ca} param="ca" placeholder="The CAs of the hosts" />
         </div>
       </details>
     </ActionDialog>

@@ -28,9 +28,7 @@ function GrantDialog({
       action={action}
       incomplete={!complete || !group.value.trim() || action.commands.length === 0}
     >
-      {!grant && (
-        <TextField label="Group" value={group} hint={hint} param={['group', /by its DN/]} required />
-      )}
+      {!grant && <TextField label="Group" value={group} hint={hint} param="group" required />}
       {field}
     </ActionDialog>
   );

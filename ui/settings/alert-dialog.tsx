@@ -3,6 +3,7 @@ import { useMemo } from 'preact/hooks';
 import type { WebhookFormat } from '../../src/config/alerts/alert-schemas.ts';
 import type { TargetRow } from '../../src/node/services/alerts/alert-types.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
+import { name_taken } from '../actions/refusal.ts';
 import { CheckField, PasswordField, SelectField, TextArea, TextField } from '../components/fields.tsx';
 import { addTarget, changeTarget, default_ports, type TargetForm, targetForm } from './alert-actions.ts';
 
@@ -88,7 +89,7 @@ export function TargetDialog({ target }: { readonly target?: TargetRow }) {
       action={target ? changeTarget(form, new_server.value) : addTarget(form)}
       incomplete={[form.name, ...needed].includes('')}
     >
-      {!target && <TextField label="Name" value={fields.name} param={['name', /already exists/]} required />}
+      {!target && <TextField label="Name" value={fields.name} param={['name', name_taken]} required />}
       {types.length > 1 && <SelectField label="Type" value={fields.type} options={types} />}
       <SelectField label="Send" value={fields.min_severity} options={Object.entries(severity_labels)} />
       {is_mail && <TextField label="Sender" value={fields.from} param="from" required />}

@@ -2,6 +2,7 @@ import { useSignal } from '@preact/signals';
 import { expandPresets, namesAllowed, namesConsole } from '../../src/config/access/api-token.ts';
 import type { ApiToken } from '../../src/config/model.ts';
 import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
+import { name_taken } from '../actions/refusal.ts';
 import { manages } from '../api/session.ts';
 import { Badge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
@@ -60,7 +61,7 @@ function AddTokenDialog(props: Props) {
       incomplete={!name.value.trim() || (!project && rights.length === 0)}
       result={({ token }: { token: string }) => <Secret label="Token" text={token} />}
     >
-      <TextField label="Name" value={name} param={['name', /already exists/]} required />
+      <TextField label="Name" value={name} param={['name', name_taken]} required />
       <SelectField label="Expires" value={days} options={lifetimes} />
       {!props.project && choice.field}
       {project ? <RoleField value={role} with_admin={manages(project)} /> : field}

@@ -2,6 +2,7 @@ import { useSignal } from '@preact/signals';
 import { useRef } from 'preact/hooks';
 import type { UserRow } from '../../src/node/base/api/api-data.ts';
 import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
+import { name_taken } from '../actions/refusal.ts';
 import { session } from '../api/session.ts';
 import { Button, LinkButton } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
@@ -20,7 +21,7 @@ function useNewPassword(label: string, hint: string) {
   const differs = first.value !== second.value;
   const fields = (
     <>
-      <PasswordField label={label} value={first} hint={hint} param={['password', /^a password must/]} />
+      <PasswordField label={label} value={first} hint={hint} param="password" />
       <PasswordField
         label="Repeat the password"
         value={second}
@@ -38,7 +39,7 @@ function AddUserDialog() {
   const incomplete = !name.value.trim() || !password.text || password.differs || !complete;
   return (
     <ActionDialog action={addUser(name.value.trim(), password.text, rights)} incomplete={incomplete}>
-      <TextField label="Name" value={name} param={['name', /already exists/]} required />
+      <TextField label="Name" value={name} param={['name', name_taken]} required />
       {password.fields}
       {field}
     </ActionDialog>

@@ -2,6 +2,7 @@
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { ActionDialog } from '../actions/action-dialog.tsx';
+import { name_taken } from '../actions/refusal.ts';
 import type { Result } from '../api/calls.ts';
 import { useTargets } from '../backups/data.ts';
 import { SelectField, TextArea, TextField } from '../components/fields.tsx';
@@ -27,7 +28,7 @@ function usePairing(
           label="Name of the other site"
           value={name}
           placeholder={example}
-          param={/site name|already exists/}
+          param={['name', 'site_name', name_taken]}
           required
         />
       )}

@@ -1,6 +1,7 @@
 /** The rules that choose which instances are replicated to a site. */
 import { useSignal } from '@preact/signals';
 import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
+import { name_taken } from '../actions/refusal.ts';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { may } from '../api/session.ts';
@@ -58,9 +59,7 @@ function RuleDialog({ site, rule }: { readonly site: string; readonly rule?: Rul
         !name.value.trim() || bad_keep || (by_tags && wanted.tags.length === 0) || action.jobs.length === 0
       }
     >
-      {!rule && (
-        <TextField label="Name" value={name} param={['rule_name', /already exists|rule name/]} required />
-      )}
+      {!rule && <TextField label="Name" value={name} param={['rule_name', name_taken]} required />}
       <SelectField
         label="Covers"
         value={covers}
@@ -69,9 +68,7 @@ function RuleDialog({ site, rule }: { readonly site: string; readonly rule?: Rul
           ['all', 'All instances'],
         ]}
       />
-      {by_tags && (
-        <TextField label="Tags" value={tags} param={['tags', /\btag\b/]} hint="Separate tags with spaces." />
-      )}
+      {by_tags && <TextField label="Tags" value={tags} param="tags" hint="Separate tags with spaces." />}
       <div class="field-row">
         <SelectField
           label="Every"

@@ -1,6 +1,7 @@
 /** `skein node evacuate`: everything off a node, after one plan that is shown and asked about first. */
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
+import { blamesLocalDisks } from '../../../src/errors/released-messages.ts';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { formatTable } from '../../output/table.ts';
 import { confirm } from '../../runtime/confirm.ts';
@@ -111,8 +112,8 @@ export async function proposeEvacuation(
   }
   const { name: node } = await session.queryOne('node', name);
   if (!options.force) {
-    const { plan, refused } = await askPlan(session, name, options);
-    if (refused !== null) throw refusalError(refused, name);
+    const { plan, refused, needs_local_disks } = await askPlan(session, name, options);
+    if (refused !== null) throw refusalError(refused, name, needs_local_disks);
     await confirm(session, `${lossOf(plan)}${localText(plan)}`, stepCount(plan) === 0);
   }
   return String(node);
@@ -131,17 +132,19 @@ function askPlan(session: Session, node: string, options: EvacuateOptions): Prom
 
 /** It ends as the command itself would begin. */
 async function dryRunOf(session: Session, name: string, options: EvacuateOptions): Promise<ExitStatus> {
-  const { plan, refused } = await askPlan(session, name, options);
+  const { plan, refused, needs_local_disks } = await askPlan(session, name, options);
   if (session.globals.json) session.printJson({ plan, refused });
   else if (stepCount(plan) + plan.stuck.length === 0)
     session.print(`node ${plan.node.name}: nothing to move`);
   else session.printLines(planLines(plan));
-  if (refused !== null) throw refusalError(refused, name);
+  if (refused !== null) throw refusalError(refused, name, needs_local_disks);
   return exit_status.ok;
 }
 
-function refusalError(refused: string, node: string): CliError {
-  const next = refused.includes('cannot be relocated')
+/** @param needs_local_disks A released agent does not send it. */
+function refusalError(refused: string, node: string, needs_local_disks?: readonly string[]): CliError {
+  const is_local = needs_local_disks ? needs_local_disks.length > 0 : blamesLocalDisks(refused);
+  const next = is_local
     ? `skein node drain ${node} --local-disks move, or --local-disks stop or skip to leave them there`
     : `skein node evacuate ${node} --dry-run`;
   return new CliError(`nothing was done: ${refused}`, next, exit_status.failure);

@@ -2,6 +2,7 @@
 import type { Stats } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { hasReason } from '../../../src/errors/error-info.ts';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { transferProgress } from '../../output/transfer-progress.ts';
@@ -93,7 +94,7 @@ async function begin({ remote, image, stats, signal }: Transfer): Promise<Upload
     if (hasStatus(error, 409))
       throw new CliError(message, 'the page Images of the web interface, which lists the uploads');
     // On a host, this is a failure and not a wrong use.
-    throw message.endsWith('already exists') ? new CliError(message, 'skein image list') : error;
+    throw hasReason(error, 'already-exists') ? new CliError(message, 'skein image list') : error;
   }
 }
 

@@ -3,6 +3,7 @@
  * hash of a token, never the token itself.
  */
 
+import { invalidParameter } from '../../errors/error-info.ts';
 import { refuse, shown } from '../store/refused.ts';
 
 export const verbs_of = {
@@ -81,7 +82,8 @@ export function namesConsole(rights: readonly string[]): boolean {
 export function checkRights(rights: readonly string[], level: number): void {
   for (const right of rights) {
     const expected = wrongRight(right);
-    if (expected !== null) refuse('invalid', `invalid right ${shown(right)}: expected ${expected}`);
+    if (expected !== null)
+      refuse('invalid', `invalid right ${shown(right)}: expected ${expected}`, invalidParameter('right'));
   }
   if (level < 3 && namesConsole(rights))
     refuse(

@@ -1,6 +1,7 @@
 /** The commands that create the cluster, change its parameters and destroy it. */
 
 import * as z from 'zod';
+import { invalidParameter } from '../../errors/error-info.ts';
 import { templateOf } from '../disk-templates.ts';
 import { detachedInTheWay } from '../disks/apply-detached.ts';
 import { checkDrbdEnabled } from '../disks/apply-drbd.ts';
@@ -117,12 +118,14 @@ export const cluster_commands = {
           refuse(
             'in-use',
             `hypervisor ${instance.hypervisor} cannot be disabled: instance ${instance.name} uses it`,
+            invalidParameter('enabled_hypervisors'),
           );
         }
         if (!after.enabled_disk_templates.includes(instance.disk_template)) {
           refuse(
             'in-use',
             `disk template ${instance.disk_template} cannot be disabled: instance ${instance.name} uses it`,
+            invalidParameter('enabled_disk_templates'),
           );
         }
       }
@@ -169,7 +172,11 @@ export const cluster_commands = {
 function checkVolumeGroup({ enabled_disk_templates, volume_group_name = '' }: Cluster): void {
   const template = enabled_disk_templates.find((name) => templateOf(name).pool === 'volume-group');
   if (template !== undefined && volume_group_name === '')
-    refuse('invalid', `disk template ${template} needs a volume group; name one with --vg-name`);
+    refuse(
+      'invalid',
+      `disk template ${template} needs a volume group; name one with --vg-name`,
+      invalidParameter('enabled_disk_templates'),
+    );
 }
 
 /** Fields that a lower feature level does not have, each with the value that means "not set". */

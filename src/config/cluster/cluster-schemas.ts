@@ -16,6 +16,7 @@ export const ha_fields = shapeOf(ha_parameters, {});
 /** A lease must last for several renewal intervals, or a single dropped packet would pause guests. */
 export const haParams = z.strictObject(ha_fields).refine((ha) => ha.lease_ms >= 3 * ha.renew_ms, {
   message: 'lease_ms must be at least three times renew_ms',
+  params: { parameter: 'lease_ms' },
 });
 
 /**

@@ -1,5 +1,6 @@
 /** Parses the filter parameters of a NIC, and separates them from its other parameters. */
 
+import { invalidParameter, withInfo } from '../../errors/error-info.ts';
 import { addressValue, prefixRange } from '../networks/addresses.ts';
 import { isRateName } from '../networks/nic-rates.ts';
 import { shown } from '../store/refused.ts';
@@ -88,7 +89,10 @@ export function parseFilterParams(given: Readonly<Record<string, unknown>>): Par
       const parsed = value === 'default' ? null : parsers[name](String(value));
       if (parsed !== null) stored[name] = parsed;
     } catch (error) {
-      throw new RangeError(`invalid ${name} ${shown(value)}: ${(error as Error).message}`);
+      throw withInfo(
+        new RangeError(`invalid ${name} ${shown(value)}: ${(error as Error).message}`),
+        invalidParameter(name),
+      );
     }
   }
   return stored;

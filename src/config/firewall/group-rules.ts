@@ -1,5 +1,6 @@
 /** Normalizes, searches and measures the lists of rules in security groups. */
 
+import { because, withInfo } from '../../errors/error-info.ts';
 import { shown } from '../store/refused.ts';
 import { parseRule, ruleText } from './rule.ts';
 import type { SecurityGroup } from './tables.ts';
@@ -16,7 +17,10 @@ export function storedRules(texts: readonly string[]): string[] {
       if (spelled.length <= max_rule_chars) return spelled;
       throw new RangeError(`it is longer than ${max_rule_chars} characters; split it into several rules`);
     } catch (error) {
-      throw new RangeError(`invalid rule ${shown(text)}: ${(error as Error).message}`);
+      throw withInfo(
+        new RangeError(`invalid rule ${shown(text)}: ${(error as Error).message}`),
+        because('invalid-parameter', { parameter: 'rule', value: text.slice(0, 40) }),
+      );
     }
   });
   return [...new Set(stored)];

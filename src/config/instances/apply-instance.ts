@@ -5,7 +5,7 @@
  */
 
 import * as z from 'zod';
-import { because } from '../../errors/error-info.ts';
+import { because, invalidParameter } from '../../errors/error-info.ts';
 import { forgetBackupStatus } from '../backups/apply-backup.ts';
 import { refuseUnseen } from '../cluster/apply-recover.ts';
 import { hasDisks, isLocal, isShared } from '../disk-templates.ts';
@@ -481,12 +481,16 @@ function refuseTakenMacs(
 ): void {
   const macs = new Set(instance.nics.map((nic) => nic.mac));
   if (macs.size !== instance.nics.length)
-    refuse('exists', `two NICs of ${instance.name} have the same MAC address`);
+    refuse('exists', `two NICs of ${instance.name} have the same MAC address`, invalidParameter('mac'));
   if (instance.rehearsal !== undefined) return;
   for (const mac of macs) {
     const owner = draft.holder('instances', `mac ${mac}`);
     if (owner !== undefined && owner.uuid !== instance.uuid)
-      refuse('exists', `the MAC address ${mac} is already used by instance ${owner.name}`);
+      refuse(
+        'exists',
+        `the MAC address ${mac} is already used by instance ${owner.name}`,
+        invalidParameter('mac'),
+      );
   }
 }
 

@@ -6,6 +6,7 @@
  */
 
 import * as z from 'zod';
+import { because, invalidParameter } from '../../errors/error-info.ts';
 import * as is from '../field-schemas.ts';
 import { checkInheritedParams, checkNetworkFilters } from '../firewall/check-filters.ts';
 import { cluster_key } from '../keys.ts';
@@ -251,6 +252,7 @@ export function refuseUnreached(
     refuse(
       'invalid',
       `instance ${instance.name} uses network ${name}, but node group ${group.name} is not connected to it`,
+      invalidParameter('network'),
     );
   }
 }
@@ -274,7 +276,11 @@ export function withGivenAddresses(
   const take = ({ uuid, name }: Network, address: string): string => {
     const owner = ownerOf(uuid, address);
     if (owner !== undefined)
-      refuse('exists', `the address ${address} of network ${name} is already used by instance ${owner.name}`);
+      refuse(
+        'exists',
+        `the address ${address} of network ${name} is already used by instance ${owner.name}`,
+        because('address-unavailable', { address }),
+      );
     own.set(uuid, [...(own.get(uuid) ?? []), address]);
     return address;
   };
@@ -283,14 +289,19 @@ export function withGivenAddresses(
     const addresses = addressesOf(nic).map((address) => (isWish(address) ? address : canonical(address)));
     if (nic.network === null) {
       const wish = addresses.find(isWish);
-      if (wish !== undefined) refuse('invalid', `a NIC with ip=${wish} needs a network`);
+      if (wish !== undefined)
+        refuse('invalid', `a NIC with ip=${wish} needs a network`, invalidParameter('ip'));
       return withAddresses(nic, addresses);
     }
     const network = draft.network(nic.network);
     for (const address of addresses) {
       if (isWish(address)) continue;
       if (!isInNetwork(network, parseRange(address)!))
-        refuse('invalid', `the address ${address} is not in network ${network.name}`);
+        refuse(
+          'invalid',
+          `the address ${address} is not in network ${network.name}`,
+          because('address-unavailable', { address }),
+        );
       take(network, address);
     }
     return { ...nic, ip: addresses[0] ?? null, more_ips: addresses.slice(1) };

@@ -3,6 +3,7 @@
  * guest.
  */
 
+import { invalidParameter } from '../../errors/error-info.ts';
 import { drbd_ports } from '../disks/drbd.ts';
 import type { Instance, Network } from '../model.ts';
 import { type Draft, touched } from '../store/draft.ts';
@@ -45,7 +46,12 @@ export function checkForwardPort(draft: Draft, { port }: Forward): void {
     .flatMap(({ addresses }) => addresses.map((address) => Number(/\/tcp\/(\d+)/.exec(address)?.[1])))
     .map((first): UsedPorts => [first, first + 3, 'the traffic between nodes and sites']);
   const used = [...own_ports, ...agents].find(([first, last]) => first <= port && port <= last);
-  if (used) refuse('invalid', `port ${port} cannot be forwarded, because the hosts use it for ${used[2]}`);
+  if (used)
+    refuse(
+      'invalid',
+      `port ${port} cannot be forwarded, because the hosts use it for ${used[2]}`,
+      invalidParameter('forward.port'),
+    );
 }
 
 export function checkForwards(draft: Draft, network: Network): void {
@@ -60,19 +66,32 @@ export function checkForwards(draft: Draft, network: Network): void {
   const reserved = network.reserved.map(parseRange);
   for (const forward of network.forwards) {
     const [key, { address }] = [forwardKey(forward), forward];
-    if (taken.has(key)) refuse('exists', `${key} is already forwarded to network ${taken.get(key)}`);
+    if (taken.has(key))
+      refuse(
+        'exists',
+        `${key} is already forwarded to network ${taken.get(key)}`,
+        invalidParameter('forward.port'),
+      );
     taken.set(key, network.name);
     const cannot = `${key} cannot be forwarded to ${address}`;
-    if (address.includes(':')) refuse('invalid', `${cannot}: expected an IPv4 address`);
-    if (address === network.gateway) refuse('invalid', `${cannot}, which is the gateway`);
+    if (address.includes(':'))
+      refuse('invalid', `${cannot}: expected an IPv4 address`, invalidParameter('forward.address'));
+    if (address === network.gateway)
+      refuse('invalid', `${cannot}, which is the gateway`, invalidParameter('forward.address'));
     const holder = draft.holder('instances', `address ${network.uuid} ${address}`);
     // When a reserved (`forthcoming`) instance is really created, its record is replaced, which would remove
     // the forward.
-    if (holder?.forthcoming) refuse('invalid', `${cannot}: instance ${holder.name} is only a reservation`);
+    if (holder?.forthcoming)
+      refuse(
+        'invalid',
+        `${cannot}: instance ${holder.name} is only a reservation`,
+        invalidParameter('forward.address'),
+      );
     if (holder === undefined && !reserved.some((range) => contains(range, parseRange(address)!)))
       refuse(
         'invalid',
         `${cannot}: the address must belong to an instance in network ${network.name}, or be reserved there`,
+        invalidParameter('forward.address'),
       );
   }
 }

@@ -149,9 +149,17 @@ export function poolCounts(
  * Checks the network's prefixes, gateways and reserved addresses. Returns an error message, or null if they
  * are valid.
  */
-export function checkNetwork(network: Pool): string | null {
+export const checkNetwork = (network: Pool): string | null =>
+  wrongPrefixOrGateway(network)?.text ?? checkRanges(network, network.reserved);
+
+export function wrongPrefixOrGateway(
+  network: Pool,
+): { readonly parameter: string; readonly text: string } | null {
   if (network.network === null && network.network6 === null)
-    return 'the network has neither an IPv4 nor an IPv6 prefix: expected at least one of network and network6';
+    return {
+      parameter: 'network',
+      text: 'the network has neither an IPv4 nor an IPv6 prefix: expected at least one of network and network6',
+    };
   for (const [key, example, four] of [
     ['network', '10.0.0.0/24', true],
     ['network6', '2001:db8::/64', false],
@@ -159,15 +167,21 @@ export function checkNetwork(network: Pool): string | null {
     const text = network[key];
     const range = text === null ? null : prefixRange(text);
     if (text !== null && (range === null || !isFamily(range, four)))
-      return `${key} is ${shown(text)}: expected an ${four ? 'IPv4' : 'IPv6'} prefix such as ${example}, with all host bits zero`;
+      return {
+        parameter: key,
+        text: `${key} is ${shown(text)}: expected an ${four ? 'IPv4' : 'IPv6'} prefix such as ${example}, with all host bits zero`,
+      };
     const gateway_key = four ? 'gateway' : 'gateway6';
     const gateway = network[gateway_key];
     const at = gateway === null ? null : parseRange(gateway);
     if (!four && hasLinkLocalGateway(network)) continue;
     if (gateway !== null && (at === null || !contains(range, at)))
-      return `${gateway_key} is ${shown(gateway)}: expected an address in ${text ?? `${key}, which is not set`}`;
+      return {
+        parameter: gateway_key,
+        text: `${gateway_key} is ${shown(gateway)}: expected an address in ${text ?? `${key}, which is not set`}`,
+      };
   }
-  return checkRanges(network, network.reserved);
+  return null;
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Commands on projects. */
 
 import * as z from 'zod';
+import { because, invalidParameter } from '../../errors/error-info.ts';
 import { enforceRoles } from '../access/ownership.ts';
 import * as is from '../field-schemas.ts';
 import { opAt } from '../jobs/job-schemas.ts';
@@ -144,11 +145,23 @@ function put(draft: Draft, { backup_limits, ...project }: Project): void {
 function needMember(draft: Draft, member: string): void {
   const parsed = parseMember(member);
   if (parsed === null)
-    refuse('invalid', `invalid member ${shown(member)}: expected user:NAME or group:REALM:NAME`);
+    refuse(
+      'invalid',
+      `invalid member ${shown(member)}: expected user:NAME or group:REALM:NAME`,
+      invalidParameter('member'),
+    );
   if (parsed.kind === 'user' && draft.get('users', parsed.name) === undefined)
-    refuse('not-found', `there is no user ${shown(parsed.name)}`);
+    refuse(
+      'not-found',
+      `there is no user ${shown(parsed.name)}`,
+      because('not-found', { kind: 'user', name: parsed.name }),
+    );
   if (parsed.kind === 'group' && draft.get('realms', parsed.realm) === undefined)
-    refuse('not-found', `there is no realm ${shown(parsed.realm)}`);
+    refuse(
+      'not-found',
+      `there is no realm ${shown(parsed.realm)}`,
+      because('not-found', { kind: 'realm', name: parsed.realm }),
+    );
 }
 
 function ownedBy(draft: Draft, project: string): readonly string[] {

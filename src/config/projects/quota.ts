@@ -105,12 +105,14 @@ const nouns: Readonly<Record<QuotaResource, string>> = {
 function refuseExcess(before: Draft, project: Project, asked: Usage, own: QuotaHold | undefined): void {
   const others = activeHolds(before, project).filter((hold) => hold !== own);
   let used: Usage | undefined;
+  const resources: string[] = [];
   const problems = quota_resources.flatMap((resource) => {
     const limit = project.quota[resource];
     if (limit === undefined || asked[resource] <= (own?.amount[resource] ?? 0)) return [];
     used ??= projectUsage(viewOf(before), project.name);
     const held = others.reduce((sum, { amount }) => sum + amount[resource], 0);
     if (used[resource] + held + asked[resource] <= limit) return [];
+    resources.push(nouns[resource]);
     const unit = isSize(resource) ? ' MiB' : '';
     const reserved = held > 0 ? `, ${held}${unit} reserved by running jobs` : '';
     return `${nouns[resource]} (${used[resource]}${unit} used${reserved}, ${asked[resource]}${unit} more requested, limit ${limit}${unit})`;
@@ -119,7 +121,7 @@ function refuseExcess(before: Draft, project: Project, asked: Usage, own: QuotaH
     refuse(
       'over-quota',
       `project ${project.name} would exceed its quota of ${problems.join(' and of ')}`,
-      because('quota-exceeded', { project: project.name }),
+      because('quota-exceeded', { project: project.name, resources }),
     );
 }
 

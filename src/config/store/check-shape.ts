@@ -1,4 +1,5 @@
 import type * as z from 'zod';
+import { issueInfo } from '../../errors/error-info.ts';
 import { refuse, shown } from './refused.ts';
 
 /**
@@ -15,5 +16,7 @@ export function checkShape(schema: z.ZodType, value: unknown, what: string): voi
   const path = (keys[0] === 'changes' && keys.length > 1 ? keys.slice(1) : [what, ...keys]).join('.');
   const got =
     issue.code === 'custom' || issue.code === 'unrecognized_keys' ? '' : ` (got ${shown(issue.input)})`;
-  refuse('invalid', `${path}: ${issue.message}${got}`);
+  // A rule about several fields can name the one to correct.
+  const blamed: string = (issue.code === 'custom' && issue.params?.['parameter']) || path;
+  refuse('invalid', `${path}: ${issue.message}${got}`, issueInfo({ path: [blamed], message: issue.message }));
 }

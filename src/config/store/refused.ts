@@ -2,7 +2,7 @@
  * The error with which the functions that apply commands refuse a command. It is only thrown inside
  * `config/`. `State.apply` turns it into a result, so it never reaches a caller.
  */
-import { type ErrorInfo, infoOf, withInfo } from '../../errors/error-info.ts';
+import { type ErrorInfo, hasReason, infoOf, withInfo } from '../../errors/error-info.ts';
 
 /** Why a command changed nothing. The codes follow Ganeti's error classes where it has one. */
 export interface Refusal {
@@ -49,7 +49,8 @@ export function refuseRangeError<T>(parse: () => T): T {
   try {
     return parse();
   } catch (error) {
-    if (error instanceof RangeError) refuse('invalid', error.message);
+    if (error instanceof RangeError)
+      refuse('invalid', error.message, hasReason(error, 'other') ? undefined : infoOf(error));
     throw error;
   }
 }

@@ -6,6 +6,7 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { because } from '../../errors/error-info.ts';
 import { proxyFor, proxyUrl } from '../outbound/proxy-choice.ts';
 import { caVariables } from '../outbound/site-settings.ts';
 import { default_path, findProgram } from '../process/program-path.ts';
@@ -102,7 +103,9 @@ export function createS3Store(settings: S3Settings, timeout_s: number, until?: A
     );
     if (code === 0) return stdout;
     const why = /directory not found/.test(stderr) ? 'the bucket does not exist' : rcloneSaid(stderr);
-    throw new DriverError('failed', `cannot use ${settings.url}: ${why}`);
+    const s3_code = /InvalidAccessKeyId|SignatureDoesNotMatch/.exec(why)?.[0];
+    const info = s3_code === undefined ? undefined : because('credentials-refused', { code: s3_code });
+    throw new DriverError('failed', `cannot use ${settings.url}: ${why}`, '', info);
   }
 
   /** Each of these commands can be repeated. */

@@ -1,6 +1,8 @@
 /**
  * NIC mode `bridged`: a tap on an existing bridge, in the VLANs that the NIC names. It never makes a bridge.
  */
+
+import { because } from '../../errors/error-info.ts';
 import { findProgram } from '../process/program-path.ts';
 import { DriverError } from '../types.ts';
 import { type Vlans, vlanIds } from '../vlan.ts';
@@ -33,6 +35,7 @@ async function findBridge({ link, vlan = '' }: NicLink): Promise<Link> {
       'not-found',
       `bridge "${link}" does not exist (${known})`,
       `create it: ip link add ${link} type bridge; or choose another link`,
+      because('not-found', { kind: 'bridge', name: link }),
     );
   }
   if (vlan !== '' && bridge.linkinfo?.info_data?.vlan_filtering !== 1)

@@ -7,6 +7,7 @@ import type { StateView } from '../../config/api.ts';
 import { parseRule } from '../../config/firewall/rule.ts';
 import type { Instance } from '../../config/model.ts';
 import { normalizeName } from '../../config/validate.ts';
+import { because } from '../../errors/error-info.ts';
 import { findNamed, findNamedInstance } from '../engine/full-names.ts';
 import { findGroup, findInstance, findNetwork } from '../opcodes/common/lookup.ts';
 import { findDetached } from '../opcodes/disk/detached-disks.ts';
@@ -136,6 +137,7 @@ function groupsOfRule(text: string): readonly string[] {
       'ParameterError',
       `invalid rule ${shorten(text)}: ${(error as Error).message}`,
       'wrong_input',
+      because('invalid-parameter', { parameter: 'rule', value: text.slice(0, 40) }),
     );
   }
 }

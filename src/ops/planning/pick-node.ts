@@ -30,7 +30,7 @@ import { asksByBallooning, firstAnswer } from './balloon-asks.ts';
 import { countedMemory, leastMemory } from './ballooning.ts';
 import { noCapacity, noNodeFits } from './no-capacity.ts';
 import { wantedInstance } from './placement-view.ts';
-import { type PolicySubject, violationsIn } from './policy-check.ts';
+import { type PolicySubject, violationsIn, violationsText } from './policy-check.ts';
 import type { SizedDisk } from './pool-space.ts';
 import { unlikeSectors } from './sector-sizes.ts';
 import { keepStandbyMemory, nodesKeptForStandbys } from './standby-memory.ts';
@@ -289,7 +289,7 @@ function againstPolicy(
     const violations = broken.get(node.group) ?? [];
     return violations.length === 0
       ? []
-      : [[node.uuid, `is excluded by policy: ${violations.join('; ')}`] as const];
+      : [[node.uuid, `is excluded by policy: ${violationsText(violations)}`] as const];
   });
 }
 

@@ -19,7 +19,7 @@ const subject: PolicySubject = {
   disk_template: 'sharedfile',
 };
 const said = (changes: Partial<PolicySubject>, of = policy) =>
-  policyViolations({ ...subject, ...changes }, of, 'group default');
+  policyViolations({ ...subject, ...changes }, of, 'group default').map(({ text }) => text);
 
 test('which limit is broken and by how much; diskless has no number of disks', () => {
   assert.deepEqual(said({}), []);

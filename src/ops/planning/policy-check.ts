@@ -18,6 +18,22 @@ import { because } from '../../errors/error-info.ts';
 import { limitBroken } from '../../placement/model/policy.ts';
 import { OpError } from '../types.ts';
 
+export interface Violation {
+  /** The name of the limit, such as `memory-size`. It is null for a disk template that is not allowed. */
+  readonly limit: keyof InstanceSpec | null;
+  readonly text: string;
+}
+
+export const violationsText = (violations: readonly Violation[]): string =>
+  violations.map(({ text }) => text).join('; ');
+
+/** Returns each violation once, unless it is among the `known` ones. */
+export const newViolations = (
+  found: readonly Violation[],
+  known: readonly Violation[],
+): readonly Violation[] =>
+  found.filter(({ text }, at) => ![...known, ...found.slice(0, at)].some((other) => other.text === text));
+
 /** What a policy limits of an instance. */
 export interface PolicySubject {
   readonly memory_mib: number;
@@ -50,27 +66,41 @@ export function policySubjectOf(state: StateView, cluster: Cluster, instance: In
  * E.g. `memory-size 8192 MiB is above the maximum of 4096 MiB for group default`; empty: it keeps to the
  * policy.
  */
-export function policyViolations(subject: PolicySubject, policy: IPolicy, whose: string): readonly string[] {
+export function policyViolations(
+  subject: PolicySubject,
+  policy: IPolicy,
+  whose: string,
+): readonly Violation[] {
   const { disk_template } = subject;
   const allowed = policy['disk-templates'];
   const template = allowed.includes(disk_template)
     ? []
-    : [`disk template ${disk_template} is not allowed in ${whose} (allowed: ${allowed.join(', ')})`];
+    : [
+        {
+          limit: null,
+          text: `disk template ${disk_template} is not allowed in ${whose} (allowed: ${allowed.join(', ')})`,
+        },
+      ];
   const pairs = policy.minmax.map((pair) => pairViolations(subject, pair, whose));
   const [least = []] = pairs.sort((a, b) => a.length - b.length);
   return [...template, ...least];
 }
 
-function pairViolations(subject: PolicySubject, { min, max }: SpecRange, whose: string): readonly string[] {
-  const found: string[] = [];
+function pairViolations(
+  subject: PolicySubject,
+  { min, max }: SpecRange,
+  whose: string,
+): readonly Violation[] {
+  const found: Violation[] = [];
   const check = (name: keyof InstanceSpec, value: number, which = ''): void => {
     const broken = limitBroken(value, min[name], max[name]);
     if (broken === null) return;
     const end = broken.side === 'below' ? 'minimum' : 'maximum';
     const unit = name.endsWith('-size') ? ' MiB' : '';
-    found.push(
-      `${name}${which} ${value}${unit} is ${broken.side} the ${end} of ${broken.limit}${unit} for ${whose}`,
-    );
+    found.push({
+      limit: name,
+      text: `${name}${which} ${value}${unit} is ${broken.side} the ${end} of ${broken.limit}${unit} for ${whose}`,
+    });
   };
   check('memory-size', subject.memory_mib);
   check('cpu-count', subject.vcpus);
@@ -86,7 +116,7 @@ export function violationsIn(
   cluster: Cluster,
   group: NodeGroup | null | undefined,
   subject: PolicySubject,
-): readonly string[] {
+): readonly Violation[] {
   const whose = ownerText(group ?? 'the cluster');
   return policyViolations(subject, fillIPolicy(cluster, group ?? null), whose);
 }
@@ -102,7 +132,11 @@ export function violators(
     const node = state.get('nodes', instance.owner.node);
     const group = node && groupOf(node.group);
     const violations = violationsIn(cluster, group, policySubjectOf(state, cluster, instance));
-    if (violations.length > 0) found.set(instance.name, violations);
+    if (violations.length > 0)
+      found.set(
+        instance.name,
+        violations.map(({ text }) => text),
+      );
   }
   return found;
 }
@@ -111,15 +145,15 @@ export function violators(
  * Refuses what breaks a policy, unless it was said that policies are to be ignored.
  * @returns what is to be said in the job's log: null or the violations that were ignored
  */
-export function obeyPolicy(name: string, violations: readonly string[], ignore: boolean): string | null {
+export function obeyPolicy(name: string, violations: readonly Violation[], ignore: boolean): string | null {
   if (violations.length === 0) return null;
-  const what = `instance ${name} violates policy: ${violations.join('; ')}`;
+  const what = `instance ${name} violates policy: ${violationsText(violations)}`;
   if (ignore) return `${what}; ignored as requested`;
   throw new OpError(
     'OpPrereqError',
     `${what} (use --ignore-ipolicy to override)`,
     'wrong_input',
-    because('policy-violated'),
+    because('policy-violated', { limits: [...new Set(violations.flatMap(({ limit }) => limit ?? []))] }),
   );
 }
 

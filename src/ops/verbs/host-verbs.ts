@@ -136,6 +136,8 @@ export const host_verbs = {
       reasons?: Reason[];
       os_problem?: string;
       os_untrusted?: true;
+      /** The bridge that one of the problems is about. Jobs store it from feature level 6. */
+      missing_bridge?: string;
       free_memory_mib: number;
     }
   >({ lease: false, read_only: true }),

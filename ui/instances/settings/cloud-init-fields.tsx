@@ -28,7 +28,7 @@ export const KeysField = ({ form }: Props) => (
     value={form.ssh_keys}
     rows={2}
     placeholder="ssh-ed25519 AAAA…"
-    param={/cloud-init-ssh-keys/}
+    param="cloud-init-ssh-keys"
     hint="Enter one key on each line. cloud-init installs them for the default user of the image."
     error={keysProblem(form)}
   />
@@ -38,7 +38,7 @@ export const DnsField = ({ form }: Props) => (
   <TextField
     label="DNS servers"
     value={form.dns}
-    param={/cloud-init-dns/}
+    param="cloud-init-dns"
     hint="Optional. Separate addresses with spaces."
   />
 );
@@ -70,7 +70,7 @@ export const SecretFields = ({ form: { password, user_data } }: Props) => (
       value={user_data}
       rows={5}
       placeholder="#cloud-config"
-      param={/user.data/}
+      param="cloud-init-user-data"
       hint="Optional. It is stored encrypted, and is not shown again."
       error={userDataProblem(user_data.value) ?? yamlWarning(user_data.value)}
     />

@@ -61,14 +61,14 @@ export function FilterFields({
           label="Connection limit"
           type="number"
           value={form.max_connections}
-          param={/invalid max_connections/}
+          param="max_connections"
           placeholder={String(default_max_connections)}
         />
       </div>
       <TextField
         label="Extra sources"
         value={form.extra_sources}
-        param={/invalid extra_sources/}
+        param="extra_sources"
         placeholder="Optional"
         hint="Further MAC addresses, IP addresses and prefixes that pass the source check."
       />

@@ -42,19 +42,19 @@ export function MachineFields({ form }: { readonly form: Form }) {
           label="Guest type"
           value={form.guest}
           options={Object.entries(guest_types)}
-          param={/\bhyperv\b/}
+          param="hyperv"
         />
         <SelectField
           label="Firmware"
           value={form.firmware}
           options={Object.entries(firmwares)}
-          param={/\b(uefi|secure_boot|ovmf)\b/i}
+          param={['uefi', 'secure_boot']}
         />
         <SelectField
           label="Boot order"
           value={form.boot_order}
           options={orders.map((order) => [order, bootOrderText(order)])}
-          param={/boot_order/}
+          param="boot_order"
         />
       </div>
       <CheckField label="TPM 2.0" value={form.tpm} />

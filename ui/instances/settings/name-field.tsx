@@ -1,6 +1,7 @@
 /** The field for the name of a new, cloned or renamed instance. */
 import type { Signal } from '@preact/signals';
 import { namesAllowed } from '../../../src/config/access/api-token.ts';
+import { name_taken } from '../../actions/refusal.ts';
 import { isMember, may, session } from '../../api/session.ts';
 import { TextField } from '../../components/fields.tsx';
 
@@ -27,6 +28,6 @@ export const NameField = ({ label, value }: { readonly label: string; readonly v
     required
     hint={allowedNamesText()}
     error={nameProblem(readName(value))}
-    param={['instance_name', 'new_name', /^instance \S+ already exists|host name/i]}
+    param={['instance_name', 'new_name', name_taken]}
   />
 );

@@ -22,7 +22,7 @@ export function AddressField({
     <TextField
       label="IP address"
       value={value}
-      param={/(?<!MAC )\baddress [\da-f]*[.:]|(?<!extra_sources.*)\bip(=| is | address|v[46] )/i}
+      param={['ip', { reason: 'address-unavailable' }]}
       placeholder={network ? 'The next free address' : 'Optional'}
       hint={
         network
@@ -82,7 +82,7 @@ export function NicDialog({ instance, index }: { readonly instance: Instance; re
       <SelectField
         label="Network"
         value={network}
-        param={/network:use|not connected/}
+        param={['network', { reason: 'right-missing', fields: { right: 'network:use' } }]}
         options={
           options.some(([name]) => name === before.network)
             ? options
@@ -92,18 +92,16 @@ export function NicDialog({ instance, index }: { readonly instance: Instance; re
       <AddressField value={ip} network={after.network} />
       {is_admin && !project && !after.network && (
         <div class="field-row">
-          <TextField label="Bridge" value={link} placeholder="Default" param={/\b(link|bridge)\b/} />
-          <TextField label="VLAN" value={vlan} placeholder="Default" param={/\bvlan\b/i} />
+          <TextField
+            label="Bridge"
+            value={link}
+            placeholder="Default"
+            param={['link', { reason: 'not-found', fields: { kind: 'bridge' } }]}
+          />
+          <TextField label="VLAN" value={vlan} placeholder="Default" param="vlan" />
         </div>
       )}
-      {is_admin && (
-        <TextField
-          label="MAC address"
-          value={mac}
-          placeholder="A new address"
-          param={/(?<!extra_sources.*)\bmac\b/i}
-        />
-      )}
+      {is_admin && <TextField label="MAC address" value={mac} placeholder="A new address" param="mac" />}
       {operates(project) && <FilterFields form={filter} project={project} />}
     </ActionDialog>
   );

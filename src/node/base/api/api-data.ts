@@ -174,6 +174,13 @@ export interface ClusterEvent {
   readonly kind: string;
   readonly name: string;
   readonly text: string;
+  /** The text without its cause, if it has one that may name another instance or its job. */
+  readonly summary?: string;
+  /** What the text of a job's event says. An opcode's subject is usually the name of its object. */
+  readonly job?: {
+    readonly status: string;
+    readonly ops: readonly { readonly op_id: string; readonly subject: string | null }[];
+  };
 }
 
 export interface UserRow {

@@ -12,6 +12,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { ApiToken } from '../../../config/model.ts';
 import type { Role } from '../../../config/projects/project-schemas.ts';
 import { includesRole, type Roles } from '../../../config/projects/roles.ts';
+import { because } from '../../../errors/error-info.ts';
 import { findNamed, findNamedInstance } from '../../../ops/engine/full-names.ts';
 import { findVisibleInstance } from '../../../ops/members/object-rules.ts';
 import type { NamedKind } from '../../../ops/rights.ts';
@@ -39,6 +40,7 @@ export function lacks({ token, is_user }: Bearer, kind: RightKind, verb: RightVe
   return new HttpError(
     403,
     `Forbidden: the ${is_user ? 'user' : 'token'} ${token.name} lacks ${kind}:${verb} for ${what}`,
+    { info: because('right-missing', { right: `${kind}:${verb}` }) },
   );
 }
 

@@ -14,11 +14,16 @@ const subjects = [
   'duration',
 ] as const;
 
+export function opSubject(input: OpInput): string | null {
+  const subject = subjects.map((key) => input[key]).find((value) => value !== undefined && value !== null);
+  return typeof subject === 'string' || typeof subject === 'number' ? String(subject) : null;
+}
+
 /** `INSTANCE_CREATE(web1)`, as Ganeti writes it. */
 export function opSummary(input: OpInput): string {
-  const subject = subjects.map((key) => input[key]).find((value) => value !== undefined && value !== null);
+  const subject = opSubject(input);
   const name = input.OP_ID.replace(/^OP_/, '');
-  return typeof subject === 'string' || typeof subject === 'number' ? `${name}(${subject})` : name;
+  return subject === null ? name : `${name}(${subject})`;
 }
 
 export function jobSummary(job: Job): string {

@@ -1,5 +1,6 @@
 /** How a method of the local API is declared, and how declarations become handlers. */
 import * as z from 'zod';
+import { issueInfo } from '../../../errors/error-info.ts';
 import type { Member } from '../member-types.ts';
 import { type ApiContext, ApiFailure, type ApiHandler } from './api-server.ts';
 import type { AccessRule } from './bearer.ts';
@@ -53,7 +54,9 @@ export function bindMethods<Deps>(
       const parsed = parseRequest(params, given);
       if (parsed.success) return run(deps, parsed.data, ctx);
       const problem = describeIssues(parsed.error);
-      return Promise.reject(new ApiFailure('invalid', `${name}: ${problem}`, help));
+      return Promise.reject(
+        new ApiFailure('invalid', `${name}: ${problem}`, help, issueInfo(parsed.error.issues[0]!)),
+      );
     });
   }
   return handlers;

@@ -11,7 +11,7 @@ import { known_levels } from '../../../config/levels.ts';
 import { switchOfNode } from '../../../config/nodes/node-switch.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
-import { infoOf, type Remark, remarkReason, remarkText } from '../../../errors/error-info.ts';
+import { fieldsOf, infoOf, type Remark, remarkReason, remarkText } from '../../../errors/error-info.ts';
 import { storesReasons } from '../../../ops/engine/op-result.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { Actions, ActionWorld } from '../../base/steps/types.ts';
@@ -28,12 +28,15 @@ import { checkHypervisor, checkParameters, checkStorage } from './start-checks.t
 /** Everything that would make a creation fail later, found before anything is changed. */
 export const checkNode: Actions['node.check'] = async (world, args) => {
   const problems: Remark[] = [];
+  let missing_bridge: string | undefined;
   const attempt = async (act: () => void | Promise<void>) => {
     try {
       await act();
     } catch (error) {
       const hint = error instanceof DriverError && error.hint ? ` (${error.hint})` : '';
       problems.push({ text: `${(error as Error).message}${hint}`, reason: infoOf(error).reason });
+      const missing = fieldsOf(error, 'not-found');
+      if (missing?.kind === 'bridge') missing_bridge ??= missing.name;
     }
   };
   await attempt(async () => {
@@ -68,6 +71,7 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
     ...(problems.length > 0 && storesReasons(world.state) && { reasons: problems.map(remarkReason) }),
     ...(os_problem === null ? {} : { os_problem }),
     ...(untrusted && { os_untrusted: true as const }),
+    ...(missing_bridge !== undefined && storesReasons(world.state) && { missing_bridge }),
     free_memory_mib: free,
   };
 };

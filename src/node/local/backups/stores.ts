@@ -5,6 +5,7 @@ import type { BackupTarget } from '../../../config/backups/backups.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { BackupStore, BackupStoreDriver, RemoteDirectory } from '../../../drivers/backup-store/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
+import { invalidParameter, withInfo } from '../../../errors/error-info.ts';
 import type { SeriesRef } from '../../../ops/verbs/backup-verbs.ts';
 import { age_key_expected, parseAgeKey } from '../../../text/age-key.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
@@ -81,7 +82,10 @@ export function openStore(
   const { encryption_key, compress = false } = target;
   const key = encryption_key === undefined ? null : parseAgeKey(world.unseal(encryption_key));
   if (encryption_key !== undefined && key === null)
-    throw new Error(`invalid encryption key: ${age_key_expected}`);
+    throw withInfo(
+      new Error(`invalid encryption key: ${age_key_expected}`),
+      invalidParameter('encryption_key_secret'),
+    );
   return storeDriver(world.drivers).encoded(openLocation(world, target, until), { key, compress });
 }
 

@@ -4,6 +4,7 @@ import type { BackupTarget } from '../../../config/backups/backups.ts';
 import { checkInstanceName } from '../../../config/validate.ts';
 import { key_check_name } from '../../../drivers/backup-store/encoding/types.ts';
 import type { BackupStore } from '../../../drivers/backup-store/types.ts';
+import { invalidParameter, withInfo } from '../../../errors/error-info.ts';
 import { idOfFile, max_manifest_bytes } from './manifest.ts';
 import { openStore, type StoreWorld } from './stores.ts';
 
@@ -11,16 +12,19 @@ type Target = Omit<BackupTarget, 'ctime'>;
 
 const stored_name = `${key_check_name}.age`;
 
+const keyError = (message: string): Error =>
+  withInfo(new Error(message), invalidParameter('encryption_key_secret'));
+
 /** Resolves to whether the target is marked as encrypted. @throws Error if its key is missing or wrong */
 export async function checkKey(store: BackupStore, { name, encryption_key }: Target): Promise<boolean> {
   const check = (await store.files('')).find((file) => file.name === stored_name);
   if (check === undefined) return false;
   if (encryption_key === undefined)
-    throw new Error(
+    throw keyError(
       `backup target ${name} is encrypted, and this cluster does not have its key; give the saved key with --encryption-key-file`,
     );
   if (check.size_bytes <= max_manifest_bytes && (await store.readTexts('', [key_check_name]))[0]) return true;
-  throw new Error(
+  throw keyError(
     `wrong encryption key for backup target ${name}: it does not decrypt the file ${stored_name}`,
   );
 }
@@ -67,7 +71,7 @@ export async function installKey(
     unencrypted += found.texts.filter(([, text]) => text !== null).length;
   }
   if (proven === 0 && unreadable > 0)
-    throw new Error(
+    throw keyError(
       `wrong encryption key for backup target ${target.name}: it decrypts none of the backups there`,
     );
   if (proven === 0 && unencrypted > 0 && !adopt)

@@ -1,5 +1,6 @@
 /** Password hashes with scrypt, in the form `scrypt$LOG2_N$R$P$SALT$HASH`. */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 import { FairQueue } from '../../base/api/fair-queue.ts';
 import { clientNetwork } from './login-limits.ts';
@@ -39,6 +40,8 @@ export async function hashPassword(password: string): Promise<string> {
     throw new ApiFailure(
       'invalid',
       `a password must have ${min_password_chars} to ${max_password_chars} characters`,
+      '',
+      invalidParameter('password'),
     );
   const salted = `${settings}$${randomBytes(salt_bytes).toString('base64url')}`;
   return `${salted}$${(await derive(password, salted, 'new passwords')).toString('base64url')}`;

@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { user_source } from '../../../config/jobs/reason-trail.ts';
+import { jobKey } from '../../../config/keys.ts';
 import type { Job, OpInput } from '../../../config/model.ts';
 import { init, instanceAdd, stateWith, submit } from '../../../config/testing/fixtures.ts';
+import type { ClusterEvent } from '../../base/api/api-data.ts';
+import type { Bearer } from '../../base/api/bearer.ts';
+import { createEventLog } from '../api/events.ts';
 import { visibleEvents } from './visible-events.ts';
 
 const job = (ops: OpInput[], reason: Job['reason'] = []) => ({ ops, reason, priority: 0, depends: [] });
@@ -17,10 +21,16 @@ const state = stateWith(init, instanceAdd('web.shop'), instanceAdd('db.bank'), {
   ],
 });
 
+const reader = (right: string): Bearer => ({
+  state,
+  token: { name: 'shop', uuid: 'u1', rights: [right] },
+  is_user: true,
+});
+
 function seen(right: string, line: string): string {
   const [kind = '', name = '', ...words] = line.split(' ');
-  const who = { state, token: { name: 'shop', uuid: 'u1', rights: [right] }, is_user: true } as const;
-  return visibleEvents(who, { index: 1, time: 1, kind, name, text: words.join(' ') })
+  const job = kind === 'job' && { job: { status: words[0]!, ops: [] } };
+  return visibleEvents(reader(right), { index: 1, time: 1, kind, name, text: words.join(' '), ...job })
     .map((event) => `${event.kind} ${event.name} ${event.text}`)
     .join('\n');
 }
@@ -54,8 +64,33 @@ test('the job of somebody else appears only as an event of the readable instance
 });
 
 test('reasons are left out, because they can name other instances', () => {
-  const ballooned = 'instance web.shop ballooned from 512 to 256 MiB on n1';
-  const moved = 'instance web.shop assigned to n2, epoch 2';
-  assert.equal(seen(shop, `${ballooned}: db.bank starts`), ballooned);
-  assert.equal(seen(shop, `${moved} (stopped: job 2)`), moved);
+  const [web, node] = [
+    state.list('instances').find(({ name }) => name === 'web.shop')!,
+    state.list('nodes')[0]!,
+  ];
+  const log = createEventLog(() => 'n2', { nodes: [node], instances: [web], disks: [], jobs: [] });
+  const [all, visible]: [ClusterEvent[], ClusterEvent[]] = [[], []];
+  log.follow(0, (event) => {
+    all.push(event);
+    visible.push(...visibleEvents(reader(shop), event));
+  });
+  const changes = [{ name: 'web.shop', from_mib: 512, to_mib: 256, why: 'db.bank starts' }];
+  log.add(1, 1, { table: 'nodes', key: node.uuid, value: { ...node, ballooned: { serial: 1, changes } } });
+  log.add(1, 1, { table: 'instances', key: web.uuid, value: { ...web, owner: { ...web.owner, epoch: 2 } } });
+  log.add(1, 1, {
+    table: 'jobs',
+    key: jobKey(3),
+    value: { ...state.get('jobs', jobKey(3))!, status: 'success' },
+  });
+  assert.match(all[0]!.text, /: db.bank starts$/);
+  assert.deepEqual(all[2]!.job?.ops[0], { op_id: 'OP_INSTANCE_SET_PARAMS', subject: 'db.bank' });
+  const texts = [
+    `ballooned from 512 to 256 MiB on ${node.name}`,
+    'assigned to n2, epoch 2',
+    'a job has finished',
+  ];
+  assert.deepEqual(
+    visible,
+    texts.map((text) => ({ index: 1, time: 1, kind: 'instance', name: 'web.shop', text })),
+  );
 });

@@ -34,19 +34,20 @@ function instancesOf({ state }: Bearer, { ops }: Job): readonly string[] {
 function jobEvents(who: Bearer, event: ClusterEvent): readonly ClusterEvent[] {
   const job = who.state.get('jobs', jobKey(Number(event.name)));
   if (mayAll(who, 'job', 'read') || (job && seesJob(who)(job))) return [event];
-  if (!job || !event.text.startsWith('success ')) return [];
+  if (!job || event.job?.status !== 'success') return [];
+  const { index, time } = event;
   return instancesOf(who, job)
     .filter(seesInstanceNamed(who))
-    .map((name) => ({ ...event, kind: 'instance', name, text: 'a job has finished' }));
+    .map((name) => ({ index, time, kind: 'instance', name, text: 'a job has finished' }));
 }
 
 /** What the reader gets for an event. Kinds that are not listed here need the right to read everything. */
 export function visibleEvents(who: Bearer, event: ClusterEvent, project?: string): readonly ClusterEvent[] {
-  const { kind, name, text } = event;
+  const { index, time, kind, name, text, summary } = event;
   if (kind === 'job') return jobEvents(who, event);
   if (kind === 'node' || kind === 'leader') return mayRead(who, 'node')(name) ? [event] : [];
   const by_role = projectsOf(who).some(({ uuid }) => uuid === project);
   if (kind !== 'instance' || !(by_role || mayRead(who, 'instance')(name))) return [];
   // The reason for ballooning or for a move may name another instance or its job.
-  return [{ ...event, text: text.replace(/^(ballooned [^:]+|assigned to \S+, epoch \d+).*/s, '$1') }];
+  return [{ index, time, kind, name, text: summary ?? text }];
 }

@@ -5,6 +5,7 @@
 import * as z from 'zod';
 import { type AlertTarget, severity, webhookFormat } from '../../../config/alerts/alert-schemas.ts';
 import type { NotifySettings } from '../../../drivers/notify/types.ts';
+import { issueInfo } from '../../../errors/error-info.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 
 const ca = z
@@ -91,7 +92,12 @@ export function parseSettings(given: unknown): NotifySettings {
   if (parsed.success) return parsed.data;
   const { path, message } = parsed.error.issues[0]!;
   const what = path.length === 0 ? 'settings' : `setting "${String(path[0])}"`;
-  throw new ApiFailure('invalid', `invalid ${what}: ${message}`, 'skein alert target add --help');
+  throw new ApiFailure(
+    'invalid',
+    `invalid ${what}: ${message}`,
+    'skein alert target add --help',
+    issueInfo({ path: path.slice(0, 1), message }),
+  );
 }
 
 /** The default format is not stored, so that such a target needs only feature level 3. */

@@ -4,10 +4,11 @@
  */
 import type { Change } from '../../../config/api.ts';
 import { faultOn } from '../../../config/disks/generations.ts';
+import { withNames } from '../../../config/jobs/reason-trail.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { Disk, Instance, Job, Node, PowerOff, WatchdogTest, Word } from '../../../config/model.ts';
 import type { ClusterEvent } from '../../base/api/api-data.ts';
-import { jobSummary } from '../../base/api/job-summary.ts';
+import { jobSummary, opSubject } from '../../base/api/job-summary.ts';
 
 const kept_events = 5000;
 
@@ -15,6 +16,8 @@ const kept_events = 5000;
  * `project` is the UUID of the project that owned the instance at that time. Its name may now be another's.
  */
 type Follower = (event: ClusterEvent, project?: string) => void;
+
+type Description = Pick<ClusterEvent, 'text' | 'summary' | 'job'>;
 
 export interface EventLog {
   /** @param before the object that the change replaced, if it is known. */
@@ -83,14 +86,20 @@ function describeInstance(
   instance: Instance,
   before: Instance | undefined,
   nodeName: (uuid: string) => string,
-): string | null {
+): string | Description | null {
   if (!before) return `created on ${nodeName(instance.owner.node)}`;
   if (before.owner.epoch !== instance.owner.epoch) {
     const evidence = instance.owner_log.at(-1)?.evidence;
-    return `assigned to ${nodeName(instance.owner.node)}, epoch ${instance.owner.epoch} (${evidence?.kind}: ${evidence?.text})`;
+    const summary = `assigned to ${nodeName(instance.owner.node)}, epoch ${instance.owner.epoch}`;
+    return { text: `${summary} (${evidence?.kind}: ${evidence?.text})`, summary };
   }
   if (before.admin_state !== instance.admin_state) return `admin state set to ${instance.admin_state}`;
   return null;
+}
+
+function describeJob(job: Job): Description {
+  const ops = withNames(job).ops.map(({ input }) => ({ op_id: input.OP_ID, subject: opSubject(input) }));
+  return { text: `${job.status} ${jobSummary(job)}`, job: { status: job.status, ops } };
 }
 
 /** Which copies of a mirrored disk count, where that has changed. */
@@ -143,10 +152,10 @@ export function createEventLog(
     time: number,
     kind: string,
     name: string,
-    text: string,
+    text: string | Description,
     instance?: Instance,
   ): void {
-    const event = { index, time, kind, name, text };
+    const event = { index, time, kind, name, ...(typeof text === 'string' ? { text } : text) };
     const project = instance?.project && projectUuid(instance.project);
     events.push([event, project]);
     if (events.length > kept_events) events.splice(0, events.length - kept_events);
@@ -175,15 +184,17 @@ export function createEventLog(
         const text = node ? describeNode(node, before) : 'removed';
         if (text) note(index, time, 'node', (node ?? before)?.name ?? change.key, text);
         if (node?.ballooned && before && node.ballooned.serial !== before.ballooned?.serial)
-          for (const { name, from_mib, to_mib, why } of node.ballooned.changes)
+          for (const { name, from_mib, to_mib, why } of node.ballooned.changes) {
+            const summary = `ballooned from ${from_mib} to ${to_mib} MiB on ${node.name}`;
             note(
               index,
               time,
               'instance',
               name,
-              `ballooned from ${from_mib} to ${to_mib} MiB on ${node.name}: ${why}`,
+              { text: `${summary}: ${why}`, summary },
               [...last.instances.values()].find((instance) => instance.name === name),
             );
+          }
         if (node?.noted && node.noted.condition !== before?.noted?.condition)
           note(index, time, 'node', node.name, `${node.noted.condition}: ${node.noted.reason}`);
       } else if (change.table === 'instances') {
@@ -210,8 +221,7 @@ export function createEventLog(
       } else if (change.table === 'jobs') {
         const job = change.value as Job | null;
         const before = remember(last.jobs, change.key, job);
-        if (job && before?.status !== job.status)
-          note(index, time, 'job', String(job.id), `${job.status} ${jobSummary(job)}`);
+        if (job && before?.status !== job.status) note(index, time, 'job', String(job.id), describeJob(job));
       }
     },
     follow(since, handler) {

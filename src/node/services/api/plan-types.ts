@@ -29,7 +29,12 @@ export interface PlanStep {
 export interface Plan {
   readonly steps: readonly PlanStep[];
   /** Instances that cannot be moved. */
-  readonly stuck: readonly { readonly instance: string; readonly reason: string }[];
+  readonly stuck: readonly {
+    readonly instance: string;
+    readonly reason: string;
+    /** It is stuck only because the request does not say what to do with local disks. */
+    readonly needs_local_disks?: boolean;
+  }[];
   readonly warnings: readonly string[];
   /** Why the job would not start; null if it would. */
   readonly refused: string | null;

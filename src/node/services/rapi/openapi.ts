@@ -116,19 +116,18 @@ export function describeApi(resources: readonly Resource[], version: string) {
             code: { type: 'integer' },
             message: { type: 'string' },
             explain: { type: 'string' },
-            reason: { $ref: '#/components/schemas/ErrorReason' },
+            reason: {
+          type: 'string',
+          description:
+            'Why the request failed. Only the routes below /skein/ send it. Later releases add reasons.',
+          enum: Object.keys(reasons),
+        },
             fields: {
               type: 'object',
               description: 'Details whose names and types depend on the reason. Any of them can be missing.',
             },
           },
           anyOf: Object.entries<ReasonRow>(reasons).map(reasonSchema),
-        },
-        ErrorReason: {
-          type: 'string',
-          description:
-            'Why the request failed. Only the routes below /skein/ send it. Later releases add reasons.',
-          enum: Object.keys(reasons),
         },
       },
     },

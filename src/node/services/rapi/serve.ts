@@ -179,7 +179,9 @@ export async function serve(
     const discard = streamed || (refusal.status === 413 && 'content-length' in message.headers);
     if (streamed) message.resume();
     if (!message.complete && !discard) headers['connection'] = 'close';
-    const body = message.url?.startsWith('/skein/') ? errorBodyWithReason(refusal) : errorBody(refusal);
+    // Ganeti's clients expect exactly Ganeti's keys. The web interface needs the reason on any route.
+    const takes_reason = message.url?.startsWith('/skein/') || isFromPage(message);
+    const body = takes_reason ? errorBodyWithReason(refusal) : errorBody(refusal);
     await sendJson(response, refusal.status, body, headers);
   } finally {
     scheduled?.close();

@@ -1,5 +1,6 @@
 /** A route that submits no job. The same zod schemas check its body and describe it in OpenAPI. */
 import * as z from 'zod';
+import { issueInfo } from '../../../errors/error-info.ts';
 import { HttpError } from '../../base/api/http-error.ts';
 import type { Input } from '../../base/api/method.ts';
 import { parseRequest } from '../../base/api/parse-request.ts';
@@ -11,7 +12,9 @@ function parseBody<Body>(schema: z.ZodType<Body>, given: unknown): Body {
   const parsed = parseRequest(schema, given);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  throw new HttpError(400, `Invalid body parameters: ${issue?.path.join('.') || 'body'}: ${issue?.message}`);
+  throw new HttpError(400, `Invalid body parameters: ${issue?.path.join('.') || 'body'}: ${issue?.message}`, {
+    info: issueInfo(issue!),
+  });
 }
 
 /** Without a schema, the body is ignored and the result is null. */

@@ -14,6 +14,7 @@ import {
   realm as realm_schema,
 } from '../../../config/access/realm-schemas.ts';
 import type { Command } from '../../../config/commands.ts';
+import { type ErrorInfo, invalidParameter } from '../../../errors/error-info.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 import { ownsCluster } from '../../base/api/bearer.ts';
 import { propose } from '../../base/api/member-calls.ts';
@@ -42,7 +43,8 @@ const changes = named.extend({
   valid_s: z.number().optional(),
 });
 
-const invalid = (message: string): ApiFailure => new ApiFailure('invalid', message, 'skein realm add --help');
+const invalid = (message: string, info?: ErrorInfo): ApiFailure =>
+  new ApiFailure('invalid', message, 'skein realm add --help', info);
 const optionOf = (key: unknown): string => `--${String(key).replaceAll('_', '-')}`;
 
 function problemOf(issue: z.core.$ZodIssue): string {
@@ -78,11 +80,17 @@ async function withChanges(
     ),
     secret: secret === undefined ? old.secret : sealed,
   });
-  if (error) throw invalid(problemOf(error.issues[0]!));
+  if (error) {
+    const issue = error.issues[0]!;
+    throw invalid(problemOf(issue), invalidParameter(issue.path.join('.')));
+  }
   if (ca !== '' && (!ca.includes('-----BEGIN CERTIFICATE-----') || ca.includes('PRIVATE KEY')))
-    throw invalid('the CA file must contain certificates in PEM format, and no private key');
+    throw invalid(
+      'the CA file must contain certificates in PEM format, and no private key',
+      invalidParameter('ca'),
+    );
   if (realm.settings.type === 'ldap' && realm.settings.bind_dn !== '' && realm.secret === null)
-    throw invalid('--bind-dn needs a password: give it with --secret-file');
+    throw invalid('--bind-dn needs a password: give it with --secret-file', invalidParameter('secret'));
   return realm;
 }
 
@@ -153,6 +161,7 @@ export const realm_methods = {
           'invalid',
           'name an LDAP group by its DN, such as cn=ops,dc=example,dc=org',
           'skein realm grant --help',
+          invalidParameter('group'),
         );
       return commit(member, {
         type: 'realm-grant',

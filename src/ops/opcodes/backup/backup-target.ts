@@ -10,8 +10,20 @@ import {
   hasBucketInHost,
 } from '../../../config/backups/backups.ts';
 import { levelHasCommand } from '../../../config/commands.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import { flag, integer, name, nullable, oneOf, optional, parser, text, wrongInput } from '../../params.ts';
+import {
+  checkParameter,
+  flag,
+  integer,
+  name,
+  nullable,
+  oneOf,
+  optional,
+  parser,
+  text,
+  wrongInput,
+} from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf, needNode, unavailableText } from '../common/lookup.ts';
@@ -62,7 +74,12 @@ function probingNodes(ctx: RunContext, given: AddParams): readonly string[] {
   const place = { name: target, kind, location, node: kind === 'local' ? nodes[0]!.uuid : null };
   const [duplicate] = duplicatesOf(place, state.list('backup_targets'));
   if (duplicate !== undefined)
-    throw new OpError('OpPrereqError', duplicateRefusal(duplicate), 'already_exists');
+    throw new OpError(
+      'OpPrereqError',
+      duplicateRefusal(duplicate),
+      'already_exists',
+      invalidParameter('location'),
+    );
   const usable = nodes.filter(isUsable).map(({ uuid }) => uuid);
   if (usable.length > 0) return usable;
   throw new OpError(
@@ -82,8 +99,8 @@ export const backupTargetAdd: Opcode<AddParams> = {
     const given = parseAdd(input);
     needSavedKey(given);
     const { kind, access_key, s3_key_secret } = given;
-    const wrong = checkTargetName(given.target) ?? checkTargetLocation(kind, given.location);
-    if (wrong !== null) throw wrongInput(wrong);
+    checkParameter('target', checkTargetName(given.target));
+    checkParameter('location', checkTargetLocation(kind, given.location));
     if ((kind === 'local') !== (given.node_name !== null))
       throw wrongInput('a local target needs node_name, and no other kind takes it');
     if ([access_key, s3_key_secret].some((value) => (kind === 's3') !== (value !== null)))
@@ -148,6 +165,7 @@ function encodingChanges(
   if (encryption_key_secret !== null && old.encryption_key !== undefined)
     throw wrongInput(
       `backup target ${old.name} already has an encryption key; for a new key, add a target in another location`,
+      invalidParameter('encryption_key_secret'),
     );
   return {
     ...(encryption_key_secret !== null && { encryption_key: encryption_key_secret }),
@@ -206,7 +224,7 @@ export const backupTargetSetParams: Opcode<ModifyParams> = {
     const given = parseModify(input);
     needSavedKey(given);
     if (given.access_key !== null && given.s3_key_secret === null)
-      throw wrongInput('a new access_key needs its s3_key_secret');
+      throw wrongInput('a new access_key needs its s3_key_secret', invalidParameter('s3_key_secret'));
     if (
       (given.region ??
         given.s3_key_secret ??

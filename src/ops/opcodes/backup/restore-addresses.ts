@@ -1,5 +1,6 @@
 /** Handles the addresses of a removed instance that were given to others before it is restored. Pure. */
 import type { StateView } from '../../../config/api.ts';
+import { because } from '../../../errors/error-info.ts';
 import { wrongInput } from '../../params.ts';
 import { findNetwork } from '../common/lookup.ts';
 import type { CreateParams } from '../instance/create/create-params.ts';
@@ -30,7 +31,10 @@ export function withFreeAddresses(
     const conflict = conflictOf(state, request.name, nic);
     if (conflict === null) return nic;
     if (new_addresses) return { ...nic, ips: ['pool'], default_ips: true };
-    throw wrongInput(`${conflict}; free it, or restore with --new-addresses or --no-nics`);
+    throw wrongInput(
+      `${conflict}; free it, or restore with --new-addresses or --no-nics`,
+      because('address-unavailable'),
+    );
   });
   return { ...request, nics };
 }

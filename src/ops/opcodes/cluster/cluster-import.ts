@@ -13,7 +13,7 @@ import { fillBeParams } from '../../../config/params.ts';
 import { Refused } from '../../../config/store/refused.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { isObject, listOf, nullable, type Param, paramsByName, parser, wrongInput } from '../../params.ts';
-import { policySubject, violationsIn } from '../../planning/policy-check.ts';
+import { policySubject, violationsIn, violationsText } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_params, cluster_shared, clusterOf, groupOfNode, nodeLock } from '../common/lookup.ts';
@@ -164,7 +164,7 @@ export function planOf(state: StateView, objects: readonly Addition[]): Plan {
     });
     const violations = violationsIn(cluster, groupOfNode(state, node.uuid), subject);
     if (violations.length > 0)
-      warnings.push(`instance ${instance.name} violates policy: ${violations.join('; ')}`);
+      warnings.push(`instance ${instance.name} violates policy: ${violationsText(violations)}`);
   }
   return { missing, boots, warnings };
 }

@@ -15,6 +15,7 @@ import { namesSwitch } from '../../../config/nodes/node-switch.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import { sameData } from '../../../config/store/canonical.ts';
 import { checkDirectory } from '../../../config/validate.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { parseSyslogAddress, syslog_address_hint } from '../../../text/syslog-address.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { clusterHooks, paramEnv } from '../../hooks/declare-hooks.ts';
@@ -158,7 +159,10 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       throw wrongInput('OP_CLUSTER_SET_PARAMS: nothing to change: expected at least one parameter');
     for (const key of ['enabled_hypervisors', 'enabled_disk_templates'] as const) {
       if (given[key]?.length === 0)
-        throw wrongInput(`OP_CLUSTER_SET_PARAMS: parameter ${key} is []: expected at least one`);
+        throw wrongInput(
+          `OP_CLUSTER_SET_PARAMS: parameter ${key} is []: expected at least one`,
+          invalidParameter(key),
+        );
     }
     checkHa(given.ha ?? {});
     if (given.audit_syslog && parseSyslogAddress(given.audit_syslog) === null)
@@ -366,6 +370,7 @@ function needNoDisksIn(
     'OpPrereqError',
     `${field} cannot be changed to ${wanted}: these instances have disks in ${now}${is_group ? '' : ' and could no longer start'}: ${names.slice(0, 5).join(', ')}${more}`,
     'wrong_state',
+    invalidParameter(field),
   );
 }
 
@@ -377,6 +382,7 @@ function needNoDetachedBut(state: StateView, enabled: readonly string[]): void {
     'OpPrereqError',
     `disk template ${disk.dev_type} cannot be disabled: the cluster has ${detachedInTheWay(disk)}`,
     'wrong_state',
+    invalidParameter('enabled_disk_templates'),
   );
 }
 
@@ -389,6 +395,7 @@ function needNoVolumesBut(state: StateView, enabled: readonly string[]): void {
       'OpPrereqError',
       `disk template ${volumes} cannot be disabled: instance ${state.get('instances', instance)?.name} has disks with storage=lvm`,
       'wrong_state',
+      invalidParameter('enabled_disk_templates'),
     );
   }
 }

@@ -32,6 +32,7 @@ import { switchParamsProblem } from '../../../config/nodes/node-switch.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
 import { checkVolumeGroupName } from '../../../config/validate.ts';
 import { parseVlans, vlan_grammar } from '../../../drivers/vlan.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { checkDrbdParams } from '../disk/drbd-disks.ts';
 import { asOpError } from './refusals.ts';
@@ -168,7 +169,10 @@ export function checkHvConflicts(
     );
   const [conflict] = hypervisorTraits(instance.hypervisor)?.conflicts(filled, instance.disk_template) ?? [];
   if (conflict !== undefined)
-    throw wrongInput(`instance ${instance.name}: ${conflict.text}; change it with -H`);
+    throw wrongInput(
+      `instance ${instance.name}: ${conflict.text}; change it with -H`,
+      invalidParameter(conflict.name),
+    );
 }
 
 /** `memory` stays as it is: it stands for both. Sizes become MiB. */
@@ -182,6 +186,7 @@ export function checkBeParams(given: Params): Params {
     if (mib === null)
       throw wrongInput(
         `backend parameter ${key} is ${shorten(value)}: expected a size such as 512m or 2g (a plain number is in MiB)`,
+        invalidParameter(key),
       );
     sizes[key] = mib;
   }
@@ -193,7 +198,10 @@ export function checkBeParams(given: Params): Params {
     typeof checked.vcpus === 'number' &&
     (!Number.isSafeInteger(checked.vcpus) || checked.vcpus < 1 || checked.vcpus > 1024)
   ) {
-    throw wrongInput(`backend parameter vcpus is ${checked.vcpus}: expected an integer from 1 to 1024`);
+    throw wrongInput(
+      `backend parameter vcpus is ${checked.vcpus}: expected an integer from 1 to 1024`,
+      invalidParameter('vcpus'),
+    );
   }
   return checked;
 }
@@ -204,7 +212,10 @@ export const nic_modes = ['bridged', 'routed', 'openvswitch', 'user'] as const;
 /** @throws OpError `wrong_input` */
 export function checkVlan(vlan: string): void {
   if (parseVlans(vlan) === null)
-    throw wrongInput(`nic parameter vlan is ${shorten(vlan)}: expected ${vlan_grammar}`);
+    throw wrongInput(
+      `nic parameter vlan is ${shorten(vlan)}: expected ${vlan_grammar}`,
+      invalidParameter('vlan'),
+    );
 }
 
 function checkRate(value: Scalar, name: string): string {

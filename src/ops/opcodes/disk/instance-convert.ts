@@ -20,7 +20,7 @@ import {
   runningRow,
   warningOf,
 } from '../../planning/pick-node.ts';
-import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
+import { newViolations, obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import type { SizedDisk } from '../../planning/pool-space.ts';
 import { OpError } from '../../types.ts';
 import { checkDevices } from '../common/device-check.ts';
@@ -186,9 +186,7 @@ function checkPolicy(
   const cluster = clusterOf(state);
   const group = groupOfNode(state, instance.owner.node);
   const broken = (one: Instance) => violationsIn(cluster, group, policySubjectOf(state, cluster, one));
-  const before = broken(instance);
-  const fresh = broken(changed).filter((text) => !before.includes(text));
-  return obeyPolicy(instance.name, fresh, ignore);
+  return obeyPolicy(instance.name, newViolations(broken(changed), broken(instance)), ignore);
 }
 
 /**

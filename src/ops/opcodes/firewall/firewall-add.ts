@@ -2,6 +2,7 @@
 
 import { checkGroupName } from '../../../config/firewall/rule.ts';
 import type { SecurityGroup } from '../../../config/model.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, nullable, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -29,7 +30,7 @@ export const firewallAdd: Opcode<Pick<SecurityGroup, 'name' | 'description' | 'a
     parse(input) {
       const given = parse(input);
       const problem = checkGroupName(given.firewall_name);
-      if (problem !== null) throw wrongInput(problem);
+      if (problem !== null) throw wrongInput(problem, invalidParameter('firewall_name'));
       return {
         name: given.firewall_name,
         description: given.description ?? '',

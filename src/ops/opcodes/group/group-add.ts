@@ -2,6 +2,7 @@
 
 import type { NodeGroup, Params } from '../../../config/model.ts';
 import { checkNewName } from '../../../config/validate.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { groupHooks } from '../../hooks/declare-hooks.ts';
 import { name, nullable, oneOf, params, paramsByName, parser, wrongInput } from '../../params.ts';
@@ -45,7 +46,7 @@ export const groupAdd: Opcode<NewGroup> = {
   parse(input) {
     const given = parse(input);
     const wrong = checkNewName(given.group_name);
-    if (wrong !== null) throw wrongInput(`OP_GROUP_ADD: ${wrong}`);
+    if (wrong !== null) throw wrongInput(`OP_GROUP_ADD: ${wrong}`, invalidParameter('group_name'));
     return {
       ...given,
       ndparams: given.ndparams && checkNdParams(given.ndparams),

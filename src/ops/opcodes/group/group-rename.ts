@@ -1,6 +1,7 @@
 /** Gives a node group another name. */
 
 import { checkNewName } from '../../../config/validate.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { groupHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { name, parser, wrongInput } from '../../params.ts';
@@ -22,7 +23,7 @@ export const groupRename: Opcode<ReturnType<typeof parse>> = {
   parse(input) {
     const given = parse(input);
     const wrong = checkNewName(given.new_name);
-    if (wrong !== null) throw wrongInput(`OP_GROUP_RENAME: ${wrong}`);
+    if (wrong !== null) throw wrongInput(`OP_GROUP_RENAME: ${wrong}`, invalidParameter('new_name'));
     return given;
   },
   summary: (given) => summary('OP_GROUP_RENAME', given.group_name),

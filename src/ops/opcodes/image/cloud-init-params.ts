@@ -4,6 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import { cloud_init_params, usesCloudInit } from '../../../config/instances/os-parameters.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, Params } from '../../../config/model.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { clusterOf } from '../common/lookup.ts';
 
@@ -44,5 +45,6 @@ export function checkNewerParams(
   if (osparams_private[user_data])
     throw wrongInput(
       `an instance cannot have both ${user_data} and ${user_data_base64}; set one of them to default`,
+      invalidParameter(user_data),
     );
 }

@@ -4,6 +4,7 @@ import { levelHasCommand } from '../../../config/commands.ts';
 import type { Node } from '../../../config/model.ts';
 import { needProject } from '../../../config/projects/lookup.ts';
 import { checkImageName } from '../../../config/validate.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { checksumFor } from '../../../text/checksum.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { projectOfJob } from '../../members/scope.ts';
@@ -81,7 +82,7 @@ export const imageAdd: Opcode<AddParams> = {
   parse(input) {
     const given = parse(input);
     const wrong = checkImageName(given.image_name);
-    if (wrong !== null) throw wrongInput(wrong);
+    if (wrong !== null) throw wrongInput(wrong, invalidParameter('image_name'));
     if (given.source.startsWith('/') && given.node_name === null)
       throw wrongInput(`${shorten(given.source)} is a file, so node_name must say which node has it`);
     try {
@@ -90,7 +91,7 @@ export const imageAdd: Opcode<AddParams> = {
         checksum: given.checksum === null ? null : checksumFor(given.checksum, given.source),
       };
     } catch (error) {
-      throw wrongInput(`invalid checksum: ${(error as Error).message}`);
+      throw wrongInput(`invalid checksum: ${(error as Error).message}`, invalidParameter('checksum'));
     }
   },
   summary: ({ image_name }) => summary('OP_IMAGE_ADD', image_name),

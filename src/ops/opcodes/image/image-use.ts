@@ -16,6 +16,7 @@ import { levelHas } from '../../../config/levels.ts';
 import type { Image, Instance } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import { needUsable } from '../../../config/projects/lookup.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
@@ -59,7 +60,10 @@ function checkCloudInit({ osparams, osparams_private = {} }: Configured): void {
   if (hidden !== undefined) throw wrongInput(`${hidden} cannot be a private OS parameter; pass it with -O`);
   const server = wordsIn(osparams[open.dns]).find((word) => isIP(word) === 0);
   if (server !== undefined)
-    throw wrongInput(`OS parameter ${open.dns} contains ${shorten(server)}: expected IP addresses`);
+    throw wrongInput(
+      `OS parameter ${open.dns} contains ${shorten(server)}: expected IP addresses`,
+      invalidParameter(open.dns),
+    );
 }
 
 /** Refuses an ISO or a cloud-init volume that the instance could not be started with. */

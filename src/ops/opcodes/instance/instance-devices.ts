@@ -20,6 +20,7 @@ import type { Disk, Instance, Nic, Params } from '../../../config/model.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
 import { fillNicParams } from '../../../config/params.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
 import { shorten, wrongInput } from '../../params.ts';
@@ -358,6 +359,7 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
       if (fields.mac === 'auto')
         throw wrongInput(
           `nic ${index}: mac=auto is only valid for a new NIC; give an address, or use mac=generate`,
+          invalidParameter('mac'),
         );
       const planned = plan({ ...fieldsOf(ctx, nic, fields), ...fields }, index);
       const place = nic.slot === undefined ? {} : { slot: nic.slot };

@@ -5,6 +5,7 @@
 
 import { usesProviders } from '../../../config/disk-templates.ts';
 import { checkInstanceName } from '../../../config/validate.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { name, parser, wrongInput } from '../../params.ts';
@@ -34,7 +35,11 @@ export const instanceRename: Opcode<RenameParams> = {
   parse(input) {
     const { instance_name, instance_uuid, new_name, ...checks } = parse(input);
     const wrong = checkInstanceName(new_name);
-    if (wrong !== null) throw wrongInput(`new_name: ${wrong}`);
+    if (wrong !== null)
+      throw wrongInput(
+        `new_name: ${wrong}`,
+        because('invalid-parameter', { parameter: 'new_name', problem: wrong }),
+      );
     return { instance: refOf('instance_name', instance_name, instance_uuid), new_name, ...checks };
   },
   summary: (given) => summary('OP_INSTANCE_RENAME', given.instance),

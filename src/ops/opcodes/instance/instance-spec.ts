@@ -13,6 +13,7 @@ import { withoutRates } from '../../../config/networks/nic-rates.ts';
 import { isWish, withAddresses } from '../../../config/networks/pool.ts';
 import { fillDiskParams } from '../../../config/params.ts';
 import { checkIp, checkMac, checkNewName } from '../../../config/validate.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
 import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';
 import { checkNicParams, sizeMib } from '../common/param-check.ts';
@@ -132,7 +133,7 @@ function textOrNull(what: string, value: unknown): string | null {
 function newName(what: string, value: unknown): string | null {
   const name = textOrNull(`${what}: name`, value);
   const wrong = name === null ? null : checkNewName(name);
-  if (wrong !== null) throw wrongInput(`${what}: ${wrong}`);
+  if (wrong !== null) throw wrongInput(`${what}: ${wrong}`, invalidParameter('ip'));
   return name;
 }
 
@@ -169,7 +170,7 @@ export function readNic(given: Record<string, unknown>, index: number): NicReque
   const mac = textOrNull(`${what}: mac`, given.mac)?.toLowerCase() ?? null;
   const drawn = mac === null || mac === 'auto' || mac === 'generate';
   const wrong_mac = drawn ? null : checkMac(mac);
-  if (wrong_mac !== null) throw wrongInput(`${what}: ${wrong_mac}`);
+  if (wrong_mac !== null) throw wrongInput(`${what}: ${wrong_mac}`, invalidParameter('mac'));
   const network = textOrNull(`${what}: network`, given.network);
   const ips = readAddresses(what, given.ip, network !== null);
   const { mode, vlan, rate_in, rate_out } = given;
@@ -198,13 +199,17 @@ function readAddresses(what: string, value: unknown, in_network: boolean): reado
   for (const ip of ips) {
     if (isWish(ip) && in_network) continue;
     if (isWish(ip))
-      throw wrongInput(`${what}: ip=${ip} needs a network; add network=NAME, or give an address`);
+      throw wrongInput(
+        `${what}: ip=${ip} needs a network; add network=NAME, or give an address`,
+        invalidParameter('ip'),
+      );
     if (ip === 'auto')
       throw wrongInput(
         `${what}: ip=auto only works for a new instance with --name-check whose name resolves; give an address instead`,
+        invalidParameter('ip'),
       );
     const wrong = checkIp(ip);
-    if (wrong !== null) throw wrongInput(`${what}: ${wrong}`);
+    if (wrong !== null) throw wrongInput(`${what}: ${wrong}`, invalidParameter('ip'));
   }
   if (ips.length > limits.addresses_per_nic)
     throw wrongInput(`${what} has ${ips.length} addresses; the maximum is ${limits.addresses_per_nic}`);

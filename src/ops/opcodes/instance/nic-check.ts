@@ -8,6 +8,7 @@ import { parseRange } from '../../../config/networks/addresses.ts';
 import { namesRates, ratesIn } from '../../../config/networks/nic-rates.ts';
 import { addressesOf, isInNetwork, isWish, reservedRanges } from '../../../config/networks/pool.ts';
 import { fillNicParams } from '../../../config/params.ts';
+import { because, invalidParameter } from '../../../errors/error-info.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';
@@ -28,10 +29,15 @@ export function checkNics(
     if (nic.network !== null && group?.networks?.[nic.network] === undefined) {
       const { name } = needNetwork(state, nic.network);
       const text = `network ${name} is not connected to node group ${group?.name ?? '?'}`;
-      throw new OpError('OpPrereqError', `${text}; connect it: skein network connect ${name}`, 'wrong_input');
+      throw new OpError(
+        'OpPrereqError',
+        `${text}; connect it: skein network connect ${name}`,
+        'wrong_input',
+        invalidParameter('network'),
+      );
     }
     if (lacksRoute(clusterOf(state), group, hypervisor, nic))
-      throw wrongInput('a routed NIC needs an IP address (ip=ADDRESS)');
+      throw wrongInput('a routed NIC needs an IP address (ip=ADDRESS)', invalidParameter('ip'));
     for (const ip of conflicts_check ? addressesOf(nic) : [])
       if (!isWish(ip)) checkAddress(state, group, nic, ip);
   }
@@ -127,6 +133,7 @@ function checkAddress(state: StateView, group: NodeGroup | null, nic: Nic, ip: s
         'OpPrereqError',
         `address ${ip} is reserved in network ${network.name}; use another address, or --no-conflicts-check`,
         'resource_not_unique',
+        because('address-unavailable', { address: ip }),
       );
     return;
   }
@@ -138,5 +145,6 @@ function checkAddress(state: StateView, group: NodeGroup | null, nic: Nic, ip: s
       'OpPrereqError',
       `address ${ip} belongs to network ${owner.name}, but the NIC is not in that network; add network=${owner.name}, or use --no-conflicts-check`,
       'wrong_state',
+      because('address-unavailable', { address: ip }),
     );
 }

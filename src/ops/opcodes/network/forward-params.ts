@@ -5,6 +5,7 @@ import type { Network } from '../../../config/model.ts';
 import { addressValue } from '../../../config/networks/addresses.ts';
 import { type Forward, forwardKey, forwardText } from '../../../config/networks/forwards.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { findNamedInstance } from '../../engine/full-names.ts';
 import { listOf, nullable, type Parsed, shorten, text, wrongInput } from '../../params.ts';
 
@@ -26,6 +27,7 @@ function readForward(typed: string): Forward {
   if (address === undefined || [port, target_port].some((each) => each < 1 || each > 65_535))
     throw wrongInput(
       `invalid port forward ${shorten(typed)}: expected tcp or udp, a port, an IPv4 address or an instance, and its port, such as tcp:8080:web1:80`,
+      invalidParameter('forward.address'),
     );
   return { protocol: protocol as Forward['protocol'], port, address, target_port };
 }
@@ -41,11 +43,18 @@ export function readForwards(given: Parsed<typeof forward_params>): ForwardChang
 function targetAddress(state: StateView, network: Network, target: string): string {
   if (addressValue(target) !== null) return target;
   const instance = findNamedInstance(state, target);
-  if (!instance) throw wrongInput(`${shorten(target)} is neither an IPv4 address nor an instance`);
+  if (!instance)
+    throw wrongInput(
+      `${shorten(target)} is neither an IPv4 address nor an instance`,
+      invalidParameter('forward.address'),
+    );
   const nics = instance.nics.filter((nic) => nic.network === network.uuid);
   const address = nics.flatMap(addressesOf).find((ip) => !ip.includes(':'));
   if (address === undefined)
-    throw wrongInput(`instance ${instance.name} has no IPv4 address in network ${network.name}`);
+    throw wrongInput(
+      `instance ${instance.name} has no IPv4 address in network ${network.name}`,
+      invalidParameter('forward.address'),
+    );
   return address;
 }
 

@@ -3,11 +3,11 @@
 import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
 import { parseRange } from '../../../config/networks/addresses.ts';
-import { checkNetwork, checkRanges, isInNetwork } from '../../../config/networks/pool.ts';
+import { checkRanges, isInNetwork, wrongPrefixOrGateway } from '../../../config/networks/pool.ts';
 import { checkTag } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { networkHooks } from '../../hooks/declare-hooks.ts';
-import { flag, listOf, name, nullable, optional, parser, text, wrongInput } from '../../params.ts';
+import { checkParameter, flag, listOf, name, nullable, optional, parser, text } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf, findNetwork } from '../common/lookup.ts';
@@ -65,13 +65,13 @@ export const networkAdd: Opcode<AddNetwork> = {
       ...(dns_domain && { dns_domain }),
       ...(mtu && { mtu }),
     };
-    const wrong =
-      checkNetworkName(network_name) ??
-      checkNetwork(network) ??
-      checkRanges(network, reserved) ??
-      given.tags.map((tag) => checkTag(tag)).find((verdict) => verdict !== null) ??
-      null;
-    if (wrong !== null) throw wrongInput(`OP_NETWORK_ADD: ${wrong}`);
+    const check = (parameter: string, problem: string | null | undefined): void =>
+      checkParameter(parameter, problem && `OP_NETWORK_ADD: ${problem}`);
+    check('network_name', checkNetworkName(network_name));
+    const wrong = wrongPrefixOrGateway(network);
+    if (wrong !== null) check(wrong.parameter, wrong.text);
+    check('add_reserved_ips', checkRanges(network, reserved));
+    for (const tag of given.tags) check('tags', checkTag(tag));
     // No host is in a private network, whatever its addresses are.
     if (given.skein_overlay) return { network, conflicts_check: false, overlay: true };
     return { network, conflicts_check };

@@ -1,5 +1,6 @@
 /** Parameters that several opcodes on networks take. */
 import { checkMacPrefix } from '../../../config/validate.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { shorten, wrongInput } from '../../params.ts';
 
 /** What Ganeti's clients send to take a value away. */
@@ -21,8 +22,11 @@ export function readMacPrefix(given: string | null): string | null {
     .map((pair) => pair.padStart(2, '0'))
     .join(':');
   const wrong = checkMacPrefix(prefix);
-  if (wrong !== null) throw wrongInput(wrong);
+  if (wrong !== null) throw wrongInput(wrong, invalidParameter('mac_prefix'));
   if (Number.parseInt(prefix, 16) % 2 === 1)
-    throw wrongInput(`${prefix} is not a valid MAC prefix: an odd first byte gives multicast addresses`);
+    throw wrongInput(
+      `${prefix} is not a valid MAC prefix: an odd first byte gives multicast addresses`,
+      invalidParameter('mac_prefix'),
+    );
   return prefix;
 }

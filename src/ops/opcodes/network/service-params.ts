@@ -5,6 +5,7 @@
 
 import type { Network } from '../../../config/model.ts';
 import { checkHostName, checkIp, normalizeName } from '../../../config/validate.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { flag, integer, listOf, name, nullable, type Parsed, text, wrongInput } from '../../params.ts';
 import { none } from './network-spec.ts';
 
@@ -34,9 +35,11 @@ export function readServices(given: Parsed<typeof service_params>): Services {
   const { skein_dns_domain: domain, skein_dns_servers: dns_servers } = given;
   const dns_domain = domain === none ? '' : domain && normalizeName(domain);
   const wrong_domain = dns_domain ? checkHostName(dns_domain) : null;
-  if (wrong_domain) throw wrongInput(`invalid DNS domain: ${wrong_domain}`);
+  if (wrong_domain)
+    throw wrongInput(`invalid DNS domain: ${wrong_domain}`, invalidParameter('skein_dns_domain'));
   const wrong_server = dns_servers?.map((server) => checkIp(server)).find((problem) => problem !== null);
-  if (wrong_server) throw wrongInput(`invalid DNS server: ${wrong_server}`);
+  if (wrong_server)
+    throw wrongInput(`invalid DNS server: ${wrong_server}`, invalidParameter('skein_dns_servers'));
   const fields = {
     firewall: given.skein_firewall,
     source_check: given.skein_source_check,

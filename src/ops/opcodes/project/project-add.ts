@@ -1,6 +1,7 @@
 /** Creates a project. */
 
 import { projectName } from '../../../config/projects/project-schemas.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser, shorten, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -23,7 +24,11 @@ export const projectAdd: Opcode<ProjectParams> = {
   parse(input) {
     const given = parse(input);
     const problem = projectName.safeParse(given.project_name).error?.issues[0]?.message;
-    if (problem) throw wrongInput(`invalid project name ${shorten(given.project_name)}: ${problem}`);
+    if (problem)
+      throw wrongInput(
+        `invalid project name ${shorten(given.project_name)}: ${problem}`,
+        invalidParameter('project_name'),
+      );
     return given;
   },
   summary: (given) => summary('OP_PROJECT_ADD', given.project_name),

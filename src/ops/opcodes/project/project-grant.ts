@@ -5,6 +5,7 @@ import { groupsWithRoles } from '../../../config/access/member-roles.ts';
 import type { StateView } from '../../../config/api.ts';
 import { parseMember } from '../../../config/projects/lookup.ts';
 import { role } from '../../../config/projects/project-schemas.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, oneOf, type Parsed, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -33,7 +34,10 @@ function canonical(state: StateView, project_name: string, member: string): stri
   const realm = state.get('realms', parsed.realm);
   if (realm?.settings.type !== 'ldap') return member;
   if (!parsed.name.includes('='))
-    throw wrongInput('name an LDAP group by its DN, such as group:cn=ops,dc=example,dc=org');
+    throw wrongInput(
+      'name an LDAP group by its DN, such as group:cn=ops,dc=example,dc=org',
+      invalidParameter('member'),
+    );
   const project = state.get('projects', project_name);
   return `group:${realm.name}:${storedDn(project ? groupsWithRoles(project, realm.name) : [], parsed.name)}`;
 }

@@ -1,6 +1,7 @@
 /** The times at which a schedule runs. Times are in seconds. */
 
 import { Cron } from 'croner';
+import { because, invalidParameter } from '../../../errors/error-info.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { cronOfEvent } from './calendar-event.ts';
 
@@ -43,7 +44,10 @@ export function checkTimezone(timezone: string): void {
   try {
     new Intl.DateTimeFormat('en', { timeZone: timezone });
   } catch {
-    throw wrongInput(`unknown time zone ${shorten(timezone)}: expected a name such as UTC or Europe/Berlin`);
+    throw wrongInput(
+      `unknown time zone ${shorten(timezone)}: expected a name such as UTC or Europe/Berlin`,
+      invalidParameter('timezone'),
+    );
   }
 }
 
@@ -51,7 +55,11 @@ export function checkTimezone(timezone: string): void {
 export function cronOf(given: string): string {
   const text = given.trim().toLowerCase().replace(/\s+/g, ' ');
   const word = text.replace(/^@/, '');
-  const invalid = (why: string) => wrongInput(`invalid time ${shorten(given)}: ${why}`);
+  const invalid = (why: string) =>
+    wrongInput(
+      `invalid time ${shorten(given)}: ${why}`,
+      because('invalid-parameter', { parameter: 'at', problem: why }),
+    );
   const cron = Object.hasOwn(named, word) ? named[word]! : (cronOfEvent(text, invalid) ?? text);
   const expected = 'expected a time such as 02:30 or "sat,sun 02:30", hourly, or five cron fields';
   if (!/^[\w*/,-]+( [\w*/,-]+){3} \+?[\w*/,#-]*[\w*]$/.test(cron)) throw invalid(expected);

@@ -5,6 +5,7 @@ import { covers } from '../../../config/backups/backup-coverage.ts';
 import type { BackupSchedule, ScheduleSettings } from '../../../config/backups/backup-schedule.ts';
 import { checkTargetName } from '../../../config/backups/backups.ts';
 import { checkTag } from '../../../config/validate.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -48,7 +49,7 @@ function checked<T extends Given>(given: T): T {
   if (given.timezone !== null) checkTimezone(given.timezone);
   for (const tag of given.tags ?? []) {
     const wrong = checkTag(tag);
-    if (wrong !== null) throw wrongInput(wrong);
+    if (wrong !== null) throw wrongInput(wrong, invalidParameter('tags'));
   }
   if (given.all && selectsSome(given)) throw wrongInput('all cannot be combined with tags or groups');
   if (given.at === null) return given;
@@ -129,7 +130,7 @@ export const backupScheduleAdd: Opcode<ReturnType<typeof parseNew>> = {
   parse(input) {
     const given = checked(parseNew(input));
     const wrong = checkTargetName(given.schedule_name);
-    if (wrong !== null) throw wrongInput(wrong.replace('target', 'schedule'));
+    if (wrong !== null) throw wrongInput(wrong.replace('target', 'schedule'), invalidParameter('tags'));
     if (given.target === null || given.at === null) throw wrongInput('a schedule needs a target and a time');
     if (!given.all && !selectsSome(given))
       throw wrongInput('a schedule needs tags or groups that choose its instances, or all');

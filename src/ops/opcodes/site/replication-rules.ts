@@ -5,6 +5,7 @@ import { checkTargetName } from '../../../config/backups/backups.ts';
 import { ruleCovers } from '../../../config/sites/coverage.ts';
 import type { ReplicationRule } from '../../../config/sites/site.ts';
 import { checkTag } from '../../../config/validate.ts';
+import { invalidParameter } from '../../../errors/error-info.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -40,7 +41,7 @@ type Given = ReturnType<typeof parseChange>;
 
 function checked<T extends Given>(given: T): T {
   const wrong = given.tags.map(checkTag).find((problem) => problem !== null);
-  if (wrong) throw wrongInput(wrong);
+  if (wrong) throw wrongInput(wrong, invalidParameter('tags'));
   if (given.all && given.tags.length > 0) throw wrongInput('all cannot be combined with tags');
   return given;
 }
@@ -97,7 +98,7 @@ export const replicationAdd: Opcode<ReturnType<typeof parseNew>> = {
   parse(input) {
     const given = checked(parseNew(input));
     const wrong = checkTargetName(given.rule_name);
-    if (wrong !== null) throw wrongInput(wrong.replace('target', 'rule'));
+    if (wrong !== null) throw wrongInput(wrong.replace('target', 'rule'), invalidParameter('rule_name'));
     if (!given.all && given.tags.length === 0)
       throw wrongInput('a rule needs tags that choose its instances, or all');
     return given;

@@ -6,6 +6,7 @@ import { type Command, levelHasCommand } from '../../../../config/commands.ts';
 import { default_site_settings } from '../../../../config/sites/apply-site.ts';
 import { isPaired, siteName, siteSettings } from '../../../../config/sites/site.ts';
 import { whyUnfitTarget } from '../../../../config/sites/site-target.ts';
+import { invalidParameter } from '../../../../errors/error-info.ts';
 import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
 import { watchJob } from '../../../base/api/job-watch.ts';
@@ -50,6 +51,8 @@ export function checkNewSite(state: StateView, { name, settings, new_key }: NewS
     throw new ApiFailure(
       'invalid',
       'invalid site name: expected at most 63 letters, digits, _ and -, beginning with a letter or digit',
+      '',
+      invalidParameter('name'),
     );
   const old = state.get('sites', name);
   if (old && isPaired(old) && !new_key)

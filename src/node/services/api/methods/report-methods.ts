@@ -4,7 +4,7 @@
  */
 
 import * as z from 'zod';
-import { template_without_disks } from '../../../../config/disk-templates.ts';
+import { isLocal, template_without_disks } from '../../../../config/disk-templates.ts';
 import { findNamed } from '../../../../ops/engine/full-names.ts';
 import { copyBehind, troubleOf } from '../../../../ops/maintenance/trouble.ts';
 import { needGroup, nodesToReboot } from '../../../../ops/opcodes/common/lookup.ts';
@@ -222,7 +222,12 @@ export const report_methods = {
       const plan = await planEvacuation(member.state, (wanted) => report(member, ctx, wanted), ask).catch(
         rethrown,
       );
-      return { plan, refused: evacuationRefusal(plan, allow_restart)?.message ?? null };
+      // These instances are stuck only because the caller has not said what to do with local disks.
+      const needs_local_disks = (local_disks ? [] : plan.stuck).flatMap(({ instance }) => {
+        const found = member.state.get('instances', instance.uuid);
+        return found && isLocal(found.disk_template) ? found.name : [];
+      });
+      return { plan, refused: evacuationRefusal(plan, allow_restart)?.message ?? null, needs_local_disks };
     },
   }),
   /** What automatic repair would do if the node failed now. */

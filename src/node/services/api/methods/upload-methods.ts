@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { imageMib, projectUsage } from '../../../../config/projects/usage.ts';
 import { checkImageName } from '../../../../config/validate.ts';
 import { type Upload, UploadError, type UploadStore } from '../../../../drivers/image/upload-store.ts';
+import { invalidParameter } from '../../../../errors/error-info.ts';
 import { checksumFor } from '../../../../text/checksum.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
 import { HttpError } from '../../../base/api/http-error.ts';
@@ -46,7 +47,12 @@ function readChecksum(text: string | null): string | null {
   try {
     return text === null ? null : checksumFor(text, '');
   } catch (error) {
-    throw new ApiFailure('invalid', `invalid checksum: ${(error as Error).message}`);
+    throw new ApiFailure(
+      'invalid',
+      `invalid checksum: ${(error as Error).message}`,
+      '',
+      invalidParameter('checksum'),
+    );
   }
 }
 

@@ -5,6 +5,7 @@ import { expandPresets } from '../../../../config/access/api-token.ts';
 import { user as user_schema } from '../../../../config/access/user-schemas.ts';
 import type { Command } from '../../../../config/commands.ts';
 import { isValidNow } from '../../../../config/lifetimes/lifetime.ts';
+import { invalidParameter } from '../../../../errors/error-info.ts';
 import type { TotpOffer, UserRow } from '../../../base/api/api-data.ts';
 import { ApiFailure, toApiError } from '../../../base/api/api-server.ts';
 import { propose } from '../../../base/api/member-calls.ts';
@@ -25,6 +26,8 @@ export function readRights(words: readonly string[]): readonly string[] {
   throw new ApiFailure(
     'invalid',
     `invalid right ${JSON.stringify(unknown)}: expected admin, operator, read-only or KIND:VERB,…[:NAME]`,
+    '',
+    invalidParameter('right'),
   );
 }
 
@@ -47,7 +50,13 @@ export const user_methods = {
     access: addsUser,
     async run(member, { name, password, rights }) {
       const wrong = user_schema.shape.name.safeParse(name).error?.issues[0]?.message;
-      if (wrong) throw new ApiFailure('invalid', `invalid user name ${JSON.stringify(name)}: ${wrong}`);
+      if (wrong)
+        throw new ApiFailure(
+          'invalid',
+          `invalid user name ${JSON.stringify(name)}: ${wrong}`,
+          '',
+          invalidParameter('name'),
+        );
       const password_hash = await hashPassword(password);
       const user = { name, uuid: member.env.uuid(), password_hash, rights: readRights(rights), totp: null };
       return commit(member, { type: 'user-add', time: member.env.wall_s(), user });

@@ -1,4 +1,6 @@
 /** Which methods a remote client may call by name, and with which parameters. Pure. */
+
+import { issueInfo } from '../../../../errors/error-info.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
 import { describeIssues, parseRequest } from '../../../base/api/parse-request.ts';
@@ -45,5 +47,6 @@ export function checkParams(method: MethodName, params: Dict): void {
   if (reserved) throw new HttpError(403, `Forbidden: the parameter ${reserved} is internal`);
   const { params: schema, help } = api_methods[method];
   const { error } = parseRequest<unknown>(schema, params);
-  if (error) throw new ApiFailure('invalid', `${method}: ${describeIssues(error)}`, help);
+  if (error)
+    throw new ApiFailure('invalid', `${method}: ${describeIssues(error)}`, help, issueInfo(error.issues[0]!));
 }

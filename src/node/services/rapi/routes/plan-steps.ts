@@ -18,6 +18,7 @@ const resync_note = 'its replica is out of sync, so it moves only after the resy
 export function drainSteps(
   { node, moves, stuck, local = [] }: NodeEvacuation,
   refused: string | null,
+  needs_local_disks: readonly string[] = [],
 ): Omit<Plan, 'op'> {
   const steps = moves.map(({ instance, to, how, warning }) => ({
     kind: move_kinds[how],
@@ -27,7 +28,11 @@ export function drainSteps(
     batch: 1,
     note: warning,
   }));
-  const unmovable = stuck.map(({ instance, reason }) => ({ instance: instance.name, reason }));
+  const unmovable = stuck.map(({ instance, reason }) => ({
+    instance: instance.name,
+    reason,
+    ...(needs_local_disks.includes(instance.name) && { needs_local_disks: true }),
+  }));
   const drain = { kind: 'drain', instance: null, node: node.name, to: null, batch: 1, note: null } as const;
   const local_steps = local.flatMap(({ instance, action }) =>
     action === 'skip' ? [] : { ...drain, ...local_kinds[action], instance: instance.name },

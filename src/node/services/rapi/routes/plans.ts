@@ -6,6 +6,7 @@ import { max_given_moves } from '../../../../ops/planning/given-moves.ts';
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
 import type { Plan } from '../../api/plan-types.ts';
 import { having, listOf, text } from '../answer-schema.ts';
+import { objectOf } from '../body-schema.ts';
 import type { QueryArgs } from '../request.ts';
 import { get, type Resource } from '../resource.ts';
 import { balanceSteps, drainSteps, maintenanceSteps } from './plan-steps.ts';
@@ -23,7 +24,12 @@ const result = () =>
         note: text_or_null,
       }),
     ),
-    stuck: listOf(having({ instance: text, reason: text })),
+    stuck: listOf(
+      objectOf({ instance: text, reason: text, needs_local_disks: { type: 'boolean' } }, [
+        'instance',
+        'reason',
+      ]),
+    ),
     warnings: listOf(text),
     refused: text_or_null,
     duration_s: { type: ['integer', 'null'] },
@@ -76,7 +82,7 @@ const drain: Resource['answer'] = async ({ query, signal }, cluster): Promise<Pl
     ...(to && { to }),
     ...options,
   };
-  const { plan, refused } = await cluster.call('evacuation.plan', params, signal);
+  const { plan, refused, needs_local_disks } = await cluster.call('evacuation.plan', params, signal);
   const op = {
     OP_ID: 'OP_NODE_EVACUATE',
     node_name: plan.node.name,
@@ -84,7 +90,7 @@ const drain: Resource['answer'] = async ({ query, signal }, cluster): Promise<Pl
     skein_drain: true,
     ...(local_disks && { skein_local_disks: local_disks }),
   };
-  const found = drainSteps(plan, refused);
+  const found = drainSteps(plan, refused, needs_local_disks);
   return { ...found, op: { ...op, ...(to && { remote_node: to }), skein_moves: movesOf(found) } };
 };
 

@@ -5,6 +5,7 @@ import type { ClusterEvent, JobEvent } from '../../../base/api/api-data.ts';
 import { HttpError } from '../../../base/api/http-error.ts';
 import { instance_choices } from '../../api/choice-types.ts';
 import { having, listOf, streamOf, text } from '../answer-schema.ts';
+import { objectOf } from '../body-schema.ts';
 import type { RapiRequest } from '../request.ts';
 import { get, type Resource } from '../resource.ts';
 import { jobRow } from './jobs.ts';
@@ -19,6 +20,8 @@ const cluster_event: Schemas<ClusterEvent> = {
   kind: text,
   name: text,
   text,
+  summary: text,
+  job: having({ status: text, ops: listOf(having({ op_id: text, subject: { type: ['string', 'null'] } })) }),
 };
 const progress: Schemas<Extract<JobEvent, { type: 'progress' }>> = {
   type: { const: 'progress' },
@@ -65,7 +68,7 @@ export const own_resources: readonly Resource[] = [
       {
         access: 'read',
         query: ['since'],
-        result: () => streamOf(having(cluster_event)),
+        result: () => streamOf(objectOf(cluster_event, ['index', 'time', 'kind', 'name', 'text'])),
       },
     ),
     async events(request, cluster, send) {

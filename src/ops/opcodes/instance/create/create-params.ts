@@ -5,6 +5,7 @@ import { hypervisor_names } from '../../../../config/hypervisors/index.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
 import { checkImageName, checkInstanceName, checkTag } from '../../../../config/validate.ts';
 import {
+  checkParameter,
   flag,
   integer,
   listOf,
@@ -168,11 +169,8 @@ export function parseCreate(input: OpInput): CreateParams {
   const { instance_name, pnode, pnode_uuid, snode, snode_uuid, skein_disk_images, ...others } = parse(input);
   const { source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout, ...most } = others;
   const { disks, nics, no_install, mode, src_node, src_node_uuid, src_path, compress, ...rest } = most;
-  const wrong =
-    checkInstanceName(instance_name) ??
-    rest.tags.map((tag) => checkTag(tag)).find((verdict) => verdict !== null) ??
-    null;
-  if (wrong !== null) throw wrongInput(wrong);
+  checkParameter('instance_name', checkInstanceName(instance_name));
+  for (const tag of rest.tags) checkParameter('tags', checkTag(tag));
   const diskless = rest.disk_template !== null && !hasDisks(rest.disk_template);
   if (diskless && disks.length > 0)
     throw wrongInput(`the disk template diskless allows no disks, but the request has ${disks.length}`);

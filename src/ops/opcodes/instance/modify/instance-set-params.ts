@@ -27,7 +27,7 @@ import {
   wrongInput,
 } from '../../../params.ts';
 import { admitReservation, built_in_allocator } from '../../../planning/pick-node.ts';
-import { obeyPolicy, policySubjectOf, violationsIn } from '../../../planning/policy-check.ts';
+import { newViolations, obeyPolicy, policySubjectOf, violationsIn } from '../../../planning/policy-check.ts';
 import { summary } from '../../../summary.ts';
 import { type Opcode, OpError } from '../../../types.ts';
 import { description } from '../../common/description.ts';
@@ -471,8 +471,7 @@ function checkPolicy(
   const violations = [...violationsIn(cluster, group, subject), ...violationsIn(cluster, group, least)];
   const before = policySubjectOf(state, cluster, instance);
   const of_old = beparams === undefined ? violationsIn(cluster, group, before) : [];
-  const fresh = [...new Set(violations)].filter((text) => !of_old.includes(text));
-  return obeyPolicy(instance.name, fresh, ignore);
+  return obeyPolicy(instance.name, newViolations(violations, of_old), ignore);
 }
 
 function changesOf(instance: Instance, given: SetParams, hvparams: Params): Changes {

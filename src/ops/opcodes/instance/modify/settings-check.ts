@@ -4,6 +4,7 @@ import { nicLink } from '../../../../config/firewall/nic-link.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
 import { inactiveReason } from '../../../../config/sites/standby.ts';
+import { because, type ErrorInfo } from '../../../../errors/error-info.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { leastMemory } from '../../../planning/ballooning.ts';
 import { OpError } from '../../../types.ts';
@@ -29,6 +30,8 @@ interface Trial {
 interface Findings {
   readonly introduced: readonly string[];
   readonly earlier: readonly string[];
+  /** The reason of one of the introduced problems, if it is known. */
+  readonly info?: ErrorInfo;
 }
 
 /**
@@ -80,16 +83,22 @@ async function askHost(
 ): Promise<Findings> {
   if (Object.keys(start.hvparams).length + start.nics.length === 0 && start.os === '')
     return { introduced: [], earlier: [] };
-  const { problems, os_problem } = await ctx.step('check', node, 'node.check', { ...start, memory_mib: 0 });
+  const { problems, os_problem, missing_bridge } = await ctx.step('check', node, 'node.check', {
+    ...start,
+    memory_mib: 0,
+  });
   // A changed filter applies at once, so it is never accepted on a host that cannot enforce it.
   const filters = start.nics.some(({ filtered }) => filtered);
-  const old =
+  const before =
     former && !filters && problems.length > 0
-      ? (await ctx.step('check-before', node, 'node.check', former)).problems
-      : [];
+      ? await ctx.step('check-before', node, 'node.check', former)
+      : null;
+  const old = before?.problems ?? [];
+  const lacks_bridge = missing_bridge !== undefined && missing_bridge !== before?.missing_bridge;
   return {
     introduced: [...problems.filter((text) => !old.includes(text)), ...(os_problem ? [os_problem] : [])],
     earlier: problems.filter((text) => old.includes(text)),
+    ...(lacks_bridge && { info: because('not-found', { kind: 'bridge', name: missing_bridge }) }),
   };
 }
 
@@ -131,6 +140,7 @@ export async function checkSettings(
       'OpPrereqError',
       `${introduced.join('; ')}; use --force to set it anyway`,
       trial.too_large ? 'insufficient_resources' : 'wrong_input',
+      found.info,
     );
   const problems = [...introduced, ...found.earlier];
   if (problems.length === 0) return false;
