@@ -135,7 +135,9 @@ test('the table of runbooks has every runbook with its title, and only signs tha
       .sort(),
   );
   const agent = sources
-    .filter(({ path }) => path.startsWith('src/') && !/runbooks\.ts|\/errors\/|\/testing\//.test(path))
+    .filter(
+      ({ path }) => path.startsWith('src/') && !/runbook(s|-pages)\.ts|\/errors\/|\/testing\//.test(path),
+    )
     .map(({ text }) => text.replace(/^ *(\/?\*|\/\/).*/gm, '').replace(/\$\{[^{}]*\}/g, '1'))
     .join('\n');
   for (const [name, { title, kinds }] of Object.entries(runbooks)) {

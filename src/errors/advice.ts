@@ -1,5 +1,5 @@
 /** Looks up what follows from the reason of an error, in the table of reasons.ts. */
-import type { Runbook } from '../text/runbooks.ts';
+import type { Runbook } from '../text/runbook-pages.ts';
 import type { ErrorInfo } from './error-info.ts';
 import { type Reason, type ReasonRow, reasons } from './reasons.ts';
 

@@ -5,7 +5,7 @@
  * Reasons and their fields are part of the API and are stored in jobs. Never rename or remove one. A field
  * may only repeat what the message says, because whoever may read the message gets the fields too.
  */
-import type { Runbook } from '../text/runbooks.ts';
+import type { Runbook } from '../text/runbook-pages.ts';
 
 interface FieldTypes {
   string: string;

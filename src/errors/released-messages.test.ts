@@ -68,6 +68,9 @@ const pinned = [
   ['ops/opcodes/verify/verify-storage.ts', /is out of sync/, 'replica-out-of-sync'],
   ['ops/opcodes/verify/verify-checks.ts', /should be running on node/, 'instance-down'],
   ['node/services/health/instance-problems.ts', /^Its node 1 is 1\.$/],
+  // The web interface reads the progress of a rolling reboot in its log.
+  ['ops/maintenance/run-group.ts', /^rebooting 1$/],
+  ['ops/maintenance/run-group.ts', /^reboot 1 manually now$/],
   // Every release reads these in stored records.
   ['ops/opcodes/site/standby/project-nics.ts', /^NIC \S+ is left out/],
   ['ops/opcodes/site/standby/claims.ts', /^it cannot keep the/],

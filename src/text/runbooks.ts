@@ -8,68 +8,9 @@ import type { ErrorInfo } from '../errors/error-info.ts';
 import type { Reason } from '../errors/reasons.ts';
 import { releasedProblemReason } from '../errors/released-messages.ts';
 
-interface Signs {
-  /** The heading of the page. */
-  readonly title: string;
-  /** Kinds of problems, codes of API errors, and opcodes that have failed. */
-  readonly kinds: readonly string[];
-}
+import { type Runbook, runbooks, type Signs } from './runbook-pages.ts';
 
-/** By the name of the page in docs/runbooks. The reasons of errors name their runbooks in src/errors. */
-export const runbooks = {
-  'quorum-lost': {
-    title: 'Quorum is lost',
-    kinds: ['quorum-lost', 'no-quorum'],
-  },
-  'copied-host': {
-    title: 'A host was copied, or has new hardware',
-    kinds: ['node-copied'],
-  },
-  'change-address': {
-    title: 'Change addresses or names',
-    kinds: [],
-  },
-  'kept-replica': {
-    title: 'Recover from a kept replica',
-    kinds: [],
-  },
-  'replace-host': {
-    title: 'Replace a host',
-    kinds: [],
-  },
-  'share-hangs': {
-    title: 'The share hangs',
-    kinds: [],
-  },
-  'disk-full': {
-    title: 'A disk is full',
-    kinds: ['directory-nearly-full', 'pool-nearly-full', 'instance-disk-full'],
-  },
-  'outdated-replica': {
-    title: 'A replica is outdated or missing',
-    kinds: ['replica-outdated'],
-  },
-  'mirror-out-of-sync': {
-    title: 'A mirror is out of sync',
-    kinds: ['replica-out-of-sync', 'replicas-differ'],
-  },
-  'host-died': {
-    title: 'A host died',
-    kinds: ['node-lost', 'node-fenced', 'node-unreachable', 'failover-held'],
-  },
-  'guest-does-not-start': {
-    title: 'A guest does not start',
-    kinds: ['instance-down', 'OP_INSTANCE_STARTUP', 'OP_INSTANCE_REBOOT'],
-  },
-  // The others cannot tell a failing agent from a dead host, so the page of that case leads here.
-  'agent-fails': { title: 'An agent keeps failing', kinds: [] },
-  'site-lost': {
-    title: 'A site is lost',
-    kinds: ['site-unreachable', 'site-diverged'],
-  },
-} as const satisfies Readonly<Record<string, Signs>>;
-
-export type Runbook = keyof typeof runbooks;
+export { type Runbook, runbooks };
 
 export interface Trouble {
   readonly kind?: string | undefined;

@@ -117,11 +117,11 @@ export function describeApi(resources: readonly Resource[], version: string) {
             message: { type: 'string' },
             explain: { type: 'string' },
             reason: {
-          type: 'string',
-          description:
-            'Why the request failed. Only the routes below /skein/ send it. Later releases add reasons.',
-          enum: Object.keys(reasons),
-        },
+              type: 'string',
+              description:
+                'Why the request failed. The routes below /skein/ send it. Later releases add reasons.',
+              enum: Object.keys(reasons),
+            },
             fields: {
               type: 'object',
               description: 'Details whose names and types depend on the reason. Any of them can be missing.',
