@@ -69,8 +69,9 @@ const pinned = [
   ['ops/opcodes/verify/verify-checks.ts', /should be running on node/, 'instance-down'],
   ['node/services/health/instance-problems.ts', /^Its node 1 is 1\.$/],
   // The web interface reads the progress of a rolling reboot in its log.
-  ['ops/maintenance/run-group.ts', /^rebooting 1$/],
-  ['ops/maintenance/run-group.ts', /^reboot 1 manually now$/],
+  ['ops/maintenance/reboots.ts', /^rebooting 1$/],
+  ['ops/maintenance/reboots.ts', /^reboot 1 manually now$/],
+  ['ops/opcodes/node/maintenance-run.ts', /^1 groups: 1$/],
   // Every release reads these in stored records.
   ['ops/opcodes/site/standby/project-nics.ts', /^NIC \S+ is left out/],
   ['ops/opcodes/site/standby/claims.ts', /^it cannot keep the/],

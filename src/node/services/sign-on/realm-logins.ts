@@ -4,6 +4,7 @@ import { externalName } from '../../../config/access/external-users.ts';
 import type { ExternalUser, Realm } from '../../../config/access/realm-schemas.ts';
 import { askProvider } from '../../../drivers/sign-on/ask-provider.ts';
 import type { Answer, Question } from '../../../drivers/sign-on/types.ts';
+import { because } from '../../../errors/error-info.ts';
 import { HttpError, shortened } from '../../base/api/http-error.ts';
 import type { AccountDeps } from '../access/account-deps.ts';
 import { refuseIfWaiting } from '../access/credentials.ts';
@@ -80,6 +81,8 @@ export class RealmLogins {
       throw new HttpError(
         401,
         has_password ? 'Wrong user name or password' : 'The identity provider refused the login',
+        // The reason must not reveal whether a name is that of a cluster user or of a realm's user.
+        has_password ? { info: because('wrong-password') } : {},
       );
     }
     await noteLogin({ type: 'success', name, address });
