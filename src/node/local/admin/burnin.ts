@@ -1,4 +1,6 @@
-/** What a node does for `skein cluster burnin`. */
+/**
+ * The node's actions for `skein cluster burnin`: it provides a directory for backups, and disconnects itself.
+ */
 import { otherUse } from '../../../config/burnin/other-use.ts';
 import type { Actions } from '../../base/steps/types.ts';
 

@@ -1,4 +1,7 @@
-/** Verbs about certificates of the remote API, which takes up a new one by itself (rapi/rapi.ts). */
+/**
+ * Node actions that check certificates of the remote API. The remote API loads a new certificate by itself
+ * (rapi/rapi.ts).
+ */
 
 import { sleep } from '../../../runtime/sleep.ts';
 import { pemProblem } from '../../base/secrets/make-certificate.ts';
@@ -7,7 +10,10 @@ import type { Actions } from '../../base/steps/types.ts';
 const timeout_ms = 90_000;
 const poll_ms = 200;
 
-/** Waits until it has. Fails when it has not in time, or never will. */
+/**
+ * Waits until the remote API no longer serves a certificate of a former CA. Rejects after the timeout, or if
+ * the administrator's certificate file is unusable.
+ */
 export const awaitCertificate: Actions['node.certificate'] = async (
   { env, certificate },
   _args,
@@ -26,7 +32,9 @@ export const awaitCertificate: Actions['node.certificate'] = async (
   );
 };
 
-/** Only a host can open it. */
+/**
+ * Checks a sealed (encrypted) certificate and key. This is a node action because only a host can unseal them.
+ */
 export const checkCertificate: Actions['node.check-certificate'] = async ({ env, unseal }, { sealed }) => ({
   problem: pemProblem(unseal(sealed), env.wall_s()),
 });

@@ -1,6 +1,7 @@
 /**
- * What an operator on another member has done on this host: a command line, a file that is put here. The mesh
- * lets in members only, and their agents take such orders from root alone (docs/reference/hooks.md).
+ * Runs shell commands and writes files on this host at the request of an administrator on another node. The
+ * mesh admits only members of the cluster, and their agents accept such requests only from root
+ * (docs/reference/hooks.md).
  */
 import type { CommandDriver } from '../../../drivers/commands/types.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -10,12 +11,12 @@ export interface CommandServerDeps {
   readonly env: Pick<Env, 'log'>;
   readonly mesh: Pick<Mesh, 'handle'>;
   readonly driver: CommandDriver;
-  /** The operator's switch for this host. */
+  /** False if the administrator has disabled remote commands and file copies on this host. */
   readonly allowed: boolean;
 }
 
-/** At once; more would starve what the host is for. */
-const most_running = 8;
+/** The limit on concurrent commands. More would take resources away from the host's real work. */
+const max_running = 8;
 
 export function serveCommands({ env, mesh, driver, allowed }: CommandServerDeps): void {
   let running = 0;
@@ -28,7 +29,7 @@ export function serveCommands({ env, mesh, driver, allowed }: CommandServerDeps)
 
   mesh.handle('command.run', async (from, { command, timeout_ms }, { signal }) => {
     check();
-    if (running >= most_running)
+    if (running >= max_running)
       throw Object.assign(new Error(`${running} commands are already running on this host`), {
         code: 'busy',
       });

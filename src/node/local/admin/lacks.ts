@@ -1,6 +1,6 @@
 /**
- * What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band
- * programs.
+ * Finds things that the configuration relies on but that are missing on this host: the links of NICs, OS
+ * definitions and out-of-band programs.
  */
 
 import { default_nicparams } from '../../../config/defaults.ts';
@@ -32,7 +32,7 @@ export async function checkLink(
   if (driver !== undefined && nic.mode !== 'user' && hypervisorHas(hypervisor, 'qemu'))
     measures.facts?.checkTun();
   const rates = ratesIn(nic);
-  // Such a hypervisor needs no filter or DHCP server either.
+  // A hypervisor that connects no NICs needs no packet filter or DHCP server either.
   const { filtered: _filtered, dhcp: _dhcp, ...plain } = nic;
   const link = hypervisorHas(hypervisor, 'network') ? nic : plain;
   if (driver !== undefined) return driver.check({ ...link, ...(rates && { rates }) });
@@ -45,8 +45,8 @@ export async function checkLink(
 }
 
 /**
- * Why that OS definition, `NAME` or `NAME+VARIANT`, cannot be installed here with parameters of these names;
- * null: it can.
+ * Returns why the OS definition (`NAME` or `NAME+VARIANT`) cannot be installed on this node with the named
+ * parameters, or null if it can be installed.
  */
 export async function osProblem(
   { drivers }: ActionWorld,
@@ -67,13 +67,16 @@ export async function osProblem(
   return `OS "${name}" has no variant "${variant}"; available: ${definition.variants.join(', ') || 'none'}`;
 }
 
-/** Whether that OS definition is installed by a helper guest. */
+/** Returns whether the OS definition is untrusted, which means that it runs in a helper guest. */
 export async function isUntrusted({ drivers }: ActionWorld, os: string): Promise<boolean> {
   const [wanted] = os.split('+');
   return (await drivers.os.list()).some(({ name, untrusted }) => name === wanted && untrusted);
 }
 
-/** Of all instances of its group, since a failover may bring them here; each link once. */
+/**
+ * Returns a message for each NIC link that this host cannot provide. It covers all instances of the node's
+ * group, because a failover may bring them here. Each link is checked once.
+ */
 async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
   const { state } = world;
   const cluster = clusterOf(state);
@@ -86,7 +89,7 @@ async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
   for (const { name, nics, owner, hypervisor } of state.list('instances')) {
     if (state.get('nodes', owner.node)?.group !== group.uuid) continue;
     for (const own of nics) {
-      // Most NICs of a large cluster are set up like the one before.
+      // A shortcut: in a large cluster, most NICs have the same settings as the previous NIC.
       if (
         hypervisor === last?.hypervisor &&
         own.network === last.network &&
@@ -103,7 +106,7 @@ async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
       );
     }
   }
-  // What new instances get unless they ask for another.
+  // Also check the default link, which new instances get unless they specify another.
   const usual = { ...default_nicparams, ...cluster.nicparams };
   const [hypervisor = ''] = cluster.enabled_hypervisors;
   if (!seen.has(keyOf(hypervisor, usual)))
@@ -125,7 +128,10 @@ async function lackedOs(world: ActionWorld): Promise<readonly string[]> {
   return found;
 }
 
-/** Of every node: whoever leads may have to switch it off. */
+/**
+ * Returns the out-of-band programs that are missing on this host. It covers the programs of all nodes,
+ * because this node may become the leader and then have to power any node off.
+ */
 export async function lackedOobPrograms({ state, measures }: ActionWorld): Promise<readonly string[]> {
   const paths = state
     .list('nodes')
@@ -139,7 +145,7 @@ export async function lackedOobPrograms({ state, measures }: ActionWorld): Promi
   return found;
 }
 
-/** For `cluster verify`. */
+/** Collects everything that is missing on this host, for `cluster verify`. */
 export async function lacksOf(world: ActionWorld): Promise<NonNullable<NodeVerifyReport['lacks']>> {
   const node = world.state.get('nodes', world.node_uuid);
   const no_switch = await switchProblem(world.drivers, switchOfNode(world.state, world.node_uuid));

@@ -1,5 +1,6 @@
 /**
- * Verbs that look at the host itself.
+ * Node actions that inspect the host itself: checks before an instance is created, the report for
+ * `cluster verify`, and storage usage.
  */
 
 import { join } from 'node:path';
@@ -25,7 +26,7 @@ import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
 import { checkLink, isUntrusted, lacksOf, osProblem } from './lacks.ts';
 import { checkHypervisor, checkParameters, checkStorage } from './start-checks.ts';
 
-/** Everything that would make a creation fail later, found before anything is changed. */
+/** Finds the problems that would make the creation of an instance fail later, before anything is changed. */
 export const checkNode: Actions['node.check'] = async (world, args) => {
   const problems: Remark[] = [];
   let missing_bridge: string | undefined;
@@ -52,7 +53,8 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
   for (const { template, spec } of args.new_disks ?? []) {
     await attempt(async () => {
       await storageOf(world.drivers, template).checkNew?.(spec);
-      // A provider need not cope with a volume that was never created, and the name of a new one is unique.
+      // An external storage provider need not handle a query for a volume that was never created. A new
+      // volume has a unique name, so it cannot exist yet.
       if (usesProviders(template) && !isKnownDisk(world.state, spec)) return;
       const { exists, path } = await storageOf(world.drivers, template).info(spec);
       if (!exists) return;
@@ -86,12 +88,16 @@ export const createSwitch: Actions['switch.create'] = async ({ drivers, state, n
   return null;
 };
 
-/** A disk whose storage directory does not exist is a missing disk, not the end of the report. */
+/**
+ * Returns an error handler that reports a disk as missing if its storage directory does not exist, so that
+ * the error does not abort the whole report.
+ */
 const absent =
   (template: string, { logical_id }: Pick<DiskSpec, 'logical_id'>) =>
   (error: unknown) => {
     const path = volumePath(template, logical_id);
-    // Such storage has no directory, which would be reported instead of its disks.
+    // No cluster parameter gives this storage a location, so its failure is not reported as that of a
+    // directory. Report the error with each disk instead.
     if (error instanceof DriverError && poolOf(template)?.setting === undefined)
       return { exists: false, path: `${path} (${error.message})` };
     if (!(error instanceof DriverError && error.code === 'not-found')) throw error;
@@ -120,7 +126,8 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
     }
   }
   const missing_detached: { disk: string; path: string }[] = [];
-  // Any host of guests may be given a shared one.
+  // A detached disk on shared storage may be attached on any node that runs guests, so all those nodes check
+  // it.
   const has_guests = world.state.get('nodes', world.node_uuid)?.vm_capable;
   for (const disk of world.state.list('disks')) {
     const node = disk.detached?.node;
@@ -171,7 +178,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
     levels: world.env.levels ?? known_levels,
     wall_time: world.env.wall_s(),
     hypervisors,
-    // `memory` is the host's; the other keys are directories.
+    // The key `memory` is the host's free memory. The other keys are storage directories.
     free_mib: { memory: resources.free_memory_mib, ...free_mib },
     storage,
   };
@@ -199,7 +206,8 @@ export const storageOfNode: Actions['node.storage'] = async (world, { directory,
     const { location, total_mib, free_mib } = usage;
     return { location, size: total_mib, used: total_mib - free_mib, free: free_mib };
   }
-  // Before a shared disk grows, the directory of its instance is asked for. That is not a pool.
+  // Before a shared disk grows, the caller asks about the directory of its instance, which is not a storage
+  // pool.
   if (directory !== '' && driverOfPool(world, directory) === undefined) {
     const [{ total, free }, used] = await Promise.all([
       world.measures.disk(directory),

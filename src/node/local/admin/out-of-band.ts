@@ -1,4 +1,7 @@
-/** Sends an out-of-band command to the BMC of a node or to its script, whichever `oobProgram` has named. */
+/**
+ * Sends an out-of-band command to a node's BMC or to its out-of-band script, depending on what `oobProgram`
+ * returned for the node.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { bmcUrl } from '../../../config/nodes/bmc.ts';
 import type { OobCommand, OobPayload, PowerDriver } from '../../../drivers/power/types.ts';
@@ -10,7 +13,7 @@ export interface OutOfBandWorld {
   unseal(sealed: string): string;
 }
 
-/** Somebody waits to know whether guests may be started elsewhere. */
+/** The timeout for reading the power state. It is short because a failover may be waiting for the answer. */
 export const bmc_status_timeout_ms = 10_000;
 
 const isBmc = (program: string): boolean => /^(ipmi|redfish):/.test(program);
@@ -48,7 +51,7 @@ export function outOfBand(
   return world.drivers.power.outOfBand(program, command, node_name, timeout_ms);
 }
 
-/** Rejects, within 10 s, unless the answer is certain. */
+/** Returns whether the node is powered on. Rejects within 10 s if there is no definite answer. */
 export function isPowered(world: OutOfBandWorld, program: string, node_name: string): Promise<boolean> {
   if (!isBmc(program)) return world.drivers.power.isPowered(program, node_name);
   return askBmc(world, program, 'power-status', node_name, bmc_status_timeout_ms).then(
@@ -56,7 +59,7 @@ export function isPowered(world: OutOfBandWorld, program: string, node_name: str
   );
 }
 
-/** Why this host cannot ask the BMC of a node; null if it can. */
+/** Returns why this host cannot query the node's BMC, or null if it can. */
 export async function bmcProblem(world: OutOfBandWorld, node_uuid: string): Promise<string | null> {
   const node = world.state.get('nodes', node_uuid);
   if (node?.bmc === undefined) return 'the BMC was removed in the meantime';

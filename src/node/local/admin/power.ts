@@ -1,6 +1,7 @@
 /**
- * Verbs that take hosts down and up. What ends a host names the boot that is to end: done again after a
- * crash, it finds that it has ended and leaves the host alone.
+ * Node actions that reboot hosts and switch their power. A request that takes a host down carries the host's
+ * boot counter. If the request is repeated after a crash, the action sees that the host has booted again
+ * since then, and does nothing.
  */
 import type { Actions } from '../../base/steps/types.ts';
 import { outOfBand } from './out-of-band.ts';

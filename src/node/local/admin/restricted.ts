@@ -1,9 +1,9 @@
-/** The verb that runs one of the operator's restricted commands. */
+/** The node action that runs one of the restricted commands that the administrator has provided. */
 import { DriverError } from '../../../drivers/types.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import type { Actions } from '../../base/steps/types.ts';
 
-/** Ganeti's: whoever guesses names has to be patient. */
+/** As in Ganeti, a refusal is delayed so that guessing the names of commands is slow. */
 const refusal_delay_ms = 10_000;
 
 export const runRestricted: Actions['node.restricted'] = async (world, { command }, { signal }) => {

@@ -1,6 +1,6 @@
 /**
- * Whether this host could start a guest. Jobs and the background checks share these, and each rejects with
- * its reason.
+ * Checks whether this host could start a guest. Both jobs and the background health checks use these
+ * functions. Each function rejects with the reason if its check fails.
  */
 import { because, withInfo } from '../../../errors/error-info.ts';
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';

@@ -1,6 +1,7 @@
 /**
- * What an instance's folder in a target holds, and what follows from that: the listing, the next backup's
- * base, and garbage.
+ * Reads the catalog of an instance's folder in a backup target: its files, manifests and verification
+ * results. The list of backups, the base of the next backup and the unused files are all derived from the
+ * catalog.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -24,13 +25,13 @@ import { inOrder, nextPosition, type Orderable, type OrderHints, type Position }
 
 export interface Catalog {
   readonly folder: string;
-  /** Of the files of the next backup. */
+  /** The suffix for compression and encryption that the files of the next backup will get. */
   readonly suffix?: string;
-  /** Sizes by name. */
+  /** The size of each file in bytes, by file name. */
   readonly files: ReadonlyMap<string, number>;
-  /** By id. A string says why the manifest is not valid. */
+  /** The manifests by backup ID. For an invalid manifest, the value is a string with the reason. */
   readonly manifests: ReadonlyMap<string, Manifest | string>;
-  /** By id, also of deleted backups whose files are still needed. */
+  /** The verification results by backup ID. Deleted backups whose files are still needed are included. */
   readonly verifications: ReadonlyMap<string, Verification>;
   readonly hints?: OrderHints;
 }
@@ -123,11 +124,11 @@ function orderables({ manifests }: Catalog): readonly Orderable[] {
   });
 }
 
-/** The position of a new backup with this date. */
+/** Returns the position, in the order of the folder's backups, for a new backup taken at `time`. */
 export const positionAfter = (catalog: Catalog, time: number): Position =>
   nextPosition(orderables(catalog), time);
 
-/** Oldest first. */
+/** Lists the backups of the catalog, oldest first. */
 export function entriesOf(catalog: Catalog): readonly BackupEntry[] {
   return inOrder(orderables(catalog), catalog.hints).map(({ id, time, position, bases = [] }) => ({
     ...entryOf(catalog, id, catalog.manifests.get(id)!),
@@ -135,7 +136,10 @@ export function entriesOf(catalog: Catalog): readonly BackupEntry[] {
   }));
 }
 
-/** @param project a UUID; undefined for the backups of any project and of none */
+/**
+ * @param project The UUID of a project, or undefined to list all backups, whether or not they belong to a
+ * project.
+ */
 export const entriesOfProject = (catalog: Catalog, project: string | undefined): readonly BackupEntry[] =>
   entriesOf(catalog).filter((entry) => project === undefined || entry.project === project);
 
@@ -156,7 +160,8 @@ export function chooseBase(
   const shapeOf = (all: typeof disks): string => all.map(({ uuid, size }) => `${uuid}:${size}`).join();
   if (shapeOf(base.instance.disks) !== shapeOf(disks))
     return 'disks were added, removed, replaced or resized';
-  // A guest that did not boot says nothing about the files.
+  // Only a verification that failed without a boot test proves damage. A failed boot says nothing about the
+  // files.
   const damaged = idsOf(base).find((id) => {
     const verification = catalog.verifications.get(id);
     return verification?.booted === false && verification.error !== null;
@@ -168,10 +173,10 @@ export function chooseBase(
 }
 
 /**
- * The files of deleted and unfinished backups that no manifest names. Nothing is garbage while a manifest
- * cannot be read.
- * @param before_s the files of slightly later backups are kept, because their job may still be running. A
- * much later date comes from a wrong clock.
+ * Returns the files of deleted and unfinished backups that no manifest refers to. Returns no files while any
+ * manifest is unreadable.
+ * @param before_s The files of backups dated slightly after this time are kept, because their job may still
+ * be running. A much later date comes from a wrong clock, and does not protect the files.
  */
 export function garbageOf({ files, manifests }: Catalog, before_s: number): readonly string[] {
   const needed = new Set(manifests.keys());
@@ -187,8 +192,9 @@ export function garbageOf({ files, manifests }: Catalog, before_s: number): read
 }
 
 /**
- * @param id null: the newest that `owner` has
- * @throws Error unless the backup exists, is not another instance's, and has all of its files
+ * Returns the manifest of a usable backup.
+ * @param id The ID of the backup, or null for the newest backup of the instance whose identity is `owner`.
+ * @throws Error if the backup does not exist, belongs to another instance, or lacks a file.
  */
 export function needBackup(catalog: Catalog, id: string | null, owner?: string, project?: string): Manifest {
   const matching = entriesOfProject(catalog, project).filter((each) => id === null || each.id === id);

@@ -13,8 +13,8 @@ import { storeDriver } from './stores.ts';
 export type Chains = readonly (readonly Layer[])[];
 
 /**
- * The chains of `base`, with good checksums for each disk that has no bitmap, or why the backup `id` must be
- * full.
+ * Returns the disk chains of `base`, with valid checksums for each disk whose changes are not tracked. If
+ * that is not possible, returns the reason why the backup `id` must be a full backup.
  */
 export async function usableChains(
   world: ActionWorld,
@@ -38,7 +38,10 @@ export async function usableChains(
   return chains;
 }
 
-/** @param chain from {@link usableChains} */
+/**
+ * Returns how the changes of a disk since the previous backup are found.
+ * @param chain The disk's chain, as returned by {@link usableChains}.
+ */
 export function changesOf({ nbd, changed }: CapturedDisk, chain: readonly Layer[]): Changes {
   const backing = chain.at(-1)!.name;
   if (nbd?.bitmap !== undefined) return { backing, bitmap: nbd.bitmap };

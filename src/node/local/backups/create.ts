@@ -31,7 +31,9 @@ import { type OpenSeries, openSeries } from './series.ts';
 import { openStore, storeDriver } from './stores.ts';
 import { claimTarget, needWritable } from './target-owner.ts';
 
-/** Returns the chain of each disk. */
+/**
+ * Saves the captured disks to the target. Returns each disk's chain of backup files, including the new file.
+ */
 async function saveDisks(
   world: ActionWorld,
   series: OpenSeries,
@@ -57,7 +59,10 @@ async function saveDisks(
   return chains;
 }
 
-/** A disk stores its pool even if it has only inherited it, but a restore should then inherit it again. */
+/**
+ * Returns, for each disk, the names of the parameters that it stores but only inherited, such as its pool. A
+ * restore should inherit these parameters again instead of using the stored values.
+ */
 export function inheritedParams(
   { state }: ActionWorld,
   { disks, disk_template, owner }: Instance,
@@ -76,7 +81,10 @@ export function inheritedParams(
   });
 }
 
-/** Resolves to the manifest, which is not written yet. @param base or why there is none */
+/**
+ * Captures the disks and saves them to the target. Resolves to the manifest, which is not written yet.
+ * @param base The manifest of the backup to build on, or the reason why this must be a full backup.
+ */
 function capture(
   world: ActionWorld,
   series: OpenSeries,
@@ -115,14 +123,17 @@ function capture(
   });
 }
 
-/** Makes the backup exist, but only if it could be listed and has all of its files. */
+/**
+ * Writes the manifest, which completes the backup. Rejects if the manifest could not be read back by a
+ * listing, or if a file of the backup is missing or has the wrong size.
+ */
 export async function publish(
   { store, folder }: OpenSeries,
   manifest: Manifest,
   signal: AbortSignal,
 ): Promise<void> {
   const text = `${JSON.stringify(manifest, null, 2)}\n`;
-  // An encrypted text is stored in base64.
+  // An encrypted manifest is stored in base64, which makes it larger.
   const growth = store.suffix?.endsWith('.age') ? 1.4 : 1;
   const again =
     Buffer.byteLength(text) * growth > max_manifest_bytes
@@ -155,7 +166,8 @@ export const createBackup: Actions['backup.create'] = async (world, args, ctx) =
     { series: args.target, id },
     base,
   ).catch((error: Error) => {
-    // The target may be dead, so nobody waits for this. The next backup removes what is left.
+    // Remove the partial files without waiting, because the target may be unresponsive. The next backup
+    // removes any files that remain.
     const written = disks.map((_disk, at) => diskFileName(id, at));
     openStore(world, series.target)
       .remove(folder, [...written, ...written.map(checksumsName)])

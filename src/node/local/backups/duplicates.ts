@@ -1,6 +1,6 @@
 /**
- * Finds another target that has the same files, also behind a link, a second mount or another name of the S3
- * server.
+ * Detects that two backup targets are the same storage, even if it is reached through a symbolic link, a
+ * second mount or another name of the S3 server.
  */
 
 import { type BackupTarget, duplicatesOf } from '../../../config/backups/backups.ts';
@@ -10,7 +10,7 @@ import { openStore } from './stores.ts';
 
 type Target = Omit<BackupTarget, 'ctime'>;
 
-/** A target that is dead must not hold up the jobs on the others for long. */
+/** The timeout is short so that an unresponsive target does not delay jobs on other targets for long. */
 const lookup_timeout_s = 10;
 
 /** Null if the file is missing, or the target cannot be read. */
@@ -34,9 +34,9 @@ async function havingText(
 }
 
 /**
- * Resolves to its name, or to null. A copy of a target has the same marker as the original, so only a new
- * file tells the two apart.
- * @param may_write false if the target belongs to another cluster; a copy then counts as a duplicate
+ * Resolves to the name of another target that is the same storage as `target`, or to null. A copy of a target
+ * has the same marker file as the original, so a probe file is written to tell the two apart.
+ * @param may_write False if the target belongs to another cluster. A copy then counts as a duplicate.
  */
 export async function findDuplicate(
   world: ActionWorld,
@@ -53,7 +53,8 @@ export async function findDuplicate(
   const token = world.env.uuid();
   const probe_name = `_skein-probe-${token}.txt`;
   try {
-    // Nothing can be deleted through a copy that is read-only, such as a snapshot of the file system.
+    // If the probe cannot be written, the target is not reported as a duplicate. That is safe: nothing can be
+    // deleted through a read-only copy, such as a snapshot of the file system.
     await store.writeText('', probe_name, token).catch(() => undefined);
     return (await havingText(world, suspects, probe_name, token))[0]?.name ?? null;
   } finally {

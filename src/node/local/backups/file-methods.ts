@@ -20,7 +20,7 @@ import { storeDriver } from './stores.ts';
 const notice_interval_ms = 10_000;
 
 const params = z.object({
-  /** The name that the backup is filed under. */
+  /** The instance name under which the backup is stored in the target. */
   instance: is.instanceName,
   target: z.string(),
   id: z.string(),
@@ -28,7 +28,10 @@ const params = z.object({
 });
 type Params = z.infer<typeof params>;
 
-/** Reads the manifest every time, so that a backup which was deleted is not served from its copy. */
+/**
+ * Builds the request for the driver. The manifest is read for every request, so that a deleted backup is not
+ * served from the driver's cached copy.
+ */
 async function requestOf(member: Member, asked: Params, ctx: ApiContext): Promise<FileRequest> {
   const { drivers, env } = member;
   const notify = (notice: string): void => ctx.event({ notice });
@@ -78,7 +81,8 @@ function fileMethod<T>(
         if (driver === undefined) throw new Error('this node cannot read the files in a backup');
         return await act(driver, await requestOf(member, asked, ctx), ctx);
       } catch (error) {
-        // This is no refusal for the audit trail, because a part of the data may have been delivered.
+        // Do not report this as a refusal, which the audit trail would record as such, because some of the
+        // data may already have been delivered.
         const hint = error instanceof DriverError ? error.hint : '';
         throw new ApiFailure('unavailable', (error as Error).message, hint || 'skein backup browse --help');
       }
@@ -86,12 +90,12 @@ function fileMethod<T>(
   });
 }
 
-/** Both send their progress as `{ notice }` events. */
+/** Both methods report their progress as `{ notice }` events. */
 export const backup_file_methods = {
   'backup.browse': fileMethod((driver, request) => driver.list(request)),
   /**
-   * The caller reads the data from the Unix socket that a `{ socket }` event names. Only the result says that
-   * it is whole.
+   * The caller reads the data from the Unix socket that a `{ socket }` event names. The data is known to be
+   * complete only when the method returns successfully.
    */
   'backup.extract': fileMethod((driver, request, ctx) =>
     driver.extract(

@@ -1,4 +1,4 @@
-/** Removes the files that no backup needs. */
+/** Removes the files in a backup target that no backup needs. */
 
 import { sleep } from '../../../runtime/sleep.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
@@ -9,10 +9,10 @@ const poll_ms = 100;
 const lease_timeout_ms = 30_000;
 
 /**
- * The files of a running backup look like garbage, so the listing must have been made under this step's lock.
- * That is certain if the step is still open afterwards, on a node whose state is current. Otherwise a later
- * job removes the files.
- * @returns the names of the removed files
+ * The files of a running backup look like garbage, so `catalog` must have been read while this step held its
+ * lock. That is certain if the step is still open afterwards and this node's state is up to date. If this
+ * cannot be confirmed in time, a later job removes the files.
+ * @returns The names of the removed files.
  */
 export async function removeGarbage(
   world: Pick<ActionWorld, 'env' | 'mayStart'>,

@@ -1,7 +1,7 @@
 /**
- * The files of a backup, and the manifest that describes it. A backup exists once its manifest does. A
- * manifest names every file that a restore needs, so it depends on no other manifest. It is untrusted when it
- * is read. Pure.
+ * Defines the file names of a backup, and the manifest that describes the backup. A backup is complete when
+ * its manifest exists. A manifest lists every file that a restore needs, so it depends on no other manifest.
+ * A manifest that is read from a target is untrusted input. This file does no I/O.
  */
 
 import * as z from 'zod';
@@ -15,14 +15,17 @@ import type { InstanceBackup } from '../../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { position } from './order.ts';
 
-/** A longer chain would make restores slow, and would put many backups at the mercy of one file. */
+/**
+ * The limit on incremental backups in a chain. A longer chain would make restores slow, and one damaged file
+ * would ruin many backups.
+ */
 export const max_incrementals = 30;
 export const max_manifest_bytes = 1 << 20;
 const max_disk_mib = 64 << 20;
 
 const file_name = /^(\d{8}T\d{6}Z-[0-9a-f]{6})\.(.+)$/;
 
-/** `20260301T021500Z`. Every id begins with it. */
+/** Formats a time like `20260301T021500Z`. Every backup ID begins with such a time stamp. */
 export const timeStamp = (time_s: number): string =>
   new Date(time_s * 1000).toISOString().replace(/[-:]|\.\d+/g, '');
 
@@ -35,7 +38,7 @@ export const manifestName = (id: string): string => `${id}.json`;
 export const verificationName = (id: string): string => `${id}.verified.json`;
 export const diskFileName = (id: string, index: number): string => `${id}.disk${index}.qcow2`;
 
-/** The backup that wrote a file. Undefined for a file that is not Skein's. */
+/** Returns the ID of the backup that wrote a file, or undefined if Skein did not write the file. */
 export function idOfFile(name: string): string | undefined {
   const [, id, rest = ''] = file_name.exec(name) ?? [];
   return /^((verified\.)?json(\.new)?|disk\d+\.qcow2((\.\d+)?\.sums)?)$/.test(rest) ? id : undefined;
@@ -87,7 +90,9 @@ const hashedFile = (suffix: string) =>
     sha256: z.string().regex(/^[0-9a-f]{64}$/),
   });
 
-/** Earlier releases ignore `checksums`, and leave those files alone. */
+/**
+ * One qcow2 file in a disk's chain. Earlier releases ignore `checksums`, and do not touch the checksum files.
+ */
 const layer = hashedFile('.qcow2').extend({
   checksums: z.exactOptional(hashedFile('.sums')),
   disk_bytes: z.exactOptional(is.ordinal.max(max_disk_mib * bytes_per_mib)),
@@ -100,12 +105,12 @@ const manifest = z
     id: is.id,
     time: is.time,
     /**
-     * Its place in the folder, and in the Raft log of the cluster that made it. Earlier releases ignore these
-     * two.
+     * The backup's position among the backups of its folder, and the Raft log index at which its cluster
+     * created it. Earlier releases ignore both fields.
      */
     position: z.exactOptional(position),
     log_index: z.exactOptional(is.count),
-    /** Null if it is incremental. */
+    /** Why this is a full backup. Null if the backup is incremental. */
     full_reason: z.nullable(is.text),
     consistency: z.enum(['stopped', 'frozen', 'crash']),
     cluster_uuid: is.id,
@@ -113,7 +118,7 @@ const manifest = z
     original_uuid: z.exactOptional(is.id),
     /** The UUID of the instance's project. Earlier releases ignore it. */
     project: z.exactOptional(is.id),
-    /** StoredBackup describes these two. */
+    /** See the type `StoredBackup` for the meaning of `pending_disks` and `inherited_params`. */
     pending_disks: z.exactOptional(z.array(is.id).max(64)),
     inherited_params: z.exactOptional(z.array(z.array(is.name).max(64)).max(64)),
     instance: settings,
@@ -144,7 +149,7 @@ export function parsed<T>(schema: z.ZodType<T>, text: string): T | string {
   }
 }
 
-/** The manifest, or why it is not valid. */
+/** Returns the manifest, or a string that says why it is invalid. */
 export function parseManifest(id: string, text: string): Manifest | string {
   const found = parsed(manifest, text);
   return typeof found === 'string' || found.id === id ? found : 'it describes another backup';
@@ -155,12 +160,14 @@ export function parseVerification(text: string): Verification | null {
   return typeof found === 'string' ? null : found;
 }
 
-/** Each disk with its size and its files. */
+/** Returns each disk of the backup with its size in bytes and its chain of files. */
 export const disksOf = ({ instance, chains }: Manifest) =>
   instance.disks.map((disk, at) => ({ ...disk, size_bytes: disk.size * bytes_per_mib, chain: chains[at]! }));
 
 export const storedBytes = (file: Layer): number => (file.stored ?? file).size_bytes;
 
-/** Of the files that this backup wrote itself. */
+/**
+ * Returns the stored size of the disk files that this backup wrote itself, without those of earlier backups.
+ */
 export const ownBytes = ({ chains }: Manifest): number =>
   chains.reduce((sum, chain) => sum + storedBytes(chain.at(-1)!), 0);

@@ -1,15 +1,15 @@
 /**
- * The file that marks a directory or bucket as a backup target. It tells a target from the mount point of a
- * share that is not mounted.
+ * Defines the marker file that identifies a directory or bucket as a backup target. The marker distinguishes
+ * a target from the empty mount point of a network share that is not mounted.
  */
 
 import type { BackupTarget } from '../../../config/backups/backups.ts';
 import type { BackupStore } from '../../../drivers/backup-store/types.ts';
 
-/** No instance has a name that begins with an underscore. */
+/** The name cannot collide with an instance's folder, because no instance name begins with an underscore. */
 export const marker_name = '_skein-target.txt';
 
-/** The files that say which cluster owns the target (target-owner.ts). */
+/** The name prefix of the files that say which cluster owns the target (target-owner.ts). */
 export const owner_prefix = '_skein-owner-';
 export const ownerFileName = (cluster_uuid: string): string => `${owner_prefix}${cluster_uuid}.txt`;
 

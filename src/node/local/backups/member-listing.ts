@@ -1,4 +1,4 @@
-/** The list of backups as the members of projects get it. Pure. */
+/** Restricts the list of backups to what the members of projects may see. This file does no I/O. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Instance, Project } from '../../../config/model.ts';
@@ -10,7 +10,7 @@ export interface ListingScope {
   showsBackup(target: string, entry: BackupEntry): boolean;
 }
 
-/** @param names those of the member's projects; undefined shows everything */
+/** @param names The names of the user's projects, or undefined to show everything. */
 export function listingScope(state: StateView, names: readonly string[] | undefined): ListingScope {
   const projects = names?.flatMap((name) => state.get('projects', name) ?? []);
   const some = (holds: (project: Project) => boolean): boolean => projects?.some(holds) ?? true;
@@ -22,7 +22,7 @@ export function listingScope(state: StateView, names: readonly string[] | undefi
   };
 }
 
-/** Replaces the fields of a target that say where it is. */
+/** Returns replacements for the fields that would reveal a target's location to a project member. */
 export function hiddenLocation(has_failed: boolean): {
   location: string;
   node: null;

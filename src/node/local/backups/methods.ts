@@ -1,4 +1,7 @@
-/** The API method that lists backups. It reads the targets, because they alone know which backups exist. */
+/**
+ * The API method that lists backups. It reads the backup targets, because only they record which backups
+ * exist.
+ */
 
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
@@ -25,14 +28,17 @@ import { hiddenLocation, type ListingScope, listingScope } from './member-listin
 import { openStore, type StoreWorld } from './stores.ts';
 import { checkKey } from './target-key.ts';
 
-/** Somebody is waiting for a listing, so a dead target gets less time than during a backup. */
+/** A user is waiting for the listing, so an unresponsive target gets less time than during a backup. */
 const listing_timeout_s = 20;
 const folders_at_once = 4;
 
 export const openForListing = (world: StoreWorld, target: BackupTarget): BackupStore =>
   openStore(world, { ...target, timeout_s: Math.min(target.timeout_s, listing_timeout_s) });
 
-/** The backups of each folder are oldest first. @param now_s see `OrderHints` */
+/**
+ * Lists the backups in a target. Within each folder, the oldest backup comes first.
+ * @param now_s The current time. See `OrderHints` for its effect.
+ */
 export async function listTarget(
   world: StoreWorld,
   target: BackupTarget,
@@ -60,20 +66,27 @@ export async function listTarget(
 }
 
 interface ListedBackup extends Omit<BackupEntry, 'original_uuid' | 'project' | 'log' | 'inferred_time'> {
-  /** The name of its project, if that still exists. */
+  /** The name of the backup's project, or null if it has none or the project no longer exists. */
   readonly project: string | null;
   readonly target: string;
-  /** It does not belong to the instance that has this name now. */
+  /** True if the backup does not belong to the instance that currently has this name. */
   readonly other_instance: boolean;
-  /** The instance that it belongs to no longer exists. */
+  /** True if the backup's instance no longer exists. */
   readonly removed: boolean;
-  /** The present name of the instance that it belongs to, if that has been renamed. */
+  /** The current name of the backup's instance if it has been renamed, otherwise null. */
   readonly renamed_to: string | null;
-  /** In the list of one instance: the name that it is filed under, if the instance has been renamed since. */
+  /**
+   * The name under which the backup is stored, if the instance has been renamed since. It is set only when
+   * the backups of a single instance are listed.
+   */
   readonly former_name: string | null;
 }
 
-/** @param asked the instance whose backups are listed; under its former names, only its own are shown */
+/**
+ * Returns the row for a backup in the listing, or an empty array if the backup is not shown.
+ * @param asked The instance whose backups are listed. In the folders of its former names, only its own
+ * backups are shown.
+ */
 function listed(
   state: StateView,
   target: string,
@@ -109,7 +122,10 @@ function listed(
   return [{ ...own, other_instance: true, renamed_to: owner?.name ?? null }];
 }
 
-/** Sorts by instance, and each instance's backups from all targets and former names oldest first. */
+/**
+ * Sorts by instance name. The backups of each instance, from all targets and former names, are merged oldest
+ * first.
+ */
 function inListOrder(
   found: readonly (Pick<BackupEntry, 'time' | 'log'> & { readonly backup: ListedBackup })[],
   now_s: number,
@@ -148,7 +164,7 @@ export const backup_methods = {
       instance: z.string().optional(),
       target: z.string().optional(),
       targets_only: z.boolean().optional(),
-      /** Leaves out the backups that have `other_instance`. */
+      /** Leaves out backups that belong to another instance of the same name (`other_instance`). */
       own_only: z.boolean().optional(),
       /** Shows only what the members of these projects may see. */
       projects: z.array(z.string()).optional(),

@@ -4,11 +4,12 @@ import type { Instance } from '../../../config/model.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 
-/** The guest is paused meanwhile. */
-const longest_wait_ms = 500;
+/** The wait for the target node is short, because the guest is paused during it. */
+const max_wait_ms = 500;
 
 /**
- * Call it once the guest was sent. It never rejects: without the changes, the next backup compares checksums.
+ * Call this after the guest has been sent to the target node. A failure is ignored: without the changes, the
+ * next backup compares checksums.
  */
 export async function sendChanges(
   world: ActionWorld,
@@ -25,7 +26,7 @@ export async function sendChanges(
     }),
   );
   const timeout = Promise.withResolvers<void>();
-  const cancel = world.env.after(longest_wait_ms, timeout.resolve);
+  const cancel = world.env.after(max_wait_ms, timeout.resolve);
   await Promise.race([sent, timeout.promise]);
   cancel();
 }

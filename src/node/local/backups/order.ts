@@ -1,20 +1,25 @@
 /**
- * The order in which the backups of one folder were made. Their dates do not show it, because a host's clock
- * may have been wrong. Each backup therefore records its position, and the order of those from earlier
- * releases is inferred. Pure.
+ * Determines the order in which the backups of one folder were created. Their dates are not reliable, because
+ * a host's clock may have been wrong. Each backup therefore records its position. The order of backups from
+ * earlier releases, which have no position, is inferred. This file does no I/O.
  */
 
 import * as z from 'zod';
 import { isDatedAhead } from '../../../config/backups/backup-dates.ts';
 import * as is from '../../../config/field-schemas.ts';
 
-/** More would not fit into a manifest. */
+/** The limit on the IDs in `follows`. More would not fit into a manifest. */
 const max_follows = 10_000;
 
 export const position = z.object({
-  /** It is higher than that of every backup that the folder had. */
+  /**
+   * A number that is higher than that of every backup that was in the folder when this backup was created.
+   */
   sequence: is.ordinal,
-  /** The backups without a position that the folder had, if their dates do not show that they are older. */
+  /**
+   * The IDs of older backups in the folder that have no position, and whose dates do not show that they are
+   * older.
+   */
   follows: z.exactOptional(z.array(is.id).max(max_follows)),
 });
 
@@ -26,29 +31,36 @@ interface Dated {
 }
 
 export interface Orderable extends Dated {
-  /** Undefined if an earlier release made it, or if its manifest cannot be read. */
+  /** Undefined if an earlier release created the backup, or if its manifest cannot be read. */
   readonly position?: Position | undefined;
-  /** The backups that it builds on, including deleted ones. */
+  /** The backups that this backup builds on, including deleted ones. */
   readonly bases?: readonly Dated[];
-  /** The cluster and the instance that it is of. */
+  /** Identifies the cluster and the instance from which the backup was taken. */
   readonly origin?: string;
 }
 
-/** They only affect backups without a position. */
+/** Extra information for ordering backups. The hints affect only backups that have no position. */
 export interface OrderHints {
-  /** The IDs that the replicated state has as the last successful backup of an instance. */
+  /**
+   * The IDs of the backups that the replicated state records as the last successful backup of an instance.
+   */
   readonly last_successes?: ReadonlySet<string>;
-  /** With it, backups that are dated in the future count as the oldest. No deletion may rely on that. */
+  /**
+   * The current time. If it is given, backups that are dated in the future count as the oldest. Code that
+   * deletes backups must not rely on that.
+   */
   readonly now_s?: number;
 }
 
-/** It moves a date before all others. */
+/** Subtracting this number from a date makes the date earlier than all others. */
 const long_ago_s = 1e12;
 
 const buildsOn = ({ bases = [] }: Orderable, id: string): boolean => bases.some((base) => base.id === id);
 
 /**
- * They go by date, but none comes before a backup that it builds on, or after its instance's last success.
+ * Sorts backups that have no position by date, with two exceptions. A backup never comes before a backup that
+ * it builds on. An instance's last successful backup, and those that build on it, come after its other
+ * backups.
  */
 function inferOrder<T extends Orderable>(backups: readonly T[], hints: OrderHints): readonly T[] {
   const { last_successes, now_s = Infinity } = hints;
@@ -70,7 +82,9 @@ function inferOrder<T extends Orderable>(backups: readonly T[], hints: OrderHint
   );
 }
 
-/** Oldest first. While a cluster is upgraded, backups with and without a position may alternate. */
+/**
+ * Sorts backups oldest first. During a cluster upgrade, backups with and without a position may alternate.
+ */
 export function inOrder<T extends Orderable>(backups: readonly T[], hints: OrderHints = {}): readonly T[] {
   const numbered = backups
     .filter((each) => each.position !== undefined)
@@ -88,13 +102,14 @@ export function inOrder<T extends Orderable>(backups: readonly T[], hints: Order
   ];
 }
 
-/** The position of a new backup with this date, after all the given ones. */
+/** Returns the position for a new backup taken at `time`, which places it after all the given backups. */
 export function nextPosition(backups: readonly Orderable[], time: number): Position {
   const others = backups.filter((each) => each.position === undefined);
   const highest = backups.reduce((most, each) => Math.max(most, each.position?.sequence ?? 0), 0);
   const follows = others.filter((each) => each.time >= time).map(({ id }) => id);
   return {
-    // A manifest that cannot be read now may have one of the next numbers.
+    // Skip one number for each backup without a position. Its manifest may just be unreadable at the moment,
+    // and may hold one of the next numbers.
     sequence: highest + others.length + 1,
     ...(follows.length > 0 && { follows: follows.sort().slice(-max_follows) }),
   };

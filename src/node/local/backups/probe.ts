@@ -1,4 +1,4 @@
-/** Tries a target that is being added, or that gets a new key. */
+/** Tests a backup target that is being added, or that gets a new encryption key. */
 
 import { duplicateRefusal } from '../../../config/backups/backups.ts';
 import type { Actions } from '../../base/steps/types.ts';
@@ -8,14 +8,18 @@ import { openStore, storeDriver } from './stores.ts';
 import { installKey } from './target-key.ts';
 import { whyReadOnly } from './target-owner.ts';
 
-/** A target that has its marker already need not be writable. This never claims a target. */
+/**
+ * A target that already has its marker file need not be writable. This action never claims ownership of a
+ * target.
+ */
 export const probeTarget: Actions['backup.probe'] = async (world, { target, mode, token }) => {
   const { name, kind, location, timeout_s } = target;
   if (mode === 'create' && kind !== 's3')
     await storeDriver(world.drivers).directory(location, timeout_s).create();
   const store = openStore(world, target);
   if (mode === 'undo') {
-    // The marker may be on a bare mount point, where it would later pass for the share.
+    // Remove the marker that this job wrote. It may be on the mount point of an unmounted share, where it
+    // would later make the directory look like the share.
     if (kind === 'shared' && (await store.readTexts('', [marker_name]))[0] === markerText(token))
       await store.remove('', [marker_name]);
     return null;

@@ -1,6 +1,6 @@
 /**
- * Reads backups: describes one, checks it, writes it to an instance's disks, and watches a restored copy
- * boot.
+ * Node actions that read backups: they describe a backup, verify it, restore it to an instance's disks, and
+ * check that a restored copy boots.
  */
 
 import { ownerOf } from '../../../config/backups/backup-owner.ts';
@@ -59,7 +59,8 @@ async function record(
 export const verifyBackup: Actions['backup.verify'] = async (world, args, ctx) => {
   const series = await openSeries(world, args, ctx);
   const manifest = needBackup(await readCatalog(series), args.id, args.owner, args.project);
-  // A target that is mounted read-only can still be verified.
+  // A failure to record the result is not fatal, so that a target that is mounted read-only can still be
+  // verified.
   const note = (error: string | null) =>
     record(world, series, args.id, { time: world.env.wall_s(), booted: false, error }).then(
       () => null,
@@ -78,11 +79,14 @@ export const verifyBackup: Actions['backup.verify'] = async (world, args, ctx) =
 interface DiskLoad extends Required<Pick<DiskDestination, 'is_new' | 'first'>> {
   readonly chain: readonly Layer[];
   readonly size_bytes: number;
-  /** Of the instance's disk. */
+  /** The index of the instance's disk that is written. */
   readonly index: number;
 }
 
-/** The disks must be new, or have been claimed. */
+/**
+ * Restores backup data to disks of the instance. The disks must be new, or the caller must have called
+ * `claimDisks`.
+ */
 export async function writeDisks(
   world: ActionWorld,
   series: OpenSeries,
@@ -114,7 +118,7 @@ export async function writeDisks(
   });
 }
 
-/** A repeated call starts from the beginning. */
+/** Restores a backup to the disks of an instance. A repeated call starts again from the beginning. */
 export const loadBackup: Actions['backup.load'] = async (world, args, ctx) => {
   const series = await openSeries(world, args, ctx);
   const manifest = needBackup(await readCatalog(series), args.id, args.owner, args.project);

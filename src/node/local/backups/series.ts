@@ -1,4 +1,6 @@
-/** What the verbs on an instance's backups in one target have in common. */
+/**
+ * Shared code for the node actions that work on a series, which is the backups of one instance in one target.
+ */
 
 import type { BackupTarget } from '../../../config/backups/backups.ts';
 import type { Series, TransferTask } from '../../../drivers/backup-store/types.ts';
@@ -10,7 +12,7 @@ import { checkKey } from './target-key.ts';
 
 export interface OpenSeries extends Series {
   readonly target: BackupTarget;
-  /** @param text what the job's watchers are told */
+  /** @param text The progress message that is shown to the users who watch the job. */
   task(text: string): TransferTask;
 }
 

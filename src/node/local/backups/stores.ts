@@ -1,4 +1,7 @@
-/** Opens a backup target from this node, and serves this node's own targets to the others. */
+/**
+ * Opens a backup target from this node. Also gives other nodes access to the targets that are directories on
+ * this node.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { BackupTarget } from '../../../config/backups/backups.ts';
@@ -19,7 +22,7 @@ import { ownerFileName } from './marker.ts';
 
 export type StoreWorld = Pick<ActionWorld, 'state' | 'drivers' | 'node_uuid' | 'unseal' | 'ask'>;
 
-/** So many manifests of the largest size fit into one message. */
+/** This many manifests of the maximum size fit into one message. */
 const texts_per_call = 3;
 const max_piece_bytes = 2 << 20;
 
@@ -66,14 +69,17 @@ function remoteDirectory(
   };
 }
 
-/** The files of a target that is a directory, as they are stored. */
+/** Opens a target that is a directory for raw access to its files, without decryption or decompression. */
 export function openDirectory(world: StoreWorld, target: BackupTarget): RemoteDirectory {
   const { location, node, timeout_s } = target;
   if (node !== null && node !== world.node_uuid) return remoteDirectory(world, target);
   return storeDriver(world.drivers).directory(location, timeout_s);
 }
 
-/** @param until its calls outlast an outage of an S3 service, until this signal ends them */
+/**
+ * @param until If given, calls to the store keep retrying during an outage of an S3 service, until this
+ * signal aborts.
+ */
 export function openStore(
   world: StoreWorld,
   target: Omit<BackupTarget, 'ctime'>,
@@ -118,8 +124,8 @@ const savers: readonly DirectoryVerb[] = [
 ];
 
 /**
- * The verb whose open step allows a call. Every member may list and read, because browsing a backup is not a
- * job.
+ * For each directory call, the node actions (verbs) that permit it: the calling node must have an open job
+ * step for one of them. Every node may list and read, because browsing a backup is not a job.
  */
 const allowed_by: Readonly<Record<keyof RemoteDirectory, readonly DirectoryVerb[] | 'anybody'>> = {
   folders: 'anybody',

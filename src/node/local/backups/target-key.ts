@@ -15,7 +15,10 @@ const stored_name = `${key_check_name}.age`;
 const keyError = (message: string): Error =>
   withInfo(new Error(message), invalidParameter('encryption_key_secret'));
 
-/** Resolves to whether the target is marked as encrypted. @throws Error if its key is missing or wrong */
+/**
+ * Resolves to whether the target is marked as encrypted.
+ * @throws Error if the target is encrypted and this cluster's key is missing or wrong.
+ */
 export async function checkKey(store: BackupStore, { name, encryption_key }: Target): Promise<boolean> {
   const check = (await store.files('')).find((file) => file.name === stored_name);
   if (check === undefined) return false;
@@ -30,8 +33,9 @@ export async function checkKey(store: BackupStore, { name, encryption_key }: Tar
 }
 
 /**
- * The manifests and verification records that the key does not vouch for, by name. Null for one that is not
- * plain either.
+ * Reads the manifests and verification records of a folder. `proven` is the number of files that the key
+ * authenticates. `texts` has the name and the unencrypted text of each other file, with null if the file
+ * cannot be read without the key either.
  */
 async function unprovenTexts(store: BackupStore, plain: BackupStore, folder: string) {
   const names = (await store.files(folder)).flatMap(({ name, size_bytes }) =>
@@ -47,10 +51,11 @@ async function unprovenTexts(store: BackupStore, plain: BackupStore, folder: str
 }
 
 /**
- * Marks a target as encrypted, unless it is already. It can be repeated.
- * @param adopt the plain backups get encrypted copies of their manifests, which keeps them readable. Adding a
- * target never does that, because an intruder may have replaced the encrypted backups with plain ones.
- * @param read_only why this cluster must not write to the target
+ * Marks a target as encrypted, unless it is marked already. The call is idempotent.
+ * @param adopt If true, the unencrypted backups get encrypted copies of their manifests, which keeps them
+ * readable. Adding a target never does that, because an intruder may have replaced the encrypted backups with
+ * unencrypted ones.
+ * @param read_only The reason why this cluster must not write to the target, or null if it may write.
  */
 export async function installKey(
   world: StoreWorld,
@@ -78,7 +83,8 @@ export async function installKey(
     throw new Error(
       `the backups in ${target.location} are not encrypted; if you expect that, add the target without a key, and then turn encryption on with skein backup target modify`,
     );
-  // Only the mark was lost, and restoring does not need it.
+  // The key decrypts the backups, so only the file that marks the target as encrypted is missing. A restore
+  // does not need that file.
   if (read_only !== null && proven > 0) return;
   if (read_only !== null) throw new Error(read_only);
   for (const folder of adopt ? folders : [])

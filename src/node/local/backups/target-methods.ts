@@ -23,12 +23,14 @@ export interface TargetSettings extends Pick<BackupTarget, 'name' | 'kind' | 'lo
 }
 
 export interface TargetCheck {
-  /** Why the target cannot be read. The other fields then say nothing. */
+  /**
+   * Why the target cannot be read, or null if it can. If there is an error, the other fields are meaningless.
+   */
   readonly error: string | null;
-  /** Another cluster owns the target, so this one only reads it. */
+  /** True if another cluster owns the target, so that this cluster only reads it. */
   readonly other_owner: boolean;
   readonly backups: number;
-  /** The backups that lack a file or have failed their verification. */
+  /** The number of backups that lack a file or have failed their verification. */
   readonly damaged: number;
 }
 

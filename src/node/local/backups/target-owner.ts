@@ -1,6 +1,7 @@
 /**
- * Which cluster may write to a target. The owner's uuid is in the name of a file, so two clusters that claim
- * a target at the same time cannot overwrite each other's claim: both see two owners, and both stop.
+ * Decides which cluster may write to a backup target. The owner's UUID is part of a file name, so two
+ * clusters that claim a target at the same time cannot overwrite each other's claim: both see two owners, and
+ * both stop.
  */
 
 import { levelHasCommand } from '../../../config/commands.ts';
@@ -37,9 +38,9 @@ function writeOwner(world: World, store: BackupStore): Promise<void> {
 }
 
 /**
- * Why this cluster must not write to the target. Null if it may.
- * @param catalog of the folder that is to be changed. In a target without an owner, the folder counts as that
- * of the cluster which made its newest backup, because that cluster may be writing the next one.
+ * Returns why this cluster must not write to the target, or null if it may write.
+ * @param catalog The catalog of the folder that is to be changed. If the target has no owner, the folder
+ * belongs to the cluster that created its newest backup, because that cluster may be writing the next one.
  */
 export async function whyReadOnly(
   world: World,
@@ -55,13 +56,19 @@ export async function whyReadOnly(
   return `backup target ${target} is used by another cluster (UUID ${user}), so this cluster only reads it; if that cluster no longer writes to it, run skein backup target take-over ${target}`;
 }
 
-/** Every write to a target and every deletion comes after this check. @throws Error */
+/**
+ * This check must precede every write to a target and every deletion.
+ * @throws Error if another cluster uses the target.
+ */
 export async function needWritable(world: World, series: OpenSeries, catalog?: Catalog): Promise<void> {
   const why = await whyReadOnly(world, series.store, series.target.name, catalog);
   if (why !== null) throw new Error(why);
 }
 
-/** Claims a target that has no owner. Only a backup does that. @throws Error if another cluster owns it */
+/**
+ * Makes this cluster the owner of a target that has no owner. This happens only when a backup is created.
+ * @throws Error if another cluster owns the target.
+ */
 export async function claimTarget(world: ActionWorld, series: OpenSeries): Promise<void> {
   const { store, target } = series;
   for (let attempt = 1; ; attempt++) {
@@ -72,8 +79,8 @@ export async function claimTarget(world: ActionWorld, series: OpenSeries): Promi
       await writeOwner(world, store);
       return await needWritable(world, series);
     } catch (error) {
-      // The first backups of several instances write the same file at the same time, and remove each other's
-      // drafts. A random delay lets one of them finish.
+      // The first backups of several instances may write the owner file at the same time, and remove each
+      // other's temporary files. A random delay lets one of them finish.
       if (attempt < claim_attempts) {
         await sleep(world.env, backoffDelay(retry_ms, Infinity, attempt) * world.env.random());
         continue;
@@ -86,7 +93,10 @@ export async function claimTarget(world: ActionWorld, series: OpenSeries): Promi
   }
 }
 
-/** The target is never without an owner, so no third cluster can claim it meanwhile. */
+/**
+ * Makes this cluster the owner of a target. The new owner file is written before the others are removed, so
+ * the target always has an owner and no third cluster can claim it in between.
+ */
 export const takeOverTarget: Actions['backup.take-over'] = async (world, args) => {
   const target = needTarget(world.state, args.target);
   const store = openStore(world, target);

@@ -1,4 +1,4 @@
-/** The verbs that list and delete backups. */
+/** The node actions that list and delete backups. */
 
 import { isOfAnother, otherInstanceRefusal, ownerOf } from '../../../config/backups/backup-owner.ts';
 import { duplicateWarning } from '../../../config/backups/backups.ts';
@@ -21,20 +21,29 @@ const isGood = ({ problem, verified }: BackupEntry): boolean => problem === null
 /** Retention counts the backups of each instance separately in each project. */
 const groupOf = (entry: BackupEntry): string => `${ownerOf(entry)} ${entry.project ?? ''}`;
 
-/** The backups that retention chose to keep may have been lost since it listed them. */
+/**
+ * Returns whether deleting `ids` would leave an instance without a good backup. The backups that retention
+ * chose to keep may have been lost since they were listed.
+ */
 function takesLastGood(entries: readonly BackupEntry[], ids: readonly string[]): boolean {
   const good = entries.filter(isGood);
   const kept = new Set(good.filter(({ id }) => !ids.includes(id)).map(groupOf));
   return good.some((entry) => !kept.has(groupOf(entry)));
 }
 
-/** A leader of an earlier release sorts by date, so it may take the newest backup for the oldest. */
+/**
+ * Returns whether `ids` includes the newest good backup of an instance. A leader that runs an earlier release
+ * sorts by date, so it may mistake the newest backup for the oldest.
+ */
 function takesNewest(entries: readonly BackupEntry[], ids: readonly string[]): boolean {
   const groups = Map.groupBy(entries.filter(isGood), groupOf);
   return [...groups.values()].some((group) => ids.includes(group.at(-1)!.id));
 }
 
-/** The manifests go first, so an interruption leaves only files that the next backup or deletion removes. */
+/**
+ * Deletes backups. The manifests are deleted first, so an interruption leaves only unused files, which the
+ * next backup or deletion removes.
+ */
 export const deleteBackups: Actions['backup.delete'] = async (world, args, ctx) => {
   const { ids, owner, pruning, other_names = [] } = args;
   const started_s = world.env.wall_s();

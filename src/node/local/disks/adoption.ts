@@ -1,4 +1,4 @@
-/** The verbs that adopt an existing volume (ops/opcodes/disk/adoption.ts). */
+/** The node actions that adopt an existing volume as a disk (ops/opcodes/disk/adoption.ts). */
 
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import type { Adoption } from '../../../drivers/storage/types.ts';

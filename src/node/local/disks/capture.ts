@@ -1,4 +1,7 @@
-/** Gives a step all disks of an instance as they were at one instant, whether or not its guest is running. */
+/**
+ * Gives a job step read access to all disks of an instance as they were at one instant (a capture), whether
+ * or not the guest is running.
+ */
 
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { Instance } from '../../../config/model.ts';
@@ -18,11 +21,14 @@ import { needCurrentReplicas } from '../mirror/generations/check.ts';
 
 export interface CapturedDisk {
   readonly spec: DiskSpec;
-  /** Raw data, for reading only. For a running guest it is the URI of {@link nbd}. */
+  /** Read-only access to the disk's raw data. For a running guest, this is the URI of {@link nbd}. */
   readonly source: DiskAccess;
-  /** Undefined if the volume itself is read, because no guest writes to it. */
+  /** The NBD export of the disk. Undefined if the volume is read directly because no guest writes to it. */
   readonly nbd?: CaptureExport;
-  /** What a guest that is now stopped wrote after {@link Tracking.since}, if nothing else has written. */
+  /**
+   * The ranges that the guest, which is now stopped, wrote after the backup {@link Tracking.since}. Undefined
+   * if they are unknown, or if anything else has written to the disk.
+   */
   readonly changed?: readonly ChangedRange[];
 }
 
@@ -30,8 +36,8 @@ export interface Capture {
   /** In the order of the instance's disks, including its state disks. */
   readonly disks: readonly CapturedDisk[];
   /**
-   * `stopped`: no guest was running. `frozen`: it had flushed its file systems. `crash`: like after a power
-   * failure.
+   * How consistent the data is. `stopped`: no guest was running. `frozen`: the guest had flushed its file
+   * systems. `crash`: the data is as it would be after a power failure.
    */
   readonly consistency: 'stopped' | 'frozen' | 'crash';
   /**
@@ -43,9 +49,9 @@ export interface Capture {
 
 export interface CaptureOptions extends ServeOptions {
   readonly tracking?: Tracking;
-  /** The default is true: freeze the guest's file systems if its guest agent answers. */
+  /** Whether to freeze the guest's file systems if its guest agent responds. The default is true. */
   readonly freeze?: boolean;
-  /** Runs as soon as the instant of a running guest is fixed. */
+  /** For a running guest, this is called as soon as the capture's point in time has been fixed. */
   readonly atInstant?: () => Promise<void>;
 }
 
@@ -67,15 +73,16 @@ async function hasGuest(world: ActionWorld, instance: Instance): Promise<boolean
 }
 
 /**
- * The uuids of the disks that the running guest has open. They differ from the configuration while a change
- * waits for the next start.
+ * Returns the UUIDs of the disks that the running guest has open. They differ from the configuration while a
+ * disk change is pending until the next start.
  */
 async function openDisks(world: ActionWorld, instance: Instance): Promise<readonly string[]> {
   const open = await featureOf(hypervisorOf(world.drivers, instance.hypervisor), 'capture').disks(
     instance.name,
   );
   const held = heldDisks(world.state, instance).map(({ spec }) => spec.uuid);
-  // A disk that seems to wait for the next start might then be in use under another uuid.
+  // The guest has an unknown disk open and lacks a configured disk. The configured disk looks pending, but
+  // the guest might be using it under another UUID.
   if (open.some((uuid) => !held.includes(uuid)) && instance.disks.some((uuid) => !open.includes(uuid)))
     throw new Error(`the guest of ${instance.name} has other disks than its configuration; restart it`);
   return open;
@@ -145,13 +152,15 @@ async function readRunning<T>(
       const exports = await capture.serve(name, serving);
       const disks: CapturedDisk[] = [];
       for (const spec of specs) {
-        // Nothing writes to a disk that the guest gets at its next start, so its volume is read.
+        // A pending disk, which the guest gets only at its next start, has no export. Nothing writes to it,
+        // so its volume is read directly.
         const nbd = exports[uuids.indexOf(spec.uuid)];
         disks.push(nbd ? { spec, nbd, source: accessOf(nbd) } : await volumeOf(world, instance, spec));
       }
       return await use({ ...instant, disks, consistency: frozen ? 'frozen' : 'crash' });
     }
-    // If the capture has failed, its reason says more than the reader's error.
+    // If the capture itself has failed, `check` throws an error that is more informative than the reader's
+    // error.
     return await read().finally(() => capture.check(name));
   } finally {
     await capture
@@ -176,8 +185,9 @@ function needSource(world: ActionWorld, { uuid, name }: Instance): void {
 }
 
 /**
- * Runs on the instance's primary node, in a job that holds the instance's lock. What `use` has read is valid
- * only if this function resolves, so a caller publishes its copy afterwards.
+ * Captures the instance's disks and passes them to `use`. It must run on the instance's primary node, in a
+ * job that holds the instance's lock. The data that `use` has read is valid only if this function resolves,
+ * so a caller must publish its copy only afterwards.
  */
 export async function withCapture<T>(
   world: ActionWorld,

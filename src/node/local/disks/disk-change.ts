@@ -1,6 +1,7 @@
 /**
- * Verbs for disks that are to take the place of others: they are made before any instance has them, and the
- * log decides which of the two go (docs/reference/instance-operations.md).
+ * Node actions for disks that replace other disks. A new disk is created before it belongs to any instance.
+ * The configuration then decides whether the old or the new disk is deleted
+ * (docs/reference/instance-operations.md).
  */
 
 import { isShared, usesDiskGate } from '../../../config/disk-templates.ts';
@@ -42,7 +43,9 @@ export const makeDisk: Actions['disk.make'] = async (world, { instance: uuid, di
   return null;
 };
 
-/** Neither a guest here nor one of an earlier owner elsewhere writes to the disk from here on. */
+/**
+ * Ensures that no guest writes to the disk from now on, either on this node or on a previous primary node.
+ */
 async function endWriters(world: ActionWorld, instance: Instance, from: PlacedDisk): Promise<void> {
   await needNoGuest(world, instance);
   if (hasClients(instance)) await evictClients(world, instance);

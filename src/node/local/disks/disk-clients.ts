@@ -21,9 +21,11 @@ const withClients = ({ drivers }: World, disks: readonly PlacedDisk[]) =>
   });
 
 /**
- * The returned function must run after a process has opened the disks, and before it may write them.
- * undefined: their storage needs no record.
- * @param check runs last. If it passes, the next owner will find the records.
+ * Returns a function that records the storage clients of the disks, or undefined if their storage needs no
+ * such record. The function must run after a process has opened the disks, and before the process may write
+ * to them.
+ * @param check Runs after the clients are recorded. If it passes, the instance's next owner will find the
+ * records.
  */
 export function clientRecorder(
   world: World,
@@ -53,9 +55,9 @@ export function hasClients({ disk_template }: Pick<Instance, 'disk_template'>): 
  * Cuts off every process that has had the instance's disks open, on any host. It does nothing while the guest
  * of the current epoch is on this host.
  *
- * The clients are read first. If this node owns the instance under a valid lease after that, none of them
- * belongs to a later owner. No client ever gets the address of another, so a step that stalls from there on
- * can do no harm.
+ * The list of clients is read first. If this node still owns the instance under a valid lease after that,
+ * none of the clients belongs to a later owner. Client addresses are never reused, so the eviction is
+ * harmless even if the step stalls after that check.
  */
 export async function evictClients(
   world: ActionWorld,

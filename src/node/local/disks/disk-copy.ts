@@ -1,6 +1,6 @@
 /**
- * Makes this host's image of a disk the same as another host's, for an instance whose guest does not run.
- * Ranges that are the same already are not sent: holes are not, nor what an earlier attempt has brought here.
+ * Copies a disk from another host to this host while the instance's guest is not running. Ranges that are
+ * already identical are not transferred. That covers holes, and the data that an earlier attempt has copied.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -17,28 +17,34 @@ import { activateDisk } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 
 export const read_method = 'disk.read';
-/** Of which each is a message of its own: others pass between them. */
+/**
+ * The size of a range. Each range is sent as a separate message, so that other messages can be sent in
+ * between.
+ */
 export const chunk_bytes = 1 << 20;
-/** Ranges on their way at a time. */
-const ahead = 4;
-/** A flush has a time limit, so the page cache must never hold much of the copy. */
+/** The number of ranges that are in flight at the same time. */
+const concurrent_ranges = 4;
+/**
+ * The disk is flushed each time this many bytes were written. A flush has a time limit, so the page cache
+ * must never hold much of the copy.
+ */
 const flush_bytes = 128 << 20;
-/** A host whose agent is restarted is back by then. */
-const patience_ms = 120_000;
+/** How long a request is retried. This is long enough for the other host's agent to restart. */
+const retry_timeout_ms = 120_000;
 
 export interface CopyOptions {
   readonly compress?: boolean;
   /** Whether a range is known to be equal on both hosts, so that neither has to read it. */
   isEqual?(offset: number, length: number): Promise<boolean>;
-  /** To the other host. */
+  /** Sends a read request to the other host. */
   ask(params: ReadAsk): Promise<unknown>;
   now_ms(): number;
   pause(delay_ms: number): Promise<void>;
-  /** Throws when it is to end. */
+  /** Reports progress. It throws to cancel the copy. */
   progress(done_bytes: number): void;
 }
 
-/** Resolves with how many bytes were copied, once all of it is on this host's disk. */
+/** Copies the disk and flushes it on this host. Resolves to the number of bytes that were copied. */
 export async function copyDiskHere(
   storage: StorageDriver,
   disk: DiskSpec,
@@ -91,13 +97,13 @@ export async function copyDiskHere(
       options.progress(done_bytes);
     }
   }
-  const workers = Array.from({ length: ahead }, () =>
+  const workers = Array.from({ length: concurrent_ranges }, () =>
     work().catch((error: unknown) => {
       failed = true;
       throw error;
     }),
   );
-  // None of them may write on when this has ended.
+  // Wait for all workers even if one fails, so that no worker still writes after this function has returned.
   const ends = await Promise.allSettled(workers);
   const failure = ends.find((end) => end.status === 'rejected');
   if (failure !== undefined) throw failure.reason;
@@ -105,7 +111,10 @@ export async function copyDiskHere(
   return copied_bytes;
 }
 
-/** Until it is answered, refused, or for too long neither. */
+/**
+ * Retries a request after transient errors, until it succeeds, fails with another error, or the retry timeout
+ * expires. It also stops retrying once `isOver` returns true.
+ */
 export async function askAgain<T>(
   options: Pick<CopyOptions, 'now_ms' | 'pause'>,
   ask: () => Promise<T>,
@@ -120,13 +129,17 @@ export async function askAgain<T>(
       const again = ['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed'].includes(
         code ?? '',
       );
-      if (!again || isOver() || options.now_ms() - begun_ms > patience_ms) throw error;
+      if (!again || isOver() || options.now_ms() - begun_ms > retry_timeout_ms) throw error;
       await options.pause(backoffDelay(100, 5_000, step));
     }
   }
 }
 
-/** What a copy is answered; null: it has that already. @throws where the range is none to be asked for */
+/**
+ * Answers a read request of a disk copy. Returns the bytes of the range, or null if the hash shows that the
+ * caller already has them.
+ * @throws Error if the length of the range is invalid.
+ */
 export async function readRange(
   storage: StorageDriver,
   disk: DiskSpec,
@@ -142,8 +155,8 @@ export async function readRange(
 }
 
 /**
- * Whether the log has a node read the disks of an instance now: it is being moved there, or a backup is
- * written there.
+ * Returns whether the replicated state allows a node to read the instance's disks now. That is the case if
+ * the instance is being moved to that node, or if that node is writing a backup of it.
  */
 function mayRead(state: StateView, instance: Instance, member: number): boolean {
   if (state.get('nodes', instance.migration?.node ?? '')?.member === member) return true;
@@ -153,8 +166,9 @@ function mayRead(state: StateView, instance: Instance, member: number): boolean 
 }
 
 /**
- * Who asks may have applied its step before this host has: nobody is refused by a state that is behind.
- * @throws RpcError `busy`, after which it asks again, when that cannot be told now
+ * Brings this host's state up to date before a request is refused. The caller may have applied its job step
+ * before this host has, and must not be refused because of stale state.
+ * @throws RpcError `busy` if this host cannot catch up now. The caller then retries.
  */
 export async function catchUpToJudge(catchUp: () => Promise<void>): Promise<void> {
   await catchUp().catch((error: Error) => {
@@ -162,7 +176,7 @@ export async function catchUpToJudge(catchUp: () => Promise<void>): Promise<void
   });
 }
 
-/** Answers {@link read_method}, to whom the log has read the disk and nobody else. */
+/** Serves {@link read_method}, but only to nodes that the replicated state allows to read the disk. */
 export function serveDiskReads(deps: {
   readonly state: StateView;
   readonly drivers: Pick<Drivers, 'storage'>;

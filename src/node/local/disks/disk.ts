@@ -1,5 +1,6 @@
 /**
- * Disk verbs. Both are idempotent in their drivers.
+ * Node actions that create, inspect, copy, grow, compare and remove disks. The drivers implement creation and
+ * removal idempotently.
  */
 
 import { dirname } from 'node:path';
@@ -59,14 +60,17 @@ export const infoOfDisk: Actions['disk.info'] = async (world, args) => {
     if (!outdated) throw error;
     return { exists: false, path: volumePath(template, spec.logical_id), size: 0 };
   });
-  // LVM has just read the disks of a volume.
+  // A block device is not tested here, because LVM has just read the volume's physical disks.
   const is_tested = args.test_writes && exists && !path.startsWith('/dev/');
   const problem = is_tested && (await world.measures.storage?.problemOf(dirname(path)));
   if (problem) throw new Error(`${dirname(path)} ${problem.text}`);
   return { exists, path, size_mib: size, ...(outdated && { outdated }) };
 };
 
-/** How a copy waits and tells of itself; it ends with its step. */
+/**
+ * Returns the options with which a disk copy waits and reports progress. The copy is canceled when its job
+ * step is aborted.
+ */
 export function copying(
   { env }: ActionWorld,
   ctx: ActionContext,
@@ -91,7 +95,7 @@ export const copyDisk: Actions['disk.copy'] = async (world, { disk, from, compre
       ...copying(world, ctx, `copying disk ${spec.index}`, total),
       compress,
       ask(params) {
-        // Also before it asks again a host that does not answer.
+        // This also cancels the copy while it is retrying a host that does not respond.
         ctx.signal.throwIfAborted();
         return world.ask(from, read_method, params);
       },
@@ -137,7 +141,8 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
       ctx.progress({ text: 'comparing', done, total: size_bytes, unit: 'bytes', eta_s: null });
     },
   });
-  // The administrator is shown every difference, but blocks that the guest has discarded must raise no alert.
+  // The administrator is shown every difference. But a difference is not recorded if it may come from blocks
+  // that the guest has discarded, because that must not raise an alert.
   const is_certain = found.differing.length === 0 || !mayDiscard(state, mirrored.instance);
   if (is_certain && levelHasCommand(state.get('cluster', 'cluster')!.feature_level, 'mirror-compared')) {
     const outcome = { differs_at: found.differing[0]?.offset ?? null };

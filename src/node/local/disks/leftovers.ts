@@ -1,24 +1,24 @@
 /**
- * What steps of a job left behind on this host. A job that is rolled back while this host is lost takes back
- * nothing here: once the applied state says that the job has ended, this host does it by itself, and then
- * forgets the job's keys.
+ * Cleans up what the steps of a job have left on this host. If a job is rolled back while this host is
+ * unreachable, the rollback undoes nothing here. So this host undoes the steps by itself once the applied
+ * state shows that the job has ended, and then drops the job's entries from its step journal.
  *
- * It removes a disk only if a step of a job that is over began to make it here, and the state has neither the
- * disk nor its path. The disk was in the configuration before that step began, and no uuid is given twice: a
- * disk that is not there when its job has ended belongs to no instance and never will. The state must be of
- * the generation of the cluster in which the step was begun: a recovered one may lack instances that were
- * there.
+ * A disk is removed only if a step of a finished job began to create it here, and the state has neither the
+ * disk nor its path. The disk was in the configuration before that step began, and UUIDs are never reused. So
+ * a disk that is missing from the state after its job has ended belongs to no instance and never will. The
+ * state must have the same cluster generation as when the step began, because a recovered cluster may lack
+ * instances that existed before.
  *
  * A new replica of an existing disk is the exception: the state has that disk whether or not the job has
- * succeeded. It is removed if the current state lists no replica of any kind on this node, and no later job
- * is creating one here.
+ * succeeded. The replica is removed if the current state lists no replica of any kind on this node, and no
+ * later job is creating one here.
  *
- * A step that puts other disks in the place of an instance's names both: whichever the state does not have
- * goes.
+ * A step that replaces the disks of an instance records both the old and the new disks. Those that are not in
+ * the state are removed.
  *
- * Of the disks of a guest that was migrated, or was to be, one copy counts, the owner's. Another one is
- * removed when the state, as it is now, gives the instance to another node; a state that is still being
- * replayed may be of a time before the instance came here.
+ * After a migration, completed or not, only the primary node's copy of a disk is valid. The copy on this host
+ * is removed if the current state assigns the instance to another node. The state must be up to date, because
+ * a state that is still being replayed may date from before the instance came here.
  */
 
 import * as z from 'zod';
@@ -41,17 +41,22 @@ export interface LeftoversDeps {
   readonly drivers: Pick<Drivers, 'storage' | 'hypervisors'>;
   readonly volumes: Pick<VolumeGuard, 'delete'>;
   readonly node_uuid: string;
-  /** The applied state is that of now: a lease lives that names an index applied here. */
+  /**
+   * Returns whether the applied state is up to date: the node has a valid lease, and has applied the Raft log
+   * up to the index that the lease names.
+   */
   isCurrent(): boolean;
 }
 
 export interface Leftovers {
-  /** Entries were applied. */
+  /** Starts the cleanup for jobs that have ended. Call it whenever Raft log entries were applied. */
   tidy(): void;
   stop(): void;
 }
 
-/** Whether the configuration has it, detached or not, or another one in its place. */
+/**
+ * Returns whether the configuration has this disk, attached or detached, or another disk with the same path.
+ */
 export function isKnownDisk(
   state: Pick<StateView, 'get' | 'find'>,
   { uuid, logical_id }: Pick<DiskSpec, 'uuid' | 'logical_id'>,
@@ -59,12 +64,15 @@ export function isKnownDisk(
   return state.get('disks', uuid) !== undefined || state.find('disks', `path ${logical_id[1]}`).length > 0;
 }
 
-/** After a storage that could not be reached. */
+/** The delay before a failed cleanup is retried, for example because the storage was unreachable. */
 const retry_ms = 30_000;
-/** A step that runs on although its job is over; it may make now what was not there to be removed. */
+/**
+ * The delay before the cleanup is repeated if a step is still running although its job has ended. The step
+ * may yet create something that did not exist during the previous cleanup.
+ */
 const still_running_ms = 1_000;
 
-/** Until the state is that of now. */
+/** The delay before a postponed cleanup is retried, for example because the state was not up to date. */
 const wait_ms = 1_000;
 
 const disk_spec = z.object({
@@ -93,18 +101,19 @@ class NotYet extends Error {}
 
 export function createLeftovers(deps: LeftoversDeps): Leftovers {
   const { env, journal, state, drivers } = deps;
-  /** Jobs that are being tidied up after, or wait for another try. */
+  /** The jobs whose cleanup is running or is waiting for a retry. */
   const tasks = new Map<number, Task>();
   let stopped = false;
 
   function isOver(job: number): boolean {
     const recorded = state.get('jobs', jobKey(job));
-    // After a start the log is replayed: a job that this replica has not heard of yet is not over.
+    // The Raft log is replayed after a restart, so a job that is not in the state may be still to come. It
+    // counts as finished only if its ID has already been assigned.
     if (recorded) return recorded.end_timestamp !== null;
     return job < (state.get('meta', meta_key)?.next_job ?? 1);
   }
 
-  async function takeBack({ verb, args, generation }: Undo): Promise<void> {
+  async function undoStep({ verb, args, generation }: Undo): Promise<void> {
     if (verb === 'helper.end') {
       const { name, hypervisor, id } = helper.parse(args);
       await drivers.hypervisors.get(hypervisor)?.endHelper?.(name, id, 0);
@@ -130,7 +139,7 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     }
   }
 
-  /** It is another node's, and does not come here. */
+  /** Returns whether the disk belongs to another node and is not being migrated to this node. */
   function belongsElsewhere(disk: string): boolean {
     const known = state.get('disks', disk);
     const instance = state.get('instances', known?.instance ?? '');
@@ -140,7 +149,10 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     return holder !== deps.node_uuid && instance?.migration?.node !== deps.node_uuid;
   }
 
-  /** Kept replicas are listed as stale too, and mirror/stale-replicas.ts decides on both. */
+  /**
+   * Returns whether the disk is mirrored but the state lists no replica on this node. Stale replicas count as
+   * listed. They include kept replicas, and mirror/stale-replicas.ts decides when to remove them.
+   */
   function isUnlistedReplica(disk: string): boolean {
     const mirror = state.get('disks', disk)?.mirror;
     if (mirror === undefined || [...mirror.nodes, ...(mirror.stale ?? [])].includes(deps.node_uuid))
@@ -149,7 +161,10 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     return true;
   }
 
-  /** A job creates a replica before it lists it. Its step stays in the state for all that time. */
+  /**
+   * Returns whether a job is creating the disk on this node. A job creates a replica before it records the
+   * replica in the state, and its `disk.create` step stays in the state for all that time.
+   */
   function isBeingCreated(disk: string): boolean {
     return state
       .list('steps')
@@ -162,7 +177,8 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
   async function remove(template: string, disk: DiskSpec, isLeftover: () => boolean): Promise<void> {
     if (!isLeftover()) return;
     const { exists } = await storageOf(drivers, template).info(disk);
-    // Also when there is none: its making may have ended halfway.
+    // Delete the volume even if it does not seem to exist, because its creation may have been interrupted
+    // halfway.
     const deleted = await deps.volumes.delete({ template, spec: disk }, isLeftover);
     if (deleted && exists)
       env.log('warn', 'removing a leftover disk of a job: it belongs to no instance on this node', {
@@ -173,9 +189,9 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
 
   async function tidyAfter(job: number): Promise<number | null> {
     try {
-      // A guest must close a volume before it is removed.
+      // `disk.settle` runs first, because a guest must close a volume before the volume is removed.
       const rank = ({ verb }: Undo): number => (verb === 'disk.settle' ? 0 : 1);
-      for (const undo of journal.undos(job).toSorted((a, b) => rank(a) - rank(b))) await takeBack(undo);
+      for (const undo of journal.undos(job).toSorted((a, b) => rank(a) - rank(b))) await undoStep(undo);
     } catch (error) {
       if (error instanceof NotYet) return wait_ms;
       tasks.get(job)!.fail(error, { job });

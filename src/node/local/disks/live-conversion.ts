@@ -1,4 +1,6 @@
-/** The verbs that move the disks of a running guest to new volumes (docs/internals/live-conversion.md). */
+/**
+ * The node actions that move the disks of a running guest to new volumes (docs/internals/live-conversion.md).
+ */
 
 import { isShared } from '../../../config/disk-templates.ts';
 import { featureOf, unsupportedText } from '../../../drivers/hypervisor/features.ts';
@@ -49,8 +51,9 @@ export const mirrorDisks: Actions['disk.mirror'] = async (world, { instance: uui
 };
 
 /**
- * The applied state must be past the entry that switches the disks, or past the point at which it could still
- * come.
+ * Makes the guest use only the new volumes or only the old ones, whichever the configuration has. The applied
+ * state must already include the Raft log entry that switches the disks, or that entry must no longer be
+ * possible.
  */
 export async function settleDisks(
   {

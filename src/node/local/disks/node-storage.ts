@@ -1,6 +1,6 @@
 /**
- * What a node finds in its storage directories for `cluster verify`. A directory that hangs or fails is a
- * finding.
+ * Inspects this node's storage directories for `cluster verify`. A directory that hangs or fails is reported
+ * as a problem, and does not abort the report.
  */
 
 import { basename, join } from 'node:path';
@@ -16,7 +16,7 @@ import { lookAtVolumeGroups } from './volume-groups.ts';
 
 /** Asks a node whether it sees a marker file in the shared directory. */
 export const marker_method = 'storage.has-marker';
-const most_peers_asked = 2;
+const max_peers_asked = 2;
 
 export function hasMarker({ state, measures }: ActionWorld, name: string): Promise<boolean> {
   const directory = state.get('cluster', 'cluster')?.shared_file_storage_dir ?? '';
@@ -26,8 +26,9 @@ export function hasMarker({ state, measures }: ActionWorld, name: string): Promi
 }
 
 /**
- * The other hosts of its group, beginning after itself. If each sees the files of the next, all share the
- * directory. They are in the order of member numbers, because neighbours in that order are always connected.
+ * Returns the other usable hosts of this node's group, in the order of their member numbers and starting
+ * after this node. If each host sees the files of the next, all of them share the directory. That order is
+ * used because neighbours in it are always connected.
  */
 function peersOf({ state, node_uuid }: ActionWorld): readonly string[] {
   const { group, member = 0 } = state.get('nodes', node_uuid) ?? {};
@@ -41,25 +42,29 @@ function peersOf({ state, node_uuid }: ActionWorld): readonly string[] {
   ].map(({ uuid }) => uuid);
 }
 
-/** The uuid of a node that does not see a file written here; undefined if it does, or if none can tell. */
+/**
+ * Returns the UUID of a node that does not see a marker file that this node writes. Returns undefined if the
+ * node that was asked sees the file, or if no node could answer.
+ */
 async function notSharedWith(world: ActionWorld, directory: string): Promise<string | undefined> {
-  const peers = peersOf(world).slice(0, most_peers_asked);
+  const peers = peersOf(world).slice(0, max_peers_asked);
   if (peers.length === 0) return undefined;
   const asked = world.measures.storage?.withMarker(directory, async (name) => {
     for (const peer of peers) {
-      // An older agent does not know the question, and a node whose share hangs reports that itself.
+      // Errors are ignored: an older agent does not have this method, and a node whose share hangs reports
+      // that itself.
       const seen = await world.ask(peer, marker_method, { name }).catch(() => null);
       if (seen !== null) return seen ? undefined : peer;
     }
     return undefined;
   });
-  // A directory that is full takes no marker, and is reported for that.
+  // The marker cannot be written to a full directory. That problem is reported separately.
   return asked?.catch(() => undefined);
 }
 
 /**
- * Why this node's directory for the disks of a template must not get any; null if it can, or if there is
- * none.
+ * Returns why this node's storage directory for the disk template must not get new disks. Returns null if the
+ * directory is usable, or if the template has no directory.
  */
 export async function directoryProblem(world: ActionWorld, template: string): Promise<string | null> {
   const { pool } = templateOf(template);
@@ -74,7 +79,10 @@ export async function directoryProblem(world: ActionWorld, template: string): Pr
   return `the ${directory.label} is not shared with ${world.state.get('nodes', peer)?.name ?? peer}: mount the same share on both nodes`;
 }
 
-/** Instances of its group that run elsewhere and could not be failed over to it. */
+/**
+ * Returns the instances on other nodes of the group whose shared disk files this node cannot see. They could
+ * not fail over to this node.
+ */
 async function unseenInstances(world: ActionWorld, files: readonly string[]): Promise<readonly string[]> {
   const { state, node_uuid } = world;
   const group = state.get('nodes', node_uuid)?.group;
@@ -85,7 +93,8 @@ async function unseenInstances(world: ActionWorld, files: readonly string[]): Pr
     if (templateOf(disk_template).pool !== 'shared-dir' || forthcoming || owner.node === node_uuid) continue;
     if (state.get('nodes', owner.node)?.group !== group) continue;
     for (const spec of diskSpecs(state, instance)) {
-      // The listing may be older than the disk.
+      // A disk that is not in the listing is checked directly, because it may have been created after the
+      // listing.
       if (listed.has(String(spec.logical_id[1]))) continue;
       if ((await storageOf(world.drivers, disk_template).info(spec)).exists) continue;
       unseen.push(instance.name);
@@ -115,7 +124,8 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
   const free_mib: Record<string, number> = {};
   const storage: Record<string, StorageReport> = {};
   for (const { path, shared } of storageDirsOf(state, world.node_uuid)) {
-    // An older leader knows only this sign of a directory that does not work.
+    // Start with 0 MiB free, which is the only way in which an older leader recognizes a directory that does
+    // not work.
     free_mib[path] = 0;
     const problem = measures.storage && (await measures.storage.problemOf(path));
     if (problem) {

@@ -1,7 +1,7 @@
 /**
- * The captures that are under way on this node. A canceled job ends without waiting for its steps, and a
- * capture of a stopped guest reads the volumes themselves and deactivates them afterwards. So a start waits
- * until it has ended.
+ * Tracks the disk captures that are in progress on this node, so that the start of a guest can wait for them.
+ * A canceled job ends without waiting for its steps, so its capture may still be running. A capture of a
+ * stopped guest reads the volumes directly and deactivates them afterwards.
  */
 import type { Instance } from '../../../config/model.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -10,7 +10,10 @@ const end_timeout_ms = 10_000;
 
 export interface OpenCaptures {
   run<T>(instance_uuid: string, capture: () => Promise<T>): Promise<T>;
-  /** @throws Error if one is still under way after the timeout */
+  /**
+   * Waits until no capture of the instance is in progress.
+   * @throws Error if a capture is still in progress after the timeout.
+   */
   awaitEnd(instance: Pick<Instance, 'uuid' | 'name'>): Promise<void>;
 }
 

@@ -15,13 +15,13 @@ import { withFencedStorage } from '../steps/fence-program.ts';
 import { evictClients, hasClients } from './disk-clients.ts';
 import { chunk_bytes } from './disk-copy.ts';
 
-/** This much is read at a time. It is compared and written in chunks. */
+/** The amount of data that is read at a time. It is compared and written in smaller chunks. */
 const block_bytes = 8 * chunk_bytes;
 const zeros = Buffer.alloc(block_bytes);
 
 /**
- * Makes sure that no guest and no former owner can write the instance's disks, and that the secondary
- * replicas are out of sync.
+ * Ensures that no guest and no former owner can write to the instance's disks, and that the secondary
+ * replicas are marked as out of sync.
  */
 export async function claimDisks(world: ActionWorld, instance: Instance, signal: AbortSignal): Promise<void> {
   if (instance.owner.node !== world.node_uuid)
@@ -32,9 +32,9 @@ export async function claimDisks(world: ActionWorld, instance: Instance, signal:
 }
 
 /**
- * Runs `use` when no guest and no former owner can write the instance's disks, and the secondary replicas are
- * out of sync. The disks are active meanwhile. The verb that calls it must be declared with `lease` and
- * `writes`.
+ * Runs `use` once no guest and no former owner can write to the instance's disks, and the secondary replicas
+ * are marked as out of sync. The disks are active while `use` runs. The node action (verb) that calls this
+ * function must be declared with `lease` and `writes`.
  */
 export async function withOverwrittenDisks<T>(
   world: ActionWorld,

@@ -1,4 +1,6 @@
-/** What the volumes of external storage providers need beyond those of other templates. */
+/**
+ * Node actions that only the volumes of external storage providers need: reopening a volume and extending it.
+ */
 
 import type { Instance } from '../../../config/model.ts';
 import type { WriteFence } from '../../../drivers/storage/types.ts';
@@ -7,7 +9,10 @@ import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/typ
 import { activateDisk, deactivateInstance, heldDisks } from '../guests/disk-activation.ts';
 import { fenceProgram } from '../steps/fence-program.ts';
 
-/** For programs that zero new space: after a failover, the guest on another node may already be using it. */
+/**
+ * Returns a fence that lets a program write only while this node still owns the instance. It is for programs
+ * that zero newly added space, which after a failover the guest on another node may already be using.
+ */
 export function ownerFence(
   world: ActionWorld,
   { uuid, name, owner }: Instance,

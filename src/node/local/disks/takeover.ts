@@ -1,5 +1,6 @@
 /**
- * The verbs that take disks over from Ganeti and give them back (ops/opcodes/instance/instance-take-over.ts).
+ * The node actions that take disks over from Ganeti and give them back
+ * (ops/opcodes/instance/instance-take-over.ts).
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -60,8 +61,8 @@ export const clearVolumeEnds: Actions['takeover.clear-ends'] = async (world, { d
 export const releaseVolumes: Actions['takeover.release'] = async ({ drivers }, { disks }) => {
   for (const { template, spec } of disks) {
     const driver = storageOf(drivers, template);
-    // This also waits for the DRBD loop, which leaves a device alone once its disk is not in the
-    // configuration.
+    // Deactivating also waits for the DRBD loop's current change to the device. The loop no longer touches a
+    // device once its disk is not in the configuration.
     await driver.deactivate(spec);
     await driver.replication?.down(spec);
   }

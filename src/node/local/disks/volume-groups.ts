@@ -1,6 +1,6 @@
 /**
- * Verbs for the logical volumes, physical volumes and volume groups of this node, and what `cluster verify`
- * learns of them.
+ * Node actions for the LVM logical volumes, physical volumes and volume groups of this node, and the LVM part
+ * of the report for `cluster verify`.
  */
 
 import { volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
@@ -40,7 +40,7 @@ export const tagDisk: Actions['disk.tag'] = async (world, { disk }) => {
   return null;
 };
 
-/** The sizes that these disks, which have one template, would get here. */
+/** Returns the sizes in MiB that the disks would get on this node. All disks must have the same template. */
 export async function sizesHere(
   { drivers }: ActionWorld,
   disks: readonly PlacedDisk[],
@@ -61,8 +61,9 @@ export const fitDisks: Actions['disk.fit'] = async (world, { disks }) => {
 };
 
 /**
- * In the cluster's group, as in Ganeti, every unknown volume counts. Another group may be mostly the host's
- * own.
+ * Returns the paths of logical volumes that belong to no disk or snapshot. In the cluster's volume group
+ * every unknown volume counts, as in Ganeti. Other volume groups may mostly hold the host's own volumes, so
+ * only those that are named like disks count there.
  */
 function orphansIn({ state }: ActionWorld, { groups }: LvmReport, cluster_group: string): readonly string[] {
   const ownerOf = volumeOwners(state.list('disks'), state.list('snapshots'));
@@ -77,7 +78,7 @@ function orphansIn({ state }: ActionWorld, { groups }: LvmReport, cluster_group:
 
 export interface VolumeGroupsReport {
   readonly orphans: readonly string[];
-  /** By volume group. */
+  /** The report for each volume group, by name. */
   readonly storage: Readonly<Record<string, StorageReport>>;
 }
 
@@ -87,7 +88,7 @@ export async function lookAtVolumeGroups(world: ActionWorld): Promise<VolumeGrou
   if (name === undefined || manager === undefined) return { orphans: [], storage: {} };
   const report = await manager.read().catch((error: Error) => error);
   if (report instanceof Error) {
-    // The disks in other groups must not be looked at either.
+    // Report the other volume groups that hold disks as failed too, so that their disks are not inspected.
     const others = world.state
       .list('disks')
       .filter(({ dev_type }) => templateOf(dev_type).pool === 'volume-group' && isLocal(dev_type))

@@ -2,10 +2,10 @@
  * Pure functions that choose the next step for this host's replica of a DRBD disk (docs/internals/drbd.md).
  *
  * The owner is the node on which the instance runs, and the peer is the other replica. DRBD freezes writes
- * when a primary loses its peer. They may resume only after a `mirror-alone` entry in the Raft log has marked
- * the secondary replica as out of sync, so that the instance cannot fail over to it. The `record-` steps
- * propose such entries: `record-alone` that one, `record-in-sync` its opposite, and `record-failed` the
- * failure of the owner's volume.
+ * when a primary loses its peer. Writes may resume only after a `mirror-alone` entry in the Raft log has
+ * marked the secondary replica as out of sync, so that the instance cannot fail over to it. The `record-`
+ * steps propose Raft log entries: `record-alone` marks the secondary replica as out of sync, `record-in-sync`
+ * marks it as in sync again, and `record-failed` marks the owner's volume as failed.
  */
 
 import type { ReplicaLink, ReplicationStatus } from '../../../drivers/storage/replication.ts';
@@ -32,8 +32,8 @@ export interface ReplicaRecord {
 
 export interface ReplicaView {
   /**
-   * It must be read before `status`, so that an entry based on an outdated status has an outdated epoch and
-   * is refused.
+   * The record must be read before `status`. A Raft log entry that is based on an outdated status then has an
+   * outdated epoch too, and is refused.
    */
   readonly record: ReplicaRecord;
   readonly status: ReplicationStatus | null;
@@ -43,7 +43,10 @@ export interface ReplicaView {
   readonly is_current: boolean;
   /** The device has the disk's current size and parameters. */
   readonly configured: boolean;
-  /** A connection can only be to the replica that the log names, and not to one that it replaced. */
+  /**
+   * True if any existing connection is known to lead to the replica that the Raft log names, and not to an
+   * earlier replica that was replaced.
+   */
   readonly knows_peer: boolean;
   /**
    * Whether `record-in-sync` is allowed: the Raft log has the disk, and no permission to write without the
@@ -52,9 +55,12 @@ export interface ReplicaView {
   readonly may_record_sync: boolean;
   /** The options that DRBD was last given; null if they are unknown. */
   readonly link: LinkOptions | null;
-  /** The other replica's host is about to be switched off, or the quorum is about to end. */
+  /**
+   * True if the other replica's host is about to be switched off, or if the cluster is about to lose its
+   * quorum.
+   */
   readonly peer_leaves?: boolean;
-  /** What a job step is waiting to use the disk for. */
+  /** The use for which a job step is waiting to activate the disk, or null if no step is waiting. */
   readonly wanted: DiskUse | null;
 }
 
@@ -76,7 +82,7 @@ export type Step =
         | 'resume-alone'
         /**
          * Commits a new `mirror-alone` entry, and then disconnects, so that no write freezes when the peer
-         * goes.
+         * shuts down.
          */
         | 'leave-peer'
         | 'record-in-sync'
@@ -116,8 +122,8 @@ export function decide(view: ReplicaView): Step {
 }
 
 /**
- * DRBD freezes writes only if it loses a peer that was up to date, so the other ways to lose one are checked
- * here.
+ * Returns the step with which the owner records the loss of either replica, or null. DRBD freezes writes only
+ * if it loses a peer that was up to date, so the other ways to lose a peer are checked here too.
  */
 function reportLoss(record: ReplicaRecord, status: ReplicationStatus): Step | null {
   const peer_in_sync = record.peer === 'in-sync';

@@ -1,4 +1,4 @@
-/** What the parts of the DRBD loop share. */
+/** The dependencies that the parts of the DRBD loop (loop.ts) share. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';

@@ -43,7 +43,10 @@ export class DrbdDevice {
     volume: 'present',
     resume_until_ms: 0,
   };
-  /** The disk, if a job has used it before the Raft log had it. */
+  /**
+   * The disk's specification if a job is using the disk before it is recorded in the Raft log, otherwise
+   * null.
+   */
   #unrecorded: DiskSpec | null = null;
   readonly #queue = createQueue();
   /** Calls of the fence-peer handler that are not answered yet. */
@@ -64,7 +67,7 @@ export class DrbdDevice {
     this.#uuid = uuid;
   }
 
-  /** Nothing is under way, and no job is preparing the disk. */
+  /** True if no change or fence-peer call is in progress, and no job is preparing the disk. */
   get is_idle(): boolean {
     return this.#queue.size() === 0 && this.#questions === 0 && this.#unrecorded === null;
   }
@@ -73,12 +76,15 @@ export class DrbdDevice {
     return this.#queue.take(act);
   }
 
-  /** Starts a pass, unless something is under way. */
+  /** Starts a pass, unless a change to the device is already running or queued. */
   check(): void {
     if (this.#queue.size() === 0) void this.inTurn(() => this.#pass(null));
   }
 
-  /** Call it when the volumes were created, or with null before they are removed. */
+  /**
+   * Forgets how the device was configured. Call it with the disk after its volumes were created, or with null
+   * before they are removed.
+   */
   reset(spec: DiskSpec | null): void {
     this.#unrecorded = this.#deps.state.get('disks', this.#uuid) === undefined ? spec : null;
     Object.assign(this.#memory, {
@@ -90,7 +96,7 @@ export class DrbdDevice {
     this.#retries.clear();
   }
 
-  /** Makes this side primary, if the log allows that. */
+  /** Makes this side primary, if the Raft log allows that. */
   async activate(spec: DiskSpec, use: DiskUse): Promise<void> {
     const { env, state } = this.#deps;
     if (state.get('disks', spec.uuid) === undefined) this.#unrecorded = spec;
@@ -131,10 +137,10 @@ export class DrbdDevice {
   }
 
   /**
-   * Whether this side is primary, and is connected, connecting or frozen. A disconnect freezes the writes
-   * too, and resuming them needs the quorum, so a host that shuts down must wait for that as well. It also
-   * waits if the status cannot be read. The status of the last pass is not used, because a restarted agent
-   * has none.
+   * Returns whether this side is primary, and is connected, connecting or frozen. A host that shuts down
+   * waits while this is true. Frozen counts because a disconnect freezes the writes too, and resuming them
+   * needs the quorum. The result is also true if the status cannot be read. The status of the last pass is
+   * not used, because a restarted agent has none.
    */
   async isReplicating(): Promise<boolean> {
     const replica = this.#replica();
@@ -159,9 +165,9 @@ export class DrbdDevice {
     if (!this.#peerHasFailed(replica, status))
       return isConnected(status) ? left : { ...left, problem: 'DRBD is not connected' };
     const { env, state } = this.#deps;
-    const patience_ms = copyPatienceMs(state.get('cluster', 'cluster')?.ha ?? default_ha);
+    const timeout_ms = copyPatienceMs(state.get('cluster', 'cluster')?.ha ?? default_ha);
     const { since } = replica.mirror;
-    const lasts = keepsFailing(this.#failing, since, env.now_ms(), patience_ms);
+    const lasts = keepsFailing(this.#failing, since, env.now_ms(), timeout_ms);
     return { ...left, problem: failed_volume, ...(lasts && { keeps_failing: since }) };
   }
 
@@ -256,12 +262,18 @@ export class DrbdDevice {
     else if (in_sync.length > 1) this.#failing = null;
   }
 
-  /** A peer that cannot attach its failed volume again stays down, so it does not connect either. */
+  /**
+   * Returns whether the peer's volume has failed. A peer that cannot reattach its failed volume stays down
+   * and does not connect, so without a connection the last observed failure counts.
+   */
   #peerHasFailed({ mirror }: LocalReplica, status: ReplicationStatus): boolean {
     return isConnected(status) ? status.peer_data === 'detached' : this.#failing?.pair === mirror.since;
   }
 
-  /** A step that has to be repeated, because it failed or did not last, is repeated less and less often. */
+  /**
+   * Returns whether the step may be taken now. A step that has to be repeated, because it failed or its
+   * effect did not last, is retried with exponential backoff.
+   */
   #mayTake(step: Step): boolean {
     const now_ms = this.#deps.env.now_ms();
     const key = JSON.stringify(step);

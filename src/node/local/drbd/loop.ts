@@ -19,7 +19,7 @@ export interface DrbdLoop {
   progress(): readonly MirrorLeft[];
   /** The UUIDs of the disks that are primary here, and are connected, connecting or frozen. */
   replicating(): Promise<readonly string[]>;
-  /** Call it when entries were applied. */
+  /** Call it whenever Raft log entries were applied. */
   wake(): void;
   stop(): void;
 }

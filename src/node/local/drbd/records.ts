@@ -10,7 +10,7 @@ import type { ReplicaRecord } from './decide.ts';
 export interface LocalReplica {
   readonly spec: DiskSpec;
   readonly mirror: DiskMirror;
-  /** null for a new disk that a job prepares before the Raft log has it. */
+  /** Null for a new disk that a job is preparing before the disk is recorded in the Raft log. */
   readonly instance: Instance | null;
   readonly record: ReplicaRecord;
   readonly peer_node: string | null;
@@ -44,7 +44,10 @@ function localReplica(
   return { spec, mirror, instance, record, peer_node };
 }
 
-/** null if this node has no replica of the disk. */
+/**
+ * Returns this node's replica of a disk that is in the configuration, or null if this node has no replica of
+ * the disk.
+ */
 export function recordedReplica(
   state: Pick<StateView, 'get'>,
   disk: Disk,
@@ -57,7 +60,8 @@ export function recordedReplica(
 }
 
 /**
- * A disk that the log does not have yet is treated as it will be recorded: only its first node is in sync.
+ * Describes the replica of a disk that is not in the Raft log yet. The disk is treated as it will be
+ * recorded: only its first node is in sync.
  */
 export function unrecordedReplica(spec: DiskSpec, node_uuid: string): LocalReplica | null {
   const { nodes } = readDrbdId(spec.logical_id);

@@ -7,7 +7,10 @@ import type { LinkOptions, Step } from './decide.ts';
 import type { ReplicaDeps } from './deps.ts';
 import { type LocalReplica, replicationIp } from './records.ts';
 
-/** What this agent has told DRBD about a disk. A new agent knows nothing, and tells it again. */
+/**
+ * The settings that this agent has given to DRBD for a disk. They are kept only in memory, so a restarted
+ * agent applies them again.
+ */
 export interface DeviceMemory {
   /** The value of {@link settingsOf} when the device was last configured. */
   settings: string | null;
@@ -16,22 +19,24 @@ export interface DeviceMemory {
   link: LinkOptions | null;
   /** `missing` means that the volume has vanished unexpectedly, and `removed` that a job deleted it. */
   volume: 'present' | 'missing' | 'removed';
-  /** A `resume` that failed may still take effect until then. */
+  /** The time until which a `resume` call that failed may still take effect. */
   resume_until_ms: number;
 }
 
 const late_resume_ms = 60_000;
-/** Longer than the hypervisor waits for the memory of a large guest to be freed. */
+/**
+ * This is longer than the time that the hypervisor driver waits for the memory of a large guest to be freed.
+ */
 const kill_timeout_ms = 360_000;
 
-/** Changes whenever the device needs other parameters or another size. */
+/** Returns a string that changes whenever the device needs other parameters or another size. */
 export function settingsOf({ state, node_uuid, template }: ReplicaDeps, { spec }: LocalReplica): string {
   const group = state.get('groups', state.get('nodes', node_uuid)?.group ?? '');
   const inherited = [state.get('cluster', 'cluster')?.diskparams[template], group?.diskparams[template]];
   return JSON.stringify([spec.size, spec.params, inherited]);
 }
 
-/** Changes whenever the other replica is replaced or an address changes. */
+/** Returns a string that changes whenever the other replica is replaced or a replication address changes. */
 export function pairOf({ state, node_uuid }: ReplicaDeps, { mirror, peer_node }: LocalReplica): string {
   return [mirror.since, replicationIp(state, node_uuid), replicationIp(state, peer_node)].join(' ');
 }

@@ -1,4 +1,4 @@
-/** Images of backups, read by the host on which an instance is made from one. */
+/** Serves the disk images of an export to the host that is creating an instance from that export. */
 import type { StateView } from '../../../config/api.ts';
 import type { BackupDriver } from '../../../drivers/export/types.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
@@ -26,7 +26,10 @@ export function readBackup(
   return readRange(backup.images, disk, range);
 }
 
-/** Answers {@link backup_read_method}, to whom the log has fill a disk from here and nobody else. */
+/**
+ * Serves {@link backup_read_method}, but only to a node that has an open job step to restore the disk from
+ * this node.
+ */
 export function serveBackupReads(deps: {
   readonly state: StateView;
   readonly drivers: Pick<Drivers, 'backup'>;

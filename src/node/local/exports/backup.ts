@@ -1,6 +1,6 @@
 /**
- * The verbs that write and restore exports below feature level 3. The export-*.ts files have their
- * successors.
+ * The node actions that write and restore exports below feature level 3. From that level on, the export-*.ts
+ * files are used instead.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -60,7 +60,7 @@ export const writeBackup: Actions['backup.write'] = async (
   const { backup } = drivers;
   const instance = instanceOf(world, uuid);
   const { name, disk_template } = instance;
-  // It may have failed while its guest was stopped for this.
+  // Check again, because the disk may have failed while the guest was being stopped for the export.
   const unfit = unfitSource(state, instance);
   if (unfit !== null) throw new Error(unfit);
   await backup.begin(name);

@@ -12,11 +12,11 @@ export interface Chunk {
   readonly bytes: Uint8Array;
 }
 
-const ahead = 4;
+const max_concurrent = 4;
 
 /**
- * Runs `work` on a few items at a time, and yields the results in order. No work is running when it has
- * ended.
+ * Runs `work` on a few items at a time, and yields the results in order. When the generator ends, no call of
+ * `work` is still running.
  */
 export async function* overlapped<T, R>(
   items: AsyncIterable<T>,
@@ -26,9 +26,9 @@ export async function* overlapped<T, R>(
   try {
     for await (const item of items) {
       const result = work(item);
-      // Its error is thrown when its turn comes.
+      // Avoid an unhandled rejection. The error is thrown later, when this result is awaited.
       result.catch(() => undefined);
-      if (running.push(result) >= ahead) yield await running.shift()!;
+      if (running.push(result) >= max_concurrent) yield await running.shift()!;
     }
     while (running.length > 0) yield await running.shift()!;
   } finally {
@@ -37,8 +37,8 @@ export async function* overlapped<T, R>(
 }
 
 /**
- * The chunks that are not all zeros, in order.
- * @param progress is also told of zeros, and throws to end the reading
+ * Yields the chunks that are not all zeros, in order.
+ * @param progress Is also called for skipped zeros. It can throw to cancel the reading.
  */
 export async function* dataChunks(
   reader: ChunkReader,
@@ -74,7 +74,7 @@ export async function* cutIntoChunks(stream: AsyncIterable<Uint8Array>): AsyncGe
   if (filled > 0) yield { offset, bytes: bytes.subarray(0, filled) };
 }
 
-/** The stream of `size_bytes` in which everything between the chunks is zeros. */
+/** Turns chunks back into a stream of `size_bytes` bytes, and fills the gaps between them with zeros. */
 export async function* joinChunks(
   chunks: AsyncIterable<Chunk>,
   size_bytes: number,
@@ -107,7 +107,10 @@ export async function unpackChunk({ backup }: Packer, { bytes, gzip }: PackedChu
   return gzip ? await backup.images.packing!.unpack(bytes, chunk_bytes) : bytes;
 }
 
-/** Repeats a call while the other node is unreachable for a short time, until the step is over. */
+/**
+ * Returns a function that calls another node, and retries if that node is briefly unreachable. The retries
+ * end when the job step is aborted.
+ */
 export function patientAsk(world: ActionWorld, ctx: ActionContext): AskNode {
   const waiting = copying(world, ctx, '', 0);
   return (node, method, params) => {

@@ -1,4 +1,7 @@
-/** Translates between Ganeti's `config.ini` and Skein's description of an exported instance. Pure. */
+/**
+ * Translates between Ganeti's `config.ini` and Skein's description of an exported instance. This file does no
+ * I/O.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { default_beparams } from '../../../config/defaults.ts';
@@ -15,7 +18,10 @@ import { takeBeParams, takeHvParams, takeNicParams } from '../../../ganeti/param
 import { clusterOf, groupOfNode } from '../../../ops/opcodes/common/lookup.ts';
 import type { InstanceBackup } from '../../../ops/verbs/export-verbs.ts';
 
-/** Inherited parameters are filled in, because Ganeti has other defaults. */
+/**
+ * Builds the contents of `config.ini`. Inherited parameters are written explicitly, because Ganeti has
+ * different defaults.
+ */
 export function configOf(
   state: StateView,
   instance: Instance,
@@ -31,7 +37,7 @@ export function configOf(
     name: instance.name,
     time: backup.time,
     source: instance.primary_node,
-    // Ganeti would pass raw images to the import script of any OS that is named here.
+    // An export with raw images names no OS, because Ganeti would pass the images to that OS's import script.
     os: by_script ? instance.os : null,
     disk_template: toGanetiTemplate(instance.disk_template, cluster),
     hypervisor: instance.hypervisor,
@@ -51,8 +57,8 @@ export function configOf(
 }
 
 /**
- * Gives each text the type of its parameter. A text that does not fit is kept, and is refused or left out
- * later.
+ * Converts each string value to the type of its parameter. A value that cannot be converted is kept as it is,
+ * and is refused or left out later.
  */
 function typed(params: Params, typeOf: (key: string) => string | undefined): Params {
   const read = (key: string, text: string): Params[string] => {
@@ -63,8 +69,8 @@ function typed(params: Params, typeOf: (key: string) => string | undefined): Par
 }
 
 /**
- * `warnings` says what is left out. An empty template, hypervisor or MAC address leaves the choice to the
- * cluster.
+ * Converts `config.ini` to Skein's description of the instance. The result's `warnings` list what was left
+ * out. An empty template, hypervisor or MAC address leaves the choice to the cluster.
  */
 export function backupOfConfig(
   config: ExportConfig,
@@ -73,12 +79,14 @@ export function backupOfConfig(
   const notes = createNotes();
   const hypervisor = config.hypervisor ?? cluster.enabled_hypervisors[0]!;
   const table = hypervisorTraits(hypervisor)?.params ?? {};
-  // Ganeti writes every parameter. Those that Skein lacks and that are not in use deserve no warning.
+  // Ganeti writes every parameter. Drop those that Skein does not have and that are off or empty, because
+  // they need no warning.
   const in_use = Object.entries(config.hvparams).filter(
     ([key, value]) => Object.hasOwn(table, key) || !/^(False|0|)$/.test(String(value)),
   );
   const hvparams = Object.entries(typed(Object.fromEntries(in_use), (key) => table[key]?.type));
-  // Skein's own parameters, such as `uefi`, have no default, and would be left out as unknown.
+  // Parameters that only Skein has, such as `uefi`, are copied directly. They have no default, so
+  // `takeHvParams` would leave them out as unknown.
   const own = hvparams.filter(([key, value]) => table[key]?.level !== undefined && table[key].accepts(value));
   const theirs = Object.fromEntries(hvparams.filter((entry) => !own.includes(entry)));
   const defaults: Params = { ...default_beparams, memory: 0 };

@@ -42,7 +42,7 @@ export const restoreDump: Actions['export.restore'] = async (world, args, ctx) =
     );
   }
   await withFencedStorage(world, template, [spec], ctx.signal, async (storage) => {
-    // A new volume reads as zeros, so the rest needs no writing.
+    // A new volume reads as zeros, so only the chunks that contain data are written.
     for await (const _ of overlapped(chunks, ({ offset, bytes }) => storage.write(spec, offset, bytes)))
       ctx.signal.throwIfAborted();
     await storage.sync(spec);

@@ -1,5 +1,5 @@
 /**
- * Sends the disks of an instance of this node, as they were at one instant, to the node that stores the
+ * Captures the disks of an instance on this node at one instant, and sends them to the node that stores the
  * export.
  */
 
@@ -16,8 +16,8 @@ import { type Chunk, cutIntoChunks, dataChunks, overlapped, packChunk, patientAs
 type SendArgs = NodeVerbs['export.send']['args'];
 
 /**
- * One attempt to fill an export. A step that is repeated begins again, because its disks are of another
- * instant.
+ * One attempt to send the disks of an export. A repeated step starts from the beginning, because it captures
+ * the disks at a different instant.
  */
 class Upload {
   copied_bytes = 0;
@@ -35,7 +35,7 @@ class Upload {
     this.#ask = patientAsk(world, ctx);
   }
 
-  /** Resolves with the size of each dump, once all are durable. */
+  /** Sends all disks. Resolves to the size of each dump, once all dumps are durably stored. */
   async sendAll({ disks }: Capture): Promise<readonly number[]> {
     const { to, by_script } = this.#args;
     await this.#ask(to, 'export.open', this.#draft);
@@ -101,7 +101,10 @@ class Upload {
   }
 }
 
-/** Whether the guest that was started paused has still not run. It has if this step is being repeated. */
+/**
+ * Returns whether the guest, which was started paused, has not run yet. It may have run if this step is being
+ * repeated.
+ */
 async function isUntouched({ drivers }: ActionWorld, { uuid, name, hypervisor }: Instance): Promise<boolean> {
   const driver = hypervisorOf(drivers, hypervisor);
   const guest = (await driver.list()).find((each) => each.uuid === uuid);
@@ -116,7 +119,8 @@ export const sendDisks: Actions['export.send'] = async (world, args, ctx) => {
   let time: number | undefined;
   async function atInstant(): Promise<void> {
     time = world.env.wall_s();
-    // A start lets a guest run that was started paused, and checks that it is still this node's.
+    // Resume the guest that was started paused. This goes through the start code, which also checks that this
+    // node still owns the instance.
     if (epoch !== null)
       await resumeInCapture(world, { instance: instance.uuid, epoch, hvparams: {}, paused: false }, ctx);
   }

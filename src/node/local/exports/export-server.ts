@@ -1,6 +1,6 @@
 /**
- * The peer calls of the node that stores an export. Only a node with an open step for that export is
- * answered.
+ * Serves the calls with which other nodes write and read an export that is stored on this node. A call is
+ * answered only if the calling node has an open job step for that export.
  */
 
 import type { StateView } from '../../../config/api.ts';

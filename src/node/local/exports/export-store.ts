@@ -1,6 +1,6 @@
 /**
- * Verbs of the node that stores an export: they complete it, and describe one that Skein or Ganeti has
- * written.
+ * Node actions of the node that stores an export. They complete or discard an export, and describe an export
+ * that Skein or Ganeti has written.
  */
 
 import { join } from 'node:path';
@@ -30,10 +30,12 @@ export const completeExport: Actions['export.complete'] = async (world, args) =>
   const instance = instanceOf(world, args.instance);
   const raw = backupOf(world.state, instance, time);
   const scripted = raw.disks.map((disk, at) => (disk.role ? disk : { ...disk, dump_bytes: dump_bytes[at]! }));
-  // Releases that know only version 1 would take the dumps of a script for raw images.
+  // Use version 2, because releases that know only version 1 would mistake the dumps of a script for raw
+  // images.
   const backup: InstanceBackup = by_script ? { ...raw, version: 2, disks: scripted } : raw;
   const description = JSON.stringify(backup, null, 2);
-  // The agent may have died after it had done all this.
+  // The export may be complete already, if the agent crashed at the end of this step and the step is being
+  // repeated.
   if ((await store.describe(name)) !== description) {
     for (const [at, { uuid }] of backup.disks.entries())
       if ((await store.dumpSize(String(store.imageOf(name, uuid, false)[1]))) !== dump_bytes[at])
@@ -76,7 +78,10 @@ async function readDirectory({ drivers, state }: ActionWorld, dir: string): Prom
   }
 }
 
-/** Adds the dumps, and refuses one that was cut short. Ganeti does not record the size of a script's dump. */
+/**
+ * Adds the path and size of each dump to the description, and throws if a dump is truncated. Ganeti does not
+ * record the size of a script's dump, so that size cannot be checked.
+ */
 async function withDumps(world: ActionWorld, dir: string, found: Found): Promise<InstanceBackup> {
   const disks: InstanceBackup['disks'][number][] = [];
   for (const [at, disk] of found.backup.disks.entries()) {
@@ -95,11 +100,12 @@ async function withDumps(world: ActionWorld, dir: string, found: Found): Promise
 
 export const describeBackup: Actions['backup.describe'] = async (world, { name, path }, ctx) => {
   const { backup: store } = world.drivers;
-  // This recovers an export whose replacement was interrupted.
+  // `describe` is called for its side effect: it recovers an export whose replacement was interrupted.
   if (path === undefined) await store.describe(name);
   const dir = path ?? store.directoryOf(name);
   const found = await readDirectory(world, dir);
-  // Scripts that were written for Ganeti name its export directory, and mean the export of that name.
+  // Scripts that were written for Ganeti pass a path in Ganeti's export directory. If nothing is there, look
+  // for an export with the same name instead.
   if (found === null) return path === undefined ? null : await describeBackup(world, { name }, ctx);
   const files = { dir, images: found.backup.disks.map(({ uuid }) => join(dir, uuid)) };
   if (hasExportVerbs(world.state)) return { ...(await withDumps(world, dir, found)), files };

@@ -1,6 +1,6 @@
 /**
- * Verbs of instances that go to another cluster or come from one. What either cluster tells the other is
- * signed with the domain secret, which is read here and nowhere else; the disks go from node to node
+ * Node actions that move an instance to or from another cluster. The messages between the clusters are signed
+ * with the cluster domain secret, which only this file reads. The disks are sent directly from node to node
  * (src/drivers/transfer).
  */
 
@@ -25,7 +25,7 @@ import { activateDisk } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { withFencedStorage } from '../steps/fence-program.ts';
 
-/** With which Ganeti sends disks as they are; '': none. */
+/** The OS names for which Ganeti sends raw disks. The empty string means that the instance has no OS. */
 const raw_os: ReadonlySet<string> = new Set(['', 'noop']);
 
 function domainSecret({ state, unseal }: ActionWorld): string {
@@ -85,7 +85,7 @@ export const sendExport: Actions['transfer.send'] = async (world, { instance, co
     throw new Error(
       `the number of disks differs: the instance has ${disks.length}, the target cluster expects ${targets.length}`,
     );
-  // It may have failed while its guest was stopped for this.
+  // Check again, because the disk may have failed while the guest was being stopped for the transfer.
   const unfit = unfitSource(world.state, instanceOf(world, instance));
   if (unfit !== null) throw new Error(unfit);
   const template = instanceOf(world, instance).disk_template;
@@ -102,7 +102,8 @@ export const listenForImport: Actions['transfer.listen'] = async (world, args) =
   const secret = domainSecret(world);
   checkHandshake(secret, source_handshake);
   const peer_cert = readCertificate(secret, source_x509_ca);
-  // Ganeti would have removed its disks before it is seen that these are of no use.
+  // Refuse now, because Ganeti would have removed its own disks by the time the received data turns out to be
+  // unusable.
   if (!transfer.isSkeins(peer_cert) && !raw_os.has(os.split('+')[0]!))
     throw new Error(
       `Ganeti would send the output of the export script of ${os} instead of raw disks; on the Ganeti cluster, set the OS to noop: gnt-instance modify --os-type=noop NAME`,

@@ -1,6 +1,6 @@
 /**
- * The files of a guest's NoCloud volume. Pure. They are written as JSON, which is YAML that no value can
- * break out of.
+ * Generates the files of a guest's cloud-init NoCloud volume. This file does no I/O. The files are written as
+ * JSON, which is valid YAML and prevents a value from injecting YAML syntax.
  */
 
 import { isIPv6 } from 'node:net';
@@ -13,7 +13,10 @@ import { type GuestNic, guestNetwork, withoutDeadEnds } from '../../../ops/opcod
 import { networkConfigText, subnetDns } from '../images/network-config.ts';
 import { nameServersOf } from '../networks/name-servers.ts';
 
-/** Unlike the MTU of a link, `network_mtu` exists only from feature level 4, so every volume may have it. */
+/**
+ * `network_mtu` is the MTU of the NIC's network. Unlike the MTU of a link, it can be set only from feature
+ * level 4, so it is safe to include in the older format of the volume too.
+ */
 type SeedNic = NicSpec & GuestNic & { readonly network_mtu?: number };
 
 /** Adds the MTU and the DNS service of the NIC's network. */
@@ -30,7 +33,10 @@ export function withNetworkSettings(nic: SeedNic, network: Network | undefined):
 
 type Subnet = { readonly type: string; readonly address?: string; readonly gateway?: string };
 
-/** The addresses that a NIC has from its network. No prefix length is known for any other. */
+/**
+ * Returns the NIC's addresses that lie in its network, as static subnets. Other addresses are left out,
+ * because their prefix length is unknown.
+ */
 function staticSubnets({ ip, more_ips = [], network }: NicSpec): readonly Subnet[] {
   return [...(ip === null ? [] : [ip]), ...more_ips].flatMap((address) => {
     const is_v6 = isIPv6(address);
@@ -44,7 +50,10 @@ function staticSubnets({ ip, more_ips = [], network }: NicSpec): readonly Subnet
   });
 }
 
-/** For instances from before feature level 4, whose volume must be the same on hosts of either version. */
+/**
+ * Builds the network configuration for instances that were created before feature level 4. Their volume must
+ * be identical on hosts that run the old and the new release.
+ */
 function level3NetworkConfig(nics: readonly SeedNic[], dns: readonly string[]): object {
   const routed = new Set<string>();
   const config = nics.map((nic, index) => {
@@ -55,7 +64,7 @@ function level3NetworkConfig(nics: readonly SeedNic[], dns: readonly string[]): 
       if (is_default) routed.add(subnet.type);
       return { ...subnet, ...(is_default && { gateway }), ...subnetDns(dns, nic.resolver) };
     });
-    // A further NIC without a DHCP server would delay every boot.
+    // Only the first NIC falls back to DHCP. An additional NIC without a DHCP server would delay every boot.
     const fallback = index === 0 ? [{ type: 'dhcp4' }] : [];
     return {
       type: 'physical',
@@ -68,10 +77,13 @@ function level3NetworkConfig(nics: readonly SeedNic[], dns: readonly string[]): 
   return { version: 1, config };
 }
 
-/** As vendor data, this leaves the user data unchanged, and the user data can override it. */
+/**
+ * Makes cloud-init apply the network configuration at every boot. It is passed as vendor data, so the user
+ * data stays unchanged and can override it.
+ */
 const update_at_boot = `#cloud-config\n${JSON.stringify({ updates: { network: { when: ['boot-new-instance', 'boot'] } } })}\n`;
 
-/** Private user data is not included. */
+/** Returns the contents of the volume's files, by file name. Private user data is not included. */
 export function seedFiles(
   { uuid, name, nics }: { readonly uuid: string; readonly name: string; readonly nics: readonly SeedNic[] },
   osparams: Params,

@@ -1,6 +1,7 @@
 /**
- * The consoles of this host's guests, for the other members. Whether there is one is answered by a call,
- * before a stream is opened: a refusal in the stream itself would look like something the guest has said.
+ * Serves the consoles of this host's guests to other nodes. A caller checks with a separate call that the
+ * console is available before it opens a stream, because an error message in the stream would look like
+ * output of the guest.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Env } from '../../../runtime/env.ts';

@@ -1,4 +1,4 @@
-/** Which consoles a guest on this host has, and what to do about those that it lacks. */
+/** Reports which consoles a guest on this host has. For each missing console, it says how to enable it. */
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Instance } from '../../../config/model.ts';
@@ -13,8 +13,8 @@ const timeout_ms = 5_000;
 export const not_running = 'The instance is not running.';
 
 /**
- * It does not disturb the guest, which may be frozen or in a backup. Each text fits into a WebSocket's close
- * reason.
+ * Returns null if the guest is not running. The check does not disturb the guest, which may be frozen or in a
+ * backup. Each message is short enough to be the close reason of a WebSocket.
  */
 export async function surveyLocalConsoles(
   {
@@ -40,7 +40,7 @@ export async function surveyLocalConsoles(
       ? 'The instance has no graphics card. Set the hypervisor parameter vga=std and restart it.'
       : 'The instance was started without a graphical console. Restart it, with the hypervisor parameter vga=std if needed.';
   const has_screen = driver.screen?.(name).kind === 'unix';
-  // The other consoles work even if QEMU's monitor is busy.
+  // Errors and timeouts are ignored here, because the other consoles work even if QEMU's monitor is busy.
   const spice =
     driver.spice && within(env.after, driver.spice(name), timeout_ms, 'asking QEMU').catch(() => null);
   return {

@@ -1,6 +1,6 @@
 /**
- * A guest's serial or graphical console as a byte stream, from the unix socket that its hypervisor serves on
- * this host.
+ * Opens a guest's serial or graphical console as a byte stream, from the Unix socket that its hypervisor
+ * serves on this host.
  */
 import { connect } from 'node:net';
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -15,21 +15,28 @@ import { SharedStreams } from './shared-stream.ts';
 export { pipeStreams } from '../../../mesh/flow.ts';
 
 const connect_timeout_ms = 5_000;
-/** Less than another node waits for the answer. */
+/**
+ * How long to wait for a guest that is starting. It is shorter than the time that a calling node waits for
+ * the answer.
+ */
 const start_timeout_ms = 8_000;
 const poll_ms = 50;
 const monitor_timeout_ms = 1_500;
-/** Several boots of Linux, and well below the size of a message between nodes. */
+/**
+ * This is enough for the output of several Linux boots, and well below the maximum size of a message between
+ * nodes.
+ */
 const max_log_bytes = 256 * 1024;
-/** A reader that does not read is dropped when this much waits for it. */
+/** A client that does not read is disconnected when this much output is queued for it. */
 const max_unread_bytes = 4 * 1024 * 1024;
 
 /**
- * Whether a console can be opened here at all; does not touch it. A stream from another node has no place for
- * a refusal: that would look like something the guest has said. A guest that is being started is waited for.
+ * Checks that the serial console can be opened on this host, without connecting to it. The check is separate
+ * because a stream to another node cannot carry an error: the message would look like output of the guest. If
+ * the guest is being started, the check waits for it.
  *
- * @returns whether the guest was started paused and waits to be started
- * @throws Error that says why not
+ * @returns Whether the guest was started paused and has not been resumed yet.
+ * @throws Error with the reason if the console cannot be opened.
  */
 export async function checkLocalConsole(
   env: Pick<Env, 'after'>,
@@ -46,14 +53,14 @@ export async function checkLocalConsole(
   const guest = guests.find(({ name }) => name === instance);
   if (!guest) throw new Error(`${instance} is not running on its primary node`);
   if (guest.state === 'running' || !driver.isStartedPaused) return { started_paused: false };
-  // The console of a guest whose monitor is busy or frozen can be opened all the same.
+  // The console can be opened even if the guest's monitor is busy or frozen, so a failure here is ignored.
   const asked = within(env.after, driver.isStartedPaused(instance), monitor_timeout_ms, 'asking QEMU');
   return { started_paused: await asked.catch(() => false) };
 }
 
 /**
- * The end of a guest's console output on this host, in base64.
- * @param ended from before the guest last ended
+ * Returns the last part of a guest's console output on this host, in base64.
+ * @param ended If true, returns the output from just before the guest last ended.
  */
 export async function localConsoleLog(
   driver: Pick<HypervisorDriver, 'name' | 'consoleLog' | 'lastWords'>,
@@ -68,8 +75,8 @@ export async function localConsoleLog(
 const serial_ports = new SharedStreams();
 
 /**
- * The console's unix socket on this host, connected. All who open it see the same output, and each of them
- * can type.
+ * Connects to the Unix socket of the guest's serial console on this host. All clients share one connection:
+ * they see the same output, and each of them can type.
  */
 export function openLocalConsole(
   driver: Pick<HypervisorDriver, 'console'>,
@@ -101,7 +108,7 @@ function connectTo(path: string, instance: string): Promise<FlowStream> {
     socket.once('connect', () => {
       socket.setTimeout(0);
       socket.off('error', failed);
-      // Its close, which follows, is what those who use it are told.
+      // Users of the stream learn about an error through the close event that follows.
       socket.on('error', () => socket.destroy());
       resolve(socketStream(socket, max_unread_bytes));
     });

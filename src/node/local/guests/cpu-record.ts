@@ -10,7 +10,7 @@ export interface CpuRecordDeps {
   readonly state: Pick<StateView, 'get'>;
   readonly drivers: Pick<Drivers, 'hypervisors'>;
   readonly node_uuid: string;
-  /** Whether this node's replica is up to date. */
+  /** Returns whether this node's copy of the configuration is up to date. */
   isCurrent(): boolean;
   propose(command: Command): Promise<void>;
 }

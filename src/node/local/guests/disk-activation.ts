@@ -1,6 +1,6 @@
 /**
- * Activates disks before a guest or a step uses them on this host, and deactivates them afterwards.
- * Deactivation never fails its caller: a guest that was stopped is stopped, and the next stop, clean-up or
+ * Activates disks before a guest or a job step uses them on this host, and deactivates them afterwards. A
+ * failed deactivation is only logged, so that it does not fail the stop of a guest. The next stop, cleanup or
  * removal tries again.
  */
 
@@ -38,7 +38,10 @@ export async function deactivateDisks(deps: ActivationDeps, disks: readonly Plac
   }
 }
 
-/** For a step that uses disks while no guest has them. They are deactivated even if the step fails. */
+/**
+ * Runs `use` with the disks active. It is for job steps that use disks while no guest has them open. The
+ * disks are deactivated afterwards, even if the step fails.
+ */
 export async function withActiveDisks<T>(
   deps: ActivationDeps,
   disks: readonly PlacedDisk[],
@@ -79,8 +82,8 @@ export async function deactivateInstance(deps: ActivationDeps, uuid: string): Pr
 }
 
 /**
- * For clean-up that runs outside a job: if the instance belongs here or is coming here, a step may have just
- * activated its disks.
+ * Deactivates the disks only if the instance neither belongs to this node nor is migrating to it. Cleanup
+ * that runs outside a job needs this condition, because a job step may have just activated the disks.
  */
 export async function deactivateIfElsewhere(
   deps: ActivationDeps & { readonly node_uuid: string },

@@ -1,6 +1,6 @@
 /**
- * Whether an instance could be started on its node, found out there without touching its disks or a running
- * guest.
+ * Checks on an instance's node whether the instance could be started (a dry start), without touching its
+ * disks or a running guest.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
@@ -30,13 +30,18 @@ export async function dryStartHere({ state, drivers }: Host, instance: Instance)
   }
 }
 
-/** For an instance whose disks have yet to be brought here, so their directory must be ready too. */
+/**
+ * Performs a dry start for an instance whose disks have yet to be moved to this node. It also checks the
+ * storage directory that will hold them.
+ */
 export async function checkArrival(world: ActionWorld, instance: Instance): Promise<DryStart> {
   const problem = await directoryProblem(world, instance.disk_template);
   return problem === null ? await dryStartHere(world, instance) : { problem, unchecked: [] };
 }
 
-/** @param host `catchUp` waits until this node has applied the changes that the caller may just have made */
+/**
+ * @param host Its `catchUp` waits until this node has applied the changes that the caller may just have made.
+ */
 export function serveDryStarts(
   world: ActionWorld,
   host: { readonly mesh: Pick<Mesh, 'handle'>; readonly catchUp: () => Promise<unknown> },

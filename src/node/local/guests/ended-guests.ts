@@ -1,11 +1,12 @@
 /**
- * Guests of this host that shut themselves down, as somebody does who is logged in there: their process ended
- * well, and nobody here had asked for it. What a crash, a kill or a job ended is not among them.
+ * Tracks the guests of this host that have shut themselves down, for example because a user powered them off
+ * from inside. In that case the process exits cleanly, and Skein has not asked it to stop. Guests that
+ * crashed, were killed or were stopped by a job do not count as shut down.
  *
- * It also remembers how every other guest has ended that no job has stopped.
+ * It also records the cause of every other guest exit that no job has requested.
  *
- * Known to this life of the agent only: forgotten, such a guest is started again like any that should run and
- * does not.
+ * This information is kept only in memory. After a restart of the agent, such a guest is started again like
+ * any other guest that should be running but is not.
  */
 import type { GuestCrash, GuestInfo } from '../../../drivers/hypervisor/types.ts';
 import type { ProcessKeeper } from '../../../drivers/process/types.ts';
@@ -19,20 +20,30 @@ export interface EndedGuest {
 }
 
 export interface EndedGuests {
-  /** Somebody here is about to end it, well or not. */
+  /**
+   * Call it before this node stops or kills the guest, so that the exit does not count as a shutdown by the
+   * guest itself.
+   */
   stopping(uuid: string): void;
-  /** Until the answer is called its end is told to `onEnd` alone, and whether it has powered off. */
+  /**
+   * Reports the guest's exit only to `onEnd`, until the returned function is called. `powered_off` is true if
+   * the guest shut itself down.
+   */
   watch(uuid: string, onEnd: (powered_off: boolean) => void): () => void;
-  /** The guest has powered off or crashed, and its process, which has stayed, is about to be killed. */
+  /**
+   * Call it before killing the remaining process of a guest that has powered off or crashed, so that the real
+   * cause is recorded.
+   */
   poweredOff(uuid: string, crash?: GuestCrash): void;
   /**
-   * Runs the start of a guest. A process that exits meanwhile is a failed start, and not the end of a guest.
+   * Runs `start`, which starts the guest. If the process exits during that time, this counts as a failed
+   * start and is not recorded as a guest exit.
    */
   starting<T>(uuid: string, start: () => Promise<T>): Promise<T>;
   /**
-   * How guests have ended since their last start.
-   * @param lingering the listed guests that have powered off or crashed
-   * @param shouldRun the endings of other guests are forgotten
+   * Returns how guests have ended since they were last started.
+   * @param lingering The guests that have powered off or crashed, but whose process is still listed.
+   * @param shouldRun The records of guests for which it returns false are dropped.
    */
   endings(
     lingering: readonly GuestInfo[],
@@ -40,15 +51,19 @@ export interface EndedGuests {
   ): readonly ReportedEnding[];
   exited(exit: Exit): void;
   /**
-   * Before guests are listed; what it returns is told the uuids of those that were. What was known of them
-   * before is over, but not an end that came meanwhile: the list may be older than that. `lingering` are the
-   * listed guests that have powered off.
+   * Call it before listing the guests, and then call the returned function with the UUIDs of the listed
+   * guests. That function returns the guests that have shut themselves down. It drops earlier shutdown
+   * records of the listed guests, but keeps any shutdown that happened during the listing, because the list
+   * may be older than that. `lingering` are the listed guests that have powered off.
    */
   look(): (running: ReadonlySet<string>, lingering?: readonly EndedGuest[]) => readonly EndedGuest[];
 }
 
 const guest_prefix = 'guest/';
-/** QEMU ends as well on a signal as on its guest's wish, but says so. */
+/**
+ * QEMU exits with code 0 both after a signal and after the guest powers off. Only this log message tells the
+ * two apart.
+ */
 const by_signal = /terminating on signal (\d+)/;
 const caught_signals: Readonly<Record<string, string>> = { 1: 'SIGHUP', 2: 'SIGINT', 15: 'SIGTERM' };
 
@@ -95,7 +110,8 @@ export function createEndedGuests(): EndedGuests {
       powered_off.delete(uuid);
       const was_asked = asked.delete(uuid);
       const by_itself = !was_asked && ending?.cause === 'power-off';
-      // A step may have killed the process of a guest whose ending is known already.
+      // A job step may have killed the process of a guest whose cause of exit is already recorded. Keep that
+      // record.
       const is_news = !starting.has(uuid) && !(ending?.cause === 'fencing' && endings.has(uuid));
       if (was_asked || watchers.has(uuid)) endings.delete(uuid);
       else if (ending && is_news) endings.set(uuid, { uuid, epoch: Number(epoch), ...ending });

@@ -1,5 +1,6 @@
 /**
- * What this host is and has. The guests are listed for every lease renewal, so that must be cheap.
+ * Collects the facts that this host reports: its resources, guests, OS definitions and exports. The guests
+ * are listed for every lease renewal, so that part must be cheap.
  */
 
 import { sameData } from '../../../config/store/canonical.ts';
@@ -14,18 +15,21 @@ import type { EndedGuests } from './ended-guests.ts';
 import { hostAccelerator, hostResources } from './host-resources.ts';
 
 /**
- * How old the lists may be. Reading the OS definitions takes hundreds of calls, and jobs read them for
- * themselves.
+ * The maximum age of the cached lists. Reading the OS definitions takes hundreds of calls, and jobs do not
+ * use this cache.
  */
 const os_max_age_ms = 120_000;
 const backups_max_age_ms = 2_000;
 
 export interface Facts {
-  /** @param thorough false: the host's resources are read only if the guests have changed */
+  /** @param thorough If false, the host's resources are read again only if the guests have changed. */
   collect(hypervisor: string, thorough?: boolean): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
 }
 
-/** Of the valid ones: `debian`, or `debian+small` for each of its variants. */
+/**
+ * Returns the names of the valid OS definitions: `debian` for one without variants, or a name like
+ * `debian+small` for each variant.
+ */
 export function usableNames(definitions: readonly OsDefinition[]): readonly string[] {
   return definitions
     .filter(({ valid }) => valid)
@@ -46,10 +50,10 @@ export function createFacts(
   endingsOf: (lingering: readonly GuestInfo[]) => NonNullable<LiveNode['endings']> = () => [],
 ): Facts {
   const { now_ms } = env;
-  const patience_ms = measures.storage_patience_ms;
-  const listBackups = lastKnown(env, patience_ms, 'the list of backups', [], () => backup.list());
-  const listOs = lastKnown(env, patience_ms, 'the OS definitions', [], () => os.list());
-  const lastDiskSpace = lastKnown(env, patience_ms, 'the free disk space', { total: 0, free: 0 }, diskSpace);
+  const timeout_ms = measures.storage_patience_ms;
+  const listBackups = lastKnown(env, timeout_ms, 'the list of backups', [], () => backup.list());
+  const listOs = lastKnown(env, timeout_ms, 'the OS definitions', [], () => os.list());
+  const lastDiskSpace = lastKnown(env, timeout_ms, 'the free disk space', { total: 0, free: 0 }, diskSpace);
   let names: readonly string[] = [];
   let backups: readonly string[] = [];
   let backups_at_ms = Number.NEGATIVE_INFINITY;
@@ -94,12 +98,13 @@ export function createFacts(
       }
       const wrong = ailing();
       const accelerator = hostAccelerator(hypervisors);
-      // Repair restarts a guest that is listed as powered off, unless the same report says that it did that
-      // itself.
+      // Automatic repair restarts a guest that is listed as powered off, unless the same report says that the
+      // guest shut itself down.
       const lingering = [...hypervisors.values()]
         .flatMap((driver, at) => (driver.mirror ? lists[at]! : []))
         .filter(({ state }) => state === 'shutdown');
-      // After the guests were listed: what is missing there has told of its end by now.
+      // This runs after the guests were listed, so the exit of every guest that is missing from the list has
+      // been reported by now.
       const gone = ended(
         new Set(guests.map(({ uuid }) => uuid)),
         lingering.filter(({ crash }) => !crash),

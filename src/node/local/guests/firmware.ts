@@ -15,9 +15,9 @@ import { diskSpecs } from './guest-spec.ts';
 const sector_bytes = 512;
 
 /**
- * The instance's disks must be active.
- * @param hvparams those of this start only
- * @param check throws if this node may no longer start the instance
+ * Fills the instance's UEFI variable store if it is blank. The instance's disks must be active.
+ * @param hvparams The hypervisor parameters that apply to this start only.
+ * @param check Throws if this node may no longer start the instance.
  */
 export async function prepareVariableStore(
   world: ActionWorld,

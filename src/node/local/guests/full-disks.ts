@@ -1,7 +1,7 @@
 /**
- * Guests of this host that stand still because a disk of theirs is full: told to try again as long as they
- * do, so that they go on once there is room. Only under a live lease, and none that is on its way to another
- * host.
+ * Resumes the guests of this host that are paused because the storage of one of their disks is full. Each
+ * guest is told to retry its writes for as long as it is paused, so that it continues once space is free.
+ * This happens only while the node has a valid lease, and not for a guest that is being migrated.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { GuestInfo } from '../../../drivers/hypervisor/types.ts';
@@ -9,8 +9,8 @@ import type { Env } from '../../../runtime/env.ts';
 import { within } from '../../../runtime/within.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 
-const again_after_ms = 1_000;
-const act_timeout_ms = 10_000;
+const retry_interval_ms = 1_000;
+const retry_timeout_ms = 10_000;
 
 export interface FullDisksDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'now_ms'>;
@@ -18,19 +18,22 @@ export interface FullDisksDeps {
   readonly drivers: Pick<Drivers, 'hypervisors'>;
   readonly node_uuid: string;
   readonly boot: number;
-  /** null: a live lease whose index is applied here. */
+  /**
+   * Returns null if the node has a valid lease and its state is up to date. Otherwise it returns the reason
+   * why not.
+   */
   mayStart(): string | null;
 }
 
 type Seen = Pick<GuestInfo, 'name' | 'uuid' | 'epoch' | 'full_disks'>;
 
 /**
- * To be called with the guests of this host whenever they were listed; resolves when all that stand still
- * have tried.
+ * Call the returned function with the guests of this host whenever they were listed. It resolves when all
+ * paused guests have retried their writes.
  */
 export function createFullDisks(deps: FullDisksDeps): (guests: readonly Seen[]) => Promise<void> {
   const { env, state } = deps;
-  /** Guests that stand still, by name. */
+  /** The names of the guests that are paused because of a full disk. */
   const known = new Set<string>();
   let next_ms = 0;
 
@@ -40,7 +43,7 @@ export function createFullDisks(deps: FullDisksDeps): (guests: readonly Seen[]) 
     const { owner, migration } = instance ?? {};
     const ours = owner?.node === deps.node_uuid && owner.boot === deps.boot && owner.epoch === epoch;
     if (!driver?.retryWrites || !ours || migration !== undefined || deps.mayStart() !== null) return;
-    await within(env.after, driver.retryWrites(name), act_timeout_ms, 'retrying the write').catch(
+    await within(env.after, driver.retryWrites(name), retry_timeout_ms, 'retrying the write').catch(
       (error: Error) =>
         env.log('warn', 'cannot resume a guest whose disk is full', { guest: name, error: error.message }),
     );
@@ -60,7 +63,7 @@ export function createFullDisks(deps: FullDisksDeps): (guests: readonly Seen[]) 
     known.clear();
     for (const name of now.keys()) known.add(name);
     if (now.size === 0 || env.now_ms() < next_ms) return;
-    next_ms = env.now_ms() + again_after_ms;
+    next_ms = env.now_ms() + retry_interval_ms;
     await Promise.all([...now.values()].map(tryAgain));
   };
 }

@@ -1,6 +1,6 @@
 /**
- * Gives running guests the disk and NIC limits that the configuration has now, at whichever level they were
- * changed.
+ * Applies the currently configured disk and NIC limits to running guests, whether the limits were changed on
+ * the device itself or in a setting that it inherits.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
@@ -16,7 +16,7 @@ export interface GuestLimitsDeps {
   readonly state: Pick<StateView, 'get'>;
   readonly drivers: Pick<Drivers, 'hypervisors'>;
   readonly node_uuid: string;
-  /** null if this node has a valid lease, so that its state is current. */
+  /** Returns null if this node has a valid lease, which means that its state is up to date. */
   mayStart(): string | null;
 }
 
@@ -25,14 +25,14 @@ type Seen = Pick<GuestInfo, 'name' | 'uuid' | 'epoch'> & { readonly state: strin
 interface Followed {
   /** The epoch and the limits that the hypervisor last confirmed. */
   applied: string;
-  /** Infinite while a call is in progress. */
+  /** The earliest time for the next attempt. It is infinite while a call is in progress. */
   next_ms: number;
 }
 
-/** One kind of device. */
+/** How to read and apply the limits for one kind of device (disks or NICs). */
 interface Devices<Limits> {
   readonly name: string;
-  /** By the device's uuid. */
+  /** Returns the configured limits, as pairs of a device's UUID and its limits. */
   limitsOf(instance: Instance): readonly (readonly [string, Limits])[];
   apply(
     driver: HypervisorDriver,

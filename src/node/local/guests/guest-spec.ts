@@ -1,5 +1,6 @@
 /**
- * From the configuration's objects to what drivers take: parameters filled, disks and NICs in order. Pure.
+ * Converts configuration objects to the specifications that drivers take, with inherited parameters filled in
+ * and with disks and NICs in order. This file does no I/O.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -18,7 +19,10 @@ import { exclusiveOn } from '../../../ops/planning/exclusive.ts';
 
 export type FilledParams = Record<string, string | number | boolean | null>;
 
-/** The instance's disks in order; throws when the configuration contradicts itself. */
+/**
+ * Returns the instance's disks in order. Throws if the instance refers to a disk that is not in the
+ * configuration.
+ */
 export function diskSpecs(
   state: Pick<StateView, 'get'>,
   instance: Pick<Instance, 'name' | 'disks'>,
@@ -40,7 +44,10 @@ export function limitsOfDisk(
   return disk && limitsIn(paramsOfDisk(state, disk, node));
 }
 
-/** NICs as they are on `node`, by whose group it is decided how they reach their networks. */
+/**
+ * Returns the NICs as they would be on `node`. That node's group determines how they connect to their
+ * networks.
+ */
 export function nicSpecs(
   state: Pick<StateView, 'get'>,
   instance: Pick<Instance, 'nics'>,
@@ -71,9 +78,10 @@ function networkOf(all: Network): NicNetwork {
 }
 
 /**
- * What to start: the applied configuration, with a start's temporary `hvparams` on top.
- * @param disk_paths where the storage driver has each disk on this host
- * @param mirrors of mirrored disks, by uuid: where their replicas are written to
+ * Builds the specification for starting a guest from the applied configuration. `hvparams` overrides
+ * hypervisor parameters for this start only.
+ * @param disk_paths The path of each disk on this host, as given by the storage driver.
+ * @param mirrors For each mirrored disk, by UUID, where the writes to its replica are sent.
  */
 export function guestSpec(
   state: Pick<StateView, 'get'>,
@@ -117,8 +125,8 @@ export function guestSpec(
 }
 
 /**
- * Adds what the driver needs to resolve `cpu_type=common`. Nodes that are down or drained count, because they
- * return.
+ * Adds the CPU data of the node's group, which the driver needs to resolve `cpu_type=common`. Nodes that are
+ * down or drained are included, because they may come back.
  */
 export function withGroupCpus(
   state: Pick<StateView, 'get' | 'list'>,

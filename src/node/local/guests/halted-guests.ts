@@ -21,11 +21,14 @@ export interface HaltedGuestsDeps {
   readonly drivers: Pick<Drivers, 'hypervisors'>;
   readonly node_uuid: string;
   readonly boot: number;
-  /** Null under a valid lease whose entries are applied here. */
+  /**
+   * Returns null if the node has a valid lease and its state is up to date. Otherwise it returns the reason
+   * why not.
+   */
   mayStart(): string | null;
   /**
-   * The lease guard has paused the guest, or has told the keeper that it is paused, and has not undone that
-   * yet.
+   * Returns whether the lease guard has paused the guest, or has told the keeper that the guest is paused,
+   * and has not undone that yet.
    */
   isFenced(name: string): boolean;
   /** Ends the process of a guest that has powered off or crashed, in the background. */
@@ -34,14 +37,17 @@ export interface HaltedGuestsDeps {
 
 type Seen = Pick<GuestInfo, 'name' | 'uuid' | 'epoch' | 'halt'> & { readonly state: string };
 
-/** Call the result with the guests of this host whenever they were listed. It never rejects. */
+/** Call the returned function with the guests of this host whenever they were listed. It never rejects. */
 export function watchHaltedGuests(deps: HaltedGuestsDeps): (guests: readonly Seen[]) => Promise<void> {
   const { env, state } = deps;
-  /** When each guest was first seen in its halt, by `UUID:HALT`. */
+  /** The time at which each guest was first seen halted for its current reason. The key is `UUID:HALT`. */
   let since_ms = new Map<string, number>();
   const keyOf = ({ uuid, halt }: Seen): string => `${uuid}:${halt}`;
 
-  /** A migration decides by itself what becomes of its two processes. */
+  /**
+   * Returns the guest's instance if this node owns it at the guest's epoch and it is not migrating. A
+   * migration manages its two processes by itself.
+   */
   function settledInstance({ uuid, epoch }: Seen): Instance | undefined {
     const instance = state.get('instances', uuid);
     if (instance === undefined || instance.migration !== undefined) return undefined;
@@ -64,7 +70,8 @@ export function watchHaltedGuests(deps: HaltedGuestsDeps): (guests: readonly See
   async function tend(guest: Seen): Promise<void> {
     const instance = settledInstance(guest);
     const driver = deps.drivers.hypervisors.get(instance?.hypervisor ?? '');
-    // Other hypervisors end such a process themselves, and the mirror loop ends that of a mirrored guest.
+    // Hypervisors without `endHalt` end the process of a halted guest themselves. The process of a guest with
+    // mirrored disks is ended by the mirror loop.
     if (instance === undefined || driver?.endHalt === undefined) return;
     if (guest.state === 'shutdown' && !usesDiskGate(instance.disk_template))
       return deps.endProcess(driver, guest.uuid);

@@ -25,36 +25,36 @@ export interface HealthWatchDeps {
 }
 
 /** The interval between checks, in lease lengths. That is one minute with the default lease. */
-const looks_every = 6;
-const looks_again_after = 1;
-const most_chars = 400;
+const check_interval_leases = 6;
+const recheck_delay_leases = 1;
+const max_chars = 400;
 
 export function createHealthWatch({ env, driver, ...deps }: HealthWatchDeps): HealthWatch {
   /** The faults that the last check found, by their source. */
   let found: ReadonlyMap<string, HealthProblem> = new Map();
-  let told: ReadonlyMap<string, HealthProblem> = new Map();
+  let confirmed: ReadonlyMap<string, HealthProblem> = new Map();
 
   async function look(): Promise<number> {
     const before = found;
     const seen = await driver.look(deps.name(), deps.directories());
-    found = new Map(seen.map((one) => [one.source, told.get(one.source) ?? one]));
-    told = new Map([...found].filter(([source]) => before.has(source)));
-    const is_new = [...found.keys()].some((source) => !told.has(source));
-    return (is_new ? looks_again_after : looks_every) * deps.leaseMs();
+    found = new Map(seen.map((one) => [one.source, confirmed.get(one.source) ?? one]));
+    confirmed = new Map([...found].filter(([source]) => before.has(source)));
+    const is_new = [...found.keys()].some((source) => !confirmed.has(source));
+    return (is_new ? recheck_delay_leases : check_interval_leases) * deps.leaseMs();
   }
 
   const task = startTask(env, 'host-health', {
-    first_ms: looks_again_after * deps.leaseMs(),
-    retry_ms: () => looks_every * deps.leaseMs(),
+    first_ms: recheck_delay_leases * deps.leaseMs(),
+    retry_ms: () => check_interval_leases * deps.leaseMs(),
     on_failure: ['error', 'the host health check failed'],
     run: look,
   });
   return {
     ailing: () =>
-      [...told.values()]
+      [...confirmed.values()]
         .map(({ text }) => text)
         .join('; ')
-        .slice(0, most_chars),
+        .slice(0, max_chars),
     stop: task.stop,
   };
 }

@@ -1,6 +1,7 @@
 /**
- * An instance is installed by a helper guest, which fetches the OS definition from the metadata service, runs
- * it and powers off. That it did both is all that the host can know.
+ * Installs an instance's OS by means of a helper guest. The helper fetches the OS definition from the
+ * metadata service, runs it and powers off. The host can only observe that the helper has fetched the
+ * definition and has powered off.
  */
 
 import { fillPrivateOsParams } from '../../../config/params.ts';
@@ -14,7 +15,9 @@ import { deactivateInstance } from './disk-activation.ts';
 import { bootInstance, needNoGuest, osRunOf, ownDisks } from './instance.ts';
 
 const poll_interval_ms = 250;
-/** Its script is told that the disks are /dev/vdb and so on. */
+/**
+ * The disks must be paravirtual, because the installation script is told that they are /dev/vdb and so on.
+ */
 const hvparams = { disk_type: 'paravirtual' };
 
 type Args = Required<NodeVerbs['helper.run']['args']>;
@@ -39,8 +42,9 @@ async function helperRunOf(world: ActionWorld, { instance: uuid, install }: Args
 }
 
 /**
- * @param poweredOff undefined while it runs
- * @throws unless it has fetched its work and powered off, each in time
+ * Waits for the helper guest to finish the installation.
+ * @param poweredOff Returns undefined while the helper runs, and afterwards whether it powered off cleanly.
+ * @throws Error unless the helper fetches the OS definition and then powers off, each within its timeout.
  */
 async function follow(
   { env }: ActionWorld,
@@ -49,9 +53,9 @@ async function follow(
   installation: Installation,
   poweredOff: () => boolean | undefined,
 ): Promise<void> {
-  async function until(text: string, most_ms: number, holds: () => boolean): Promise<boolean> {
+  async function until(text: string, limit_ms: number, holds: () => boolean): Promise<boolean> {
     ctx.progress({ text, done: null, total: null, unit: '', eta_s: null });
-    const end_ms = env.now_ms() + most_ms;
+    const end_ms = env.now_ms() + limit_ms;
     for (;;) {
       if (ctx.signal.aborted) throw new Error('the helper VM was stopped');
       if (holds()) return true;
@@ -75,8 +79,8 @@ async function follow(
 }
 
 /**
- * After a restart of the agent it begins anew, as a script does: nobody knows what the former helper has
- * fetched.
+ * After a restart of the agent, the installation starts from the beginning, as it does with an OS script. The
+ * agent no longer knows what the previous helper has fetched.
  */
 export async function installByHelper(world: ActionWorld, args: Args, ctx: ActionContext): Promise<void> {
   const { instance: uuid, epoch, helper } = args;
@@ -86,8 +90,8 @@ export async function installByHelper(world: ActionWorld, args: Args, ctx: Actio
   await needNoGuest(world, instance);
   const installation = await world.drivers.os.offer(await helperRunOf(world, args), ctx.signal);
   let powered_off: boolean | undefined;
-  const unwatch = world.watchEnd(uuid, (well) => {
-    powered_off = well;
+  const unwatch = world.watchEnd(uuid, (is_clean) => {
+    powered_off = is_clean;
   });
   try {
     await bootInstance(world, { instance: uuid, epoch, hvparams, paused: false }, helper, true);

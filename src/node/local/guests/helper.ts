@@ -1,6 +1,7 @@
 /**
- * An instance that is booted from another image for the length of one step. A helper that outlives its step,
- * since the agent died, is ended by the step's undo, or when the job is over (leftovers.ts).
+ * Runs a helper guest, which is an instance that is booted from another image for the duration of one job
+ * step. If the helper outlives its step because the agent crashed, it is stopped by the step's undo action,
+ * or when the job has ended (leftovers.ts).
  */
 
 import { sleep } from '../../../runtime/sleep.ts';
@@ -11,10 +12,16 @@ import { installByHelper } from './helper-install.ts';
 import { bootInstance, stateOfInstance } from './instance.ts';
 
 const poll_interval_ms = 1_000;
-/** To unmount what it has mounted; less than an undo waits for an act. */
+/**
+ * The time that the helper of a canceled step gets to unmount its file systems. It is shorter than the time
+ * that an undo waits for the running action to end.
+ */
 const canceled_shutdown_ms = 10_000;
 
-/** After a restart of the agent it finds its helper or starts it again, and the time begins anew. */
+/**
+ * After a restart of the agent, this action finds the running helper or starts it again, and the timeout
+ * starts from zero.
+ */
 export const runHelper: Actions['helper.run'] = async (world, args, ctx) => {
   const { instance, epoch, helper, shutdown_ms, install } = args;
   if (install !== undefined) {
@@ -23,7 +30,7 @@ export const runHelper: Actions['helper.run'] = async (world, args, ctx) => {
   }
   const { name, hypervisor } = instanceOf(world, instance);
   await bootInstance(world, { instance, epoch, hvparams: {}, paused: false }, helper);
-  // That it powers off is not the wish of the instance's user.
+  // When the helper powers off, that must not count as a shutdown by the instance's user.
   world.stopping(instance);
   const end_ms = world.env.now_ms() + args.timeout_ms;
   const runs = async () => (await stateOfInstance(world, { instance, hypervisor }, ctx)).runs;
@@ -37,7 +44,7 @@ export const runHelper: Actions['helper.run'] = async (world, args, ctx) => {
   return { in_time };
 };
 
-/** Leaves any other guest of that name alone. */
+/** Stops the helper with this ID. Any other guest with the same name is not touched. */
 export const endHelper: Actions['helper.end'] = async (world, { name, hypervisor, id }) => {
   await hypervisorOf(world.drivers, hypervisor).endHelper?.(name, id, 0);
   return null;

@@ -1,4 +1,7 @@
-/** What a node reports once, although it has a driver for each hypervisor. */
+/**
+ * Gets the resources and the accelerator that a node reports. The node has a driver for each hypervisor, but
+ * reports only one set of values.
+ */
 import type { StateView } from '../../../config/api.ts';
 import type { HostAccelerator, HostResources, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 
@@ -10,7 +13,8 @@ export function defaultHypervisor(state: Pick<StateView, 'get'>): string {
 }
 
 /**
- * Uses another driver if this release lacks the named one, because a lease renewal must not fail over that.
+ * Returns the host's resources from the named hypervisor's driver. Falls back to another driver if this
+ * release does not have that one, because a lease renewal must not fail for that reason.
  */
 export function hostResources(hypervisors: Hypervisors, name: string): Promise<HostResources> {
   const [first] = hypervisors.values();

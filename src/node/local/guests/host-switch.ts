@@ -1,6 +1,6 @@
 /**
- * Keeps the Open vSwitch bridge that this node's parameters ask for. This covers what no job does: a new
- * cluster, a join, a reboot, and changes that were made while the node was away.
+ * Creates and maintains the Open vSwitch bridge that this node's parameters specify. This covers the cases
+ * that no job handles: a new cluster, a join, a reboot, and changes that were made while the node was down.
  */
 import type { StateView } from '../../../config/api.ts';
 import { type NodeSwitch, switchOfNode } from '../../../config/nodes/node-switch.ts';
@@ -15,11 +15,11 @@ interface HostSwitchDeps {
   readonly state: Pick<StateView, 'get'>;
   readonly drivers: Pick<Drivers, 'switches'>;
   readonly node_uuid: string;
-  /** null if this node has a valid lease, so that its state is current. */
+  /** Returns null if this node has a valid lease, which means that its state is up to date. */
   mayStart(): string | null;
 }
 
-/** Why this host cannot have the switch; null if it can, or if none is wanted. */
+/** Returns why this host cannot create the switch. Returns null if it can, or if no switch is configured. */
 export async function switchProblem(
   { switches }: Pick<Drivers, 'switches'>,
   wanted: NodeSwitch | null,
@@ -34,8 +34,8 @@ export async function switchProblem(
 }
 
 /**
- * Call the returned function regularly, with true if a guest has lost its link, which may be this switch. It
- * never rejects.
+ * Call the returned function regularly. Pass true if a guest has lost its link, because the switch may then
+ * be missing. The function never rejects.
  */
 export function followSwitch({
   env,
@@ -46,7 +46,7 @@ export function followSwitch({
 }: HostSwitchDeps): (is_suspect?: boolean) => Promise<void> {
   let created = 'null';
   let reported = '';
-  /** Infinite while a call is in progress. */
+  /** The earliest time for the next attempt. It is infinite while a call is in progress. */
   let next_ms = 0;
   return async (is_suspect = false) => {
     const wanted = switchOfNode(state, node_uuid);

@@ -1,7 +1,7 @@
 /**
- * Verbs for disks, NICs, vCPUs and memory that come to a guest, or go from it, while it runs. What a guest
- * gets is what this node's own applied state says that it has. One that does not run here under the epoch of
- * the call has nothing to get or to lose: whoever starts it looks at the log.
+ * Node actions that add disks, NICs, vCPUs and memory to a running guest, or remove them. The guest gets the
+ * devices that this node's applied state lists for it. If the guest does not run here at the epoch of the
+ * call, nothing needs to be done, because its next start reads the current configuration.
  */
 
 import { fillIPolicy } from '../../../config/cluster/ipolicy.ts';
@@ -35,7 +35,8 @@ export const plugDevices: Actions['instance.plug'] = async (world, { instance: u
   const wanted = (device: { readonly uuid: string }): boolean => devices.includes(device.uuid);
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const mirrored = usesDiskGate(instance.disk_template);
-  // Those of which its guest writes both copies already are not touched: only they are in step with the log.
+  // Skip the disks for which the guest already writes both replicas. Only those disks already match the
+  // configuration.
   const has = new Set(mirrored ? (await mirrorJobs(driver, instance.name)).map(({ disk }) => disk) : []);
   const disks = instance.disks.filter((disk) => wanted({ uuid: disk }) && !has.has(disk));
   const paths = await diskPaths(world, { ...instance, disks });

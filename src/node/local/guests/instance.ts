@@ -1,6 +1,7 @@
 /**
- * Guest verbs. A start looks at the node's own applied state, not at what it was told: it happens only if the
- * configuration names this node, this boot and the epoch of the call, under a live lease
+ * Node actions that start, stop and reset guests, and run the scripts of OS definitions. A start does not
+ * trust the request, but checks this node's own applied state. It proceeds only if the configuration names
+ * this node, its current boot and the epoch of the call as the owner, and the node has a valid lease
  * (docs/internals/fencing.md).
  */
 
@@ -45,9 +46,9 @@ import { activateDisk, deactivateDisks, deactivateInstance, heldDisks } from './
 import { prepareVariableStore } from './firmware.ts';
 import { diskSpecs, guestSpec, withGroupCpus } from './guest-spec.ts';
 
-/** Longest that a script of an OS definition may take. */
+/** The maximum run time of a script of an OS definition. */
 const os_create_timeout_ms = 60 * 60 * 1000;
-/** For the scripts `export` and `import`, which handle a whole disk. */
+/** The maximum run time of the `export` and `import` scripts, which process a whole disk. */
 export const dump_timeout_ms = 86_400_000;
 
 /** Activates the instance's disks on this host, and resolves to their paths. */
@@ -60,13 +61,13 @@ export async function diskPaths(world: ActionWorld, instance: Instance): Promise
     const info = await storage.info(spec);
     if (!info.exists) throw new Error(`disk ${spec.index} of ${instance.name} is missing: ${info.path}`);
     paths.push(await activateDisk(world, { template: instance.disk_template, spec }));
-    // It was to grow when this host was away.
+    // Complete a resize that this host has missed while it was down, or that was interrupted.
     if (info.size < spec.size || info.unfinished) await storage.grow(spec, ownerFence(world, instance));
   }
   return paths;
 }
 
-/** @throws unless the instance is this node's, in this boot, under `epoch` */
+/** @throws Error unless the instance is owned by this node, in its current boot and at `epoch`. */
 export function checkOwner(world: ActionWorld, instance: Instance, epoch: number): void {
   const { owner } = instance;
   if (owner.node !== world.node_uuid)
@@ -89,7 +90,10 @@ function mayStart(world: ActionWorld, instance: Instance): void {
   if (refusal) throw startRefused(world, `cannot start ${instance.name} on this node now: ${refusal}`);
 }
 
-/** null: it is here already, and its disks are in use. */
+/**
+ * Prepares the disk mirrors for a start. Returns null if the guest is already running here, so that its disks
+ * are in use.
+ */
 async function mirrorsForStart(
   world: ActionWorld,
   instance: Instance,
@@ -99,7 +103,7 @@ async function mirrorsForStart(
 ): Promise<MirrorSockets | null> {
   if (!usesDiskGate(instance.disk_template)) return new Map();
   const { uuid } = instance;
-  // One that has powered off is only waiting to be ended.
+  // A guest that has powered off may still have a process. That process is ended first.
   const here = (await driver.list()).find((guest) => guest.uuid === uuid);
   if (here?.state === 'killed')
     throw new Error(
@@ -114,15 +118,18 @@ export const startInstance: Actions['instance.start'] = (world, args, { signal }
   bootInstance(world, args, undefined, false, signal);
 
 /**
- * Lets a paused guest run during a capture of its own step. The start that paused it has waited for earlier
- * captures.
+ * Resumes a paused guest during a capture that belongs to the same job step. It does not wait for captures to
+ * end, because the start that paused the guest has already waited for earlier ones.
  */
 export const resumeInCapture: Actions['instance.start'] = (world, args, ctx) =>
   startInstance({ ...world, captures: { ...world.captures, awaitEnd: async () => undefined } }, args, ctx);
 
 /**
- * @param helper what it boots in place of its own system, without NICs unless `with_nics`
- * @param signal its step is over: a stop that has found nothing since may be the evidence of a failover
+ * Starts the instance's guest on this node.
+ * @param helper A helper image that is booted instead of the instance's own system. The helper gets no NICs
+ * unless `with_nics` is true.
+ * @param signal Aborts when the job step is over. The guest must not start after that, because a later stop
+ * that found no guest may be used as the evidence for a failover.
  */
 export async function bootInstance(
   world: ActionWorld,
@@ -152,7 +159,7 @@ export async function bootInstance(
   return null;
 }
 
-/** One call of {@link bootInstance}. */
+/** The state of one call of {@link bootInstance}. */
 interface Boot {
   readonly instance: Instance;
   readonly helper: Helper | undefined;
@@ -161,7 +168,7 @@ interface Boot {
   /** Throws if the guest may no longer start. */
   check(): void;
   readonly fresh: FreshEpochs;
-  /** The hypervisor has come so far that it may have written the disks. */
+  /** True once the start has progressed so far that the hypervisor may have written to the disks. */
   may_write: boolean;
 }
 
@@ -184,7 +191,7 @@ async function launch(
   const own = guestSpec(world.state, { ...now, beparams }, args.hvparams, paths, mirrors ?? new Map());
   const bare = withGroupCpus(world.state, world.node_uuid, own);
   const spec = helper === undefined && hasMedia(now) ? await withMedia(world, now, bare, signal) : bare;
-  // The configuration may have moved on while the disks were looked up.
+  // Check again, because the configuration may have changed while the disks were being prepared.
   check();
   const recordClient = clientRecorder(world, placedDisks(world, instance), check);
   const noteOpened: DisksOpened = async () => {
@@ -196,9 +203,12 @@ async function launch(
   const wanted = helper ? { ...spec, helper, nics: with_nics ? spec.nics : [] } : spec;
   const least_mib = leastMemory(world.state, { ...now, beparams }, world.node_uuid);
   await world.memory.launch(driver, wanted, least_mib, signal, (guest) => {
-    // The wait for memory may have outlived the lease, or the epoch.
+    // Check again, because the lease may have expired or the epoch may have changed during the wait for
+    // memory.
     check();
-    // If it has ended since, another would run without its second copies, which the log believes in.
+    // `here` tells the driver to use only the guest that is already running. If that guest has ended in the
+    // meantime, a new one would run without writing to its secondary replicas, although the Raft log records
+    // them as in sync.
     const start = () =>
       driver.start(guest, { paused: args.paused, here: mirrors === null, ...(opened && { opened }) });
     return world.starting?.(instance.uuid, start) ?? start();
@@ -230,7 +240,8 @@ const stopFound = async (
   args: NodeVerbs['instance.stop']['args'],
 ): Promise<NodeVerbs['instance.stop']['result']> => {
   if (guest) world.stopping(args.instance);
-  // Its keeper may have ended it while the agent was away: its taps and sockets are there still.
+  // Call the driver even if there is no guest. The keeper may have ended the guest while the agent was down,
+  // and its tap devices and sockets are then still there.
   const timeout_ms = guest ? args.timeout_ms : 0;
   // Even a forced stop keeps the replicas in sync, because an instance cannot fail over during a resync.
   const pause_first =
@@ -242,7 +253,7 @@ const stopFound = async (
   await deactivateInstance(world, args.instance);
   const was_running = guest !== undefined;
   if (args.cleanup !== true) return { was_running };
-  // Why not is said by `instance.cleanup`, which whoever asked for it tries next.
+  // The error is dropped here. The caller tries `instance.cleanup` next, which reports the reason.
   const cleaned = await driver.cleanup(args.name).then(
     () => true,
     () => false,
@@ -266,7 +277,7 @@ export const resetInstance: Actions['instance.reset'] = async (world, args) => {
 export const cleanupInstance: Actions['instance.cleanup'] = async (world, args) => {
   const driver = hypervisorOf(world.drivers, args.hypervisor);
   const guest = (await driver.list()).find((candidate) => candidate.name === args.name);
-  // Another instance of the same name may run by now: it is not ours to end.
+  // Another instance with the same name may be running by now. It must not be stopped.
   if (guest && guest.uuid !== args.instance) return null;
   if (guest) world.stopping(args.instance);
   if (guest) await driver.stop(args.name, 0);
@@ -275,7 +286,7 @@ export const cleanupInstance: Actions['instance.cleanup'] = async (world, args) 
   return null;
 };
 
-/** Parameters as a script's environment takes them; null: not set. */
+/** Converts parameters to strings for a script's environment. Parameters that are null are left out. */
 function asText(params: Params): Record<string, string> {
   const text: Record<string, string> = {};
   for (const [key, value] of Object.entries(params)) if (value !== null) text[key] = String(value);
@@ -308,7 +319,8 @@ export const testSecrets: Actions['test.secrets'] = async (world, { secrets }) =
 type WritableDisk = GuestDisk & { readonly size_mib: number };
 
 /**
- * Its disks, made ready to be written by a step: of mirrored ones only this host's copies count from here on.
+ * Prepares the instance's disks so that a job step can write to them. For mirrored disks, only this host's
+ * replicas count as in sync from then on.
  */
 export async function ownDisks(world: ActionWorld, instance: Instance): Promise<readonly WritableDisk[]> {
   const paths = await diskPaths(world, instance);
@@ -317,7 +329,10 @@ export async function ownDisks(world: ActionWorld, instance: Instance): Promise<
   return diskSpecs(world.state, instance).map((spec, at) => writable(spec, paths[at]!));
 }
 
-/** Which no instance has yet, nor has any a second copy that would have to follow. */
+/**
+ * Prepares new disks for writing. They belong to no instance yet, and have no secondary replica that would
+ * need to be marked as out of sync.
+ */
 async function newDisks(world: ActionWorld, disks: readonly PlacedDisk[]): Promise<readonly WritableDisk[]> {
   const found: WritableDisk[] = [];
   for (const { template, spec } of disks) {
@@ -345,8 +360,9 @@ export const renameOs: Actions['os.rename'] = (world, { instance, old_name }, ct
   );
 
 /**
- * @throws if its guest runs here. One that has powered off is only waiting to be ended, and has its disks
- * open until then.
+ * Ensures that the instance has no guest on this host. A guest that has powered off still has its disks open,
+ * so its process is ended.
+ * @throws Error if the guest is running here.
  */
 export async function needNoGuest(
   { drivers }: ActionWorld,
@@ -360,8 +376,8 @@ export async function needNoGuest(
 }
 
 /**
- * Only user data can be this large. It is meant for the guest, and Linux starts no program with a variable of
- * 128 KiB.
+ * Drops very large values, because Linux cannot start a program with an environment variable of 128 KiB. Only
+ * user data can be that large, and it is meant for the guest and not for the script.
  */
 function withoutLargeValues(params: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   return Object.fromEntries(
@@ -369,7 +385,10 @@ function withoutLargeValues(params: Readonly<Record<string, string>>): Readonly<
   );
 }
 
-/** What a script of its OS definition is told, with the private and secret parameters opened. */
+/**
+ * Builds the input for a script of the instance's OS definition, with the private and secret parameters
+ * decrypted.
+ */
 export function osRunOf(
   world: ActionWorld,
   args: NodeVerbs['os.create']['args'],
@@ -377,7 +396,8 @@ export function osRunOf(
   script: 'create' | 'rename' | 'export' | 'import',
 ): OsRun {
   const instance = instanceOf(world, args.instance);
-  // The disks may be new ones that replace the instance's, in the same order.
+  // Leave out the state disks (those with a `role`). They are matched by position, because the disks may be
+  // new ones that replace the instance's disks in the same order.
   const disks = all_disks.filter((_disk, at) => !world.state.get('disks', instance.disks[at] ?? '')?.role);
   const cluster = world.state.get('cluster', 'cluster');
   if (!cluster) throw new Error('this host has no cluster configuration');
@@ -410,7 +430,7 @@ export function osRunOf(
   };
 }
 
-/** A script that writes to the instance's disks: never while its guest is here. */
+/** Runs an OS script that writes to the instance's disks. It fails if the guest is running on this host. */
 export async function runOs(
   world: ActionWorld,
   args: NodeVerbs['os.create']['args'],
@@ -423,7 +443,8 @@ export async function runOs(
   try {
     if (!args.disks && hasClients(instance)) await evictClients(world, instance, ctx.signal);
     const disks = args.disks ? await newDisks(world, args.disks) : await ownDisks(world, instance);
-    // No other host can be given a local disk: that is not worth a reset.
+    // A script that writes to local disks is not fenced. No other host can take those disks over, so fencing
+    // would risk a reset of the host for nothing.
     const is_fenced = disks.length > 0 && !isLocal(instance.disk_template);
     let lines = 0;
     await act(

@@ -1,8 +1,9 @@
 /**
- * Tells the host of a guest that is to be migrated here where its copy waits, and the key. Only that host is
- * told, and only while the applied state has the migration: the key goes over the mesh, which is private, and
- * nowhere else. A copy that goes on while its memory still comes listens once more when that host asks, which
- * has the key already.
+ * Serves the calls that the source node of a live migration makes to this node, the target. The main call
+ * returns the endpoint at which the incoming guest waits, and the migration key. Only the source node is
+ * answered, and only while the applied state records the migration. The key is sent only over the mesh, which
+ * is private. During a post-copy migration, the source can also ask the running guest to listen again, and
+ * already has the key by then.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -11,7 +12,7 @@ import type { Migration } from '../../../drivers/hypervisor/types.ts';
 import { type Drivers, hypervisorOf } from '../../base/host/drivers.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 
-/** It is shorter than the timeout of the call, so that the source gets an answer. */
+/** This is shorter than the timeout of the source node's call, so that the source gets an answer. */
 const load_timeout_ms = 8_000;
 
 export interface MigrationEndpointDeps {

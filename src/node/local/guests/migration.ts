@@ -1,8 +1,10 @@
 /**
- * The verbs of a live migration (docs/internals/fencing.md). Who may do what is in the log: while a migration
- * is recorded, the copy may wait and be sent its state, and nobody lets the guest go on, here or there; once
- * the instance was given to the copy it goes on there; once the migration is over without that, it goes on
- * here.
+ * The node actions of a live migration (docs/internals/fencing.md). "The copy" is the guest process on the
+ * target node. The Raft log determines what each side may do:
+ * - While the migration is recorded, the copy may wait and receive the guest's state, and neither side may
+ *   resume the guest.
+ * - Once the instance has been handed over to the target node, the guest resumes there.
+ * - If the migration ends without a handover, the guest resumes on the source node.
  */
 
 import { usesDiskGate } from '../../../config/disk-templates.ts';
@@ -34,17 +36,26 @@ import { activateDisk, deactivateInstance, heldDisks } from './disk-activation.t
 import { diskSpecs, nicSpecs } from './guest-spec.ts';
 import { checkOwner } from './instance.ts';
 
-/** Only the last of it can still be on its way when the sending side says that all is sent. */
+/**
+ * How long the target waits for the guest's state. When the source reports that everything is sent, only the
+ * last part can still be in transit.
+ */
 const arrive_timeout_ms = 30_000;
-/** All was sent, or no more will be. */
+/**
+ * How long to wait for the rest of the memory in a post-copy migration. It is short, because the source has
+ * either sent everything or will send no more.
+ */
 const whole_timeout_ms = 5_000;
 const stay_poll_ms = 100;
 const endpoint_timeout_ms = 5_000;
 const endpoint_poll_ms = 250;
-/** A host without a lease for so long has lost the instance, or is about to. */
+/**
+ * How long the source waits for a lease to resume its guest. A host that has no lease for this long has lost
+ * the instance, or is about to lose it.
+ */
 const stay_timeout_ms = 90_000;
 
-/** @throws unless its migration goes to this node, in this boot */
+/** @throws Error unless the instance is being migrated to this node, in its current boot and at `epoch`. */
 function migrationHere(world: ActionWorld, uuid: string, epoch: number): Migration {
   const { name, migration } = instanceOf(world, uuid);
   const here = migration?.node === world.node_uuid && migration.boot === world.boot;
@@ -97,8 +108,8 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const node = world.state.get('nodes', world.node_uuid);
   if (!node) throw new Error('this node is not in the configuration');
   const address = node.secondary_ip || node.primary_ip;
-  // Where its host writes replicas to is of no use here; where this one does is known once the instance is
-  // its own.
+  // Drop the source host's mirror settings, which are of no use here. This host's mirror settings are known
+  // only once it owns the instance.
   const disks = guest.disks.map(({ mirror, ...disk }) => ({
     ...disk,
     ...(mirror && { awaits_mirror: true as const }),
@@ -107,7 +118,8 @@ export const receiveInstance: Actions['instance.receive'] = async (
   }));
   const nics = nicsHere(world, instance, guest.nics);
   const { uid_pool = [] } = clusterOf(world.state);
-  // This node's group may have other tags than that of the source.
+  // Recompute the exclusive CPUs and memory, because this node's group may have different tags than the
+  // source's group.
   const { exclusive: _cpus, exclusive_memory: _memory, ...shared } = guest;
   const bare = {
     ...shared,
@@ -117,13 +129,14 @@ export const receiveInstance: Actions['instance.receive'] = async (
     ...(guest.uid_pool && { uid_pool }),
   };
   const copy = guest.media ? await withOwnMedia(world, instance, bare) : bare;
-  // Copying an ISO can take minutes.
+  // Check the migration again, because copying an ISO can take minutes.
   if (guest.media) migrationHere(world, guest.uuid, guest.epoch);
   const driver = hypervisorOf(world.drivers, hypervisor);
   const refusal = await world.memory.launch(driver, copy, least_mib ?? guest.memory_mib, signal, (sized) =>
     featureOf(driver, 'migration').receive(sized, with_disks, address, port, postcopy, blank_disks),
   );
-  // The copy stays paused until after this step.
+  // It is safe to record the storage clients only now, because the incoming guest stays paused until after
+  // this step.
   const opened = heldDisks(world.state, instance).filter(({ spec }) => paths.has(spec.uuid));
   if (hasClients(instance)) await clientRecorder(world, opened)?.();
   const result = refusal === null ? null : { no_postcopy: refusal };
@@ -131,10 +144,13 @@ export const receiveInstance: Actions['instance.receive'] = async (
   return found ? { ...result, memory_mib: found.most_mib - (found.setting?.withheld_mib ?? 0) } : result;
 };
 
-/** The guest's NICs; those in a network may reach it by another link here than where it comes from. */
+/**
+ * Adapts the guest's NICs to this node. A NIC in a network may use a different link here than on the source
+ * node.
+ */
 function nicsHere(world: ActionWorld, instance: Instance, nics: readonly NicSpec[]): readonly NicSpec[] {
   return nics.map((nic) => {
-    // A change that waits for the next start does not take effect here.
+    // A NIC change that is pending until the next start must not take effect through the migration.
     const configured =
       instance.retired?.nics.find((each) => isRunningAs(each, nic)) ??
       instance.nics.find(({ uuid }) => uuid === nic.uuid);
@@ -169,7 +185,10 @@ export const unreceiveInstance: Actions['instance.unreceive'] = async (
   return null;
 };
 
-/** The other host's agent may be starting anew: the copy has outlived the last one. */
+/**
+ * Asks the target node for the endpoint of the migration. Retries briefly if the node is unreachable, because
+ * its agent may be restarting. The incoming guest survives such a restart.
+ */
 async function askEndpoint(
   world: ActionWorld,
   node: string,
@@ -215,12 +234,14 @@ export const sendInstance: Actions['instance.send'] = async (
     ctx.signal,
   );
   const [differs, problem] = await Promise.all([
-    // Both need the guest's monitor, and the replicas matter more.
+    // These two calls both need the guest's monitor. The check of the replicas is more important, so it runs
+    // first.
     proveDrained(world, instance, driver).then(async (found) => {
       await sendChanges(world, instance, migration.node, endpoint.key);
       return found;
     }),
-    // Without an answer the migration goes on, and a copy that has failed is restarted by its new owner.
+    // If the target does not answer, the migration continues. Should the incoming guest have failed, its new
+    // owner restarts it.
     sent.postcopy
       ? null
       : world.ask(migration.node, 'migration.load-problem', { instance: uuid }).catch(() => null),
@@ -233,7 +254,7 @@ export const sendInstance: Actions['instance.send'] = async (
   return differs ? { ...sent, differs } : sent;
 };
 
-/** This node's, in this boot, under `epoch`; or null. */
+/** Returns the instance if this node owns it, in its current boot and at `epoch`. Otherwise returns null. */
 export function ours(world: ActionWorld, uuid: string, epoch: number): Instance | null {
   const instance = world.state.get('instances', uuid);
   const { node, boot, epoch: now } = instance?.owner ?? {};
@@ -242,7 +263,8 @@ export function ours(world: ActionWorld, uuid: string, epoch: number): Instance 
 
 export const stayInstance: Actions['instance.stay'] = async (world, { instance: uuid, epoch }) => {
   const instance = ours(world, uuid, epoch);
-  // Given to somebody else meanwhile: the guard ends what is left of it here.
+  // The instance was assigned to another node in the meantime. The lease guard ends whatever is left of its
+  // guest here.
   if (!instance) return null;
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const lives = async () =>
@@ -251,7 +273,8 @@ export const stayInstance: Actions['instance.stay'] = async (world, { instance: 
   const state = await featureOf(driver, 'migration').abort(instance.name);
   if (state === 'running') return null;
   if (state === 'lost') {
-    // It should run and does not: it is started again from its disks, as any guest that has ended.
+    // The guest cannot continue, so it is stopped. It is then restarted from its disks, like any guest that
+    // has ended but should be running.
     world.env.log('error', 'a guest cannot be resumed: the connection broke during post-copy migration', {
       guest: instance.name,
     });
@@ -300,7 +323,10 @@ export const isWholeInstance: Actions['instance.is-whole'] = async (world, { ins
   return { whole: await featureOf(driver, 'postcopy').isWhole(instance.name, whole_timeout_ms) };
 };
 
-/** Empty: it has no mirrored disks, or writes them already. */
+/**
+ * Prepares the disk mirrors for a guest that has arrived. The result is empty if the instance has no mirrored
+ * disks, or if the guest already writes to both replicas.
+ */
 async function mirrorsForArrival(
   world: ActionWorld,
   { uuid, name, disk_template }: Instance,
@@ -309,9 +335,9 @@ async function mirrorsForArrival(
 ): Promise<MirrorSockets> {
   if (!usesDiskGate(disk_template)) return new Map();
   const jobs = await mirrorJobs(driver, name);
-  // An agent that died had begun.
+  // The mirrors may exist already, if the agent crashed during this step and the step is being repeated.
   if (jobs.length > 0 && jobs.every(({ state }) => state !== 'none')) return new Map();
-  // Only of one that has never written here are both copies known to be the same.
+  // Both replicas are known to be identical only if the guest has never written on this node.
   const both = jobs.length === 0 ? await mirrorAfterMigration(world, uuid) : null;
   return both ?? (await prepareMirrors(world, uuid, check, jobs.length === 0));
 }
@@ -329,7 +355,7 @@ export const arriveInstance: Actions['instance.arrive'] = async (world, { instan
   const mirrors = await mirrorsForArrival(world, instance, driver, check);
   await featureOf(driver, 'migration').arrive(instance.name, arrive_timeout_ms, mirrors);
   const disks_ms = Math.round(world.env.now_ms() - begun_ms);
-  // The wait may have outlived the lease, or the epoch.
+  // Check again, because the lease may have expired or the epoch may have changed during the wait.
   check();
   const warnings: string[] = [];
   await driver.resume(instance.name, (text) => warnings.push(text));

@@ -55,7 +55,10 @@ export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'end
 }
 
 export interface NodeReporter {
-  /** @param thorough false: the host's resources and storage may be reported as an earlier call found them */
+  /**
+   * @param thorough If false, the host's resources and storage may be reported with the values from an
+   * earlier call.
+   */
   collect(thorough?: boolean): Promise<LeaseRenewal['live']>;
   storageProblems(): readonly StorageProblem[];
   stop(): void;
@@ -122,7 +125,10 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
 
   const { reboot_program } = options;
   let can_reboot = true;
-  /** What the guests' limits and the switch were last compared with. */
+  /**
+   * The Raft log index at which the guests' limits and the Open vSwitch bridge were last compared with the
+   * configuration.
+   */
   let followed_index = -1;
 
   return {

@@ -1,4 +1,7 @@
-/** Finds the storage driver that reports on a pool. Templates that share a pool report the same. */
+/**
+ * Reads the space of storage pools, and monitors this node's LVM volume group. Disk templates that share a
+ * pool report the same values, so the driver of any of them is used.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
@@ -19,7 +22,9 @@ export interface PoolDeps {
 
 export type PoolSpace = Omit<PoolUsage, 'pool' | 'location'>;
 
-/** undefined if no template has its pool at `location`. */
+/**
+ * Returns the storage driver for the pool at `location`, or undefined if no disk template has its pool there.
+ */
 export function driverOfPool({ state, drivers }: PoolDeps, location: string): StorageDriver | undefined {
   const cluster = state.get('cluster', cluster_key);
   if (cluster === undefined) return undefined;
@@ -29,22 +34,25 @@ export function driverOfPool({ state, drivers }: PoolDeps, location: string): St
   return template === undefined ? undefined : storageOf(drivers, template);
 }
 
-/** A pool that is not configured has no space. */
+/** Returns the total and free space of a pool. Both are 0 if the pool is not configured. */
 export async function spaceOfPool(deps: PoolDeps, location: string): Promise<PoolSpace> {
   const pools = await driverOfPool(deps, location)?.pools();
   return pools?.find((pool) => pool.location === location) ?? { total_mib: 0, free_mib: 0 };
 }
 
-/** undefined in simulations. */
+/** Returns the LVM volume manager. It is undefined in simulations. */
 export function volumeManagerOf({ drivers }: Pick<PoolDeps, 'drivers'>): VolumeManager | undefined {
   const [template] = templatesWhere((name) => templateOf(name).pool === 'volume-group');
   return drivers.storage.get(template!)?.volume_manager;
 }
 
 export interface VolumeGroupWatch {
-  /** The last known space. It starts the next reading, and never waits for LVM. */
+  /**
+   * Returns the last known space of the volume group. The call also starts the next reading in the
+   * background, and never waits for LVM.
+   */
   space(): LiveNode['volume_group'];
-  /** What an administrator must attend to, such as a thin pool that is nearly full. */
+  /** Returns the problems that an administrator must attend to, such as a thin pool that is nearly full. */
   warnings(): readonly StorageProblem[];
 }
 
@@ -52,7 +60,7 @@ function diskSpace({ total_mib, free_mib, problem }: PoolSpace): DiskSpace {
   return { total_disk_mib: total_mib, free_disk_mib: free_mib, ...(problem && { disk_problem: problem }) };
 }
 
-/** @param onChange is told when a warning appears or ends */
+/** @param onChange Is called when a warning appears or is resolved. */
 export function watchVolumeGroup(
   deps: PoolDeps & { readonly env: Pick<Env, 'log'>; readonly node_uuid: string },
   onChange: (text: string) => void,
@@ -68,7 +76,8 @@ export function watchVolumeGroup(
       deps.env.log('warn', text);
       onChange(text);
     }
-    // A warning that another one replaces has not ended: its pool may be even fuller.
+    // Do not report a warning as resolved if a new warning replaces it, because the pool may be even fuller
+    // now.
     if (fresh.length === 0)
       for (const text of warnings) if (!now.includes(text)) onChange(`resolved: ${text.split(';')[0]}`);
     warnings = now;

@@ -1,4 +1,4 @@
-/** How far a guest that was just started has come. */
+/** Determines how far a guest that was just started has got with booting. */
 
 import type { Instance } from '../../../config/model.ts';
 import type { GuestDetails } from '../../../drivers/hypervisor/types.ts';
@@ -13,7 +13,10 @@ const poll_ms = 1_000;
 export const answeringGuests = (details: readonly GuestDetails[]): readonly string[] =>
   details.filter(({ addresses }) => addresses !== null).map(({ uuid }) => uuid);
 
-/** Firmware that finds nothing to boot keeps running too, but it writes to no data disk. */
+/**
+ * A running guest has not necessarily booted, because firmware that finds nothing to boot keeps running too.
+ * But such firmware writes to no data disk, so a write counts as a sign of booting.
+ */
 async function readinessOf({ drivers, state }: ActionWorld, instance: Instance): Promise<Readiness> {
   const driver = hypervisorOf(drivers, instance.hypervisor);
   const guest = (await driver.list()).find(({ uuid }) => uuid === instance.uuid);

@@ -1,7 +1,7 @@
 /**
- * Releases what a guest held on this host when no job has stopped it: the keeper, the OOM killer or a restart
- * of the keeper ended it, perhaps while no agent ran. docs/internals/fencing.md, "What a killed guest
- * leaves", has the list.
+ * Releases the resources that a guest held on this host if it ended without a job stopping it. For example,
+ * the keeper, the OOM killer or a restart of the keeper may have ended it, possibly while the agent was down.
+ * The resources are listed in docs/internals/fencing.md, "What a killed guest leaves".
  */
 import type { StateView } from '../../../config/api.ts';
 import type { GuestRemains, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -15,14 +15,19 @@ export interface RemainsDeps {
   readonly state: Pick<StateView, 'get' | 'list'>;
   readonly drivers: Pick<Drivers, 'hypervisors' | 'storage' | 'images'>;
   readonly node_uuid: string;
-  /** This node has a valid lease, and has applied the entries that it names. */
+  /**
+   * Returns whether this node has a valid lease, and has applied the Raft log up to the index that the lease
+   * names.
+   */
   isCurrent(): boolean;
 }
 
 export interface RemainsLoop {
-  /** The keeper has reported the end of this process. */
+  /** Call it when the keeper reports that this process has exited. */
   exited(process_name: string): void;
-  /** Call it with every lease renewal, granted or not. It has no timer of its own. */
+  /**
+   * Call it at every lease renewal, whether or not the lease was granted. The loop has no timer of its own.
+   */
   wake(): void;
   stop(): void;
 }
@@ -36,9 +41,15 @@ interface Entry extends GuestRemains {
 
 type Task = 'disconnect' | 'deactivate' | 'remove';
 
-/** A job that has stopped the guest releases everything itself in this time. */
+/**
+ * The delay after a guest exits. If a job has stopped the guest, the job releases everything itself within
+ * this time.
+ */
 const settle_ms = 1_000;
-/** Automatic repair usually restarts the guest in this time, and then needs the disks again. */
+/**
+ * The delay before disks are deactivated. Automatic repair usually restarts the guest within this time, and
+ * then needs the disks again.
+ */
 const restart_ms = 10_000;
 const retry_ms = 10_000;
 
@@ -50,13 +61,14 @@ export function createRemainsLoop(deps: RemainsDeps): RemainsLoop {
   let not_before_ms = 0;
 
   /**
-   * The steps of a job stay in the state until it ends. They name an instance or its disks in many different
-   * fields.
+   * Returns whether a job has a step on this node that mentions the instance or its disks. The steps of a job
+   * stay in the state until the job ends. Their arguments are searched as text, because they name instances
+   * and disks in many different fields.
    */
   function isUsedByJob(uuid: string): boolean {
     const instance = state.get('instances', uuid);
     const steps = state.list('steps').filter(({ node }) => node === node_uuid);
-    // It may be a temporary guest, whose job has yet to read its console.
+    // A guest without an instance may be a temporary guest, whose job has yet to read its console.
     if (instance === undefined) return steps.length > 0;
     const text = JSON.stringify(steps.map(({ args }) => args));
     return [uuid, ...instance.disks].some((id) => text.includes(id));
@@ -94,7 +106,10 @@ export function createRemainsLoop(deps: RemainsDeps): RemainsLoop {
     );
   }
 
-  /** After a rename or a change of hypervisor, the instance's next guest has the same taps and disks. */
+  /**
+   * Returns whether another guest has taken over the entry's resources. After a rename or a change of
+   * hypervisor, the instance's next guest uses the same tap devices and disks.
+   */
   function isSuperseded({ name, uuid, driver }: Entry, running: ReadonlySet<string>): boolean {
     if (running.has(uuid)) return true;
     const instance = state.get('instances', uuid);

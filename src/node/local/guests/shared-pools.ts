@@ -6,7 +6,7 @@ import type { LiveNode, SharedPoolSpace } from '../../../ops/types.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { PoolDeps } from './pools.ts';
 
-/** Every lease renewal carries the text. */
+/** The maximum length of a problem text. It is limited because the text is sent with every lease renewal. */
 const problem_length = 300;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * QEMU serves one client on a serial socket, and leaves a second one waiting without a word. So the agent
- * makes one connection, and all who open the console share it.
+ * Shares one connection to a guest's serial console among all viewers. QEMU serves only one client on a
+ * serial socket, and silently leaves a second client waiting.
  */
 import type { FlowStream } from '../../../mesh/flow.ts';
 
@@ -93,7 +93,7 @@ function share(source: FlowStream, onEnd: () => void): () => FlowStream {
 export class SharedStreams {
   readonly #open = new Map<string, Promise<() => FlowStream>>();
 
-  /** @param connect is called only if no viewer has the stream with this key open */
+  /** @param connect Is called only if no viewer has the stream with this key open. */
   async open(key: string, connect: () => Promise<FlowStream>): Promise<FlowStream> {
     const known = this.#open.get(key);
     if (known) return (await known)();

@@ -1,6 +1,7 @@
 /**
- * Tests this node's storage directories regularly, and reports those that hang or fail. It does not make the
- * node ailing: a share fails on all nodes at once, and moving guests would not help.
+ * Tests this node's storage directories regularly, and reports those that hang or fail. Such a problem does
+ * not mark the node as degraded, because a network share fails on all nodes at once and moving guests would
+ * not help.
  */
 
 import type { StorageDir } from '../../../config/cluster/storage-dirs.ts';
@@ -19,7 +20,7 @@ export interface StorageWatch {
 
 export interface StorageWatchDeps {
   readonly env: Pick<Env, 'after' | 'log'>;
-  /** undefined: there is nothing to watch, as in simulations. */
+  /** Undefined if there is nothing to monitor, as in simulations. */
   readonly probe: Pick<StorageProbe, 'problemOf'> | undefined;
   directories(): readonly StorageDir[];
   onChange(text: string): void;
@@ -43,7 +44,8 @@ export function createStorageWatch({ env, probe, directories, onChange }: Storag
     onChange(change);
   }
 
-  // It does not wait for the tests: one directory that hangs must not delay the report of another.
+  // Starts the tests without waiting for them, because a directory that hangs must not delay the report about
+  // another.
   function tick(): void {
     const now = directories();
     for (const path of problems.keys()) if (!now.some((each) => each.path === path)) problems.delete(path);

@@ -1,6 +1,6 @@
 /**
- * Hooks of what happens without an operation: a cluster is founded, the master IP comes or goes, a node has
- * joined. Nothing waits for those that are told afterwards.
+ * Runs the hooks for events that are not operations: a cluster is founded, the master IP is added or removed,
+ * or a node has joined. Nothing waits for post hooks to finish.
  */
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
@@ -19,19 +19,28 @@ export interface EventHooksDeps {
   readonly leader: Pick<LeaderClient, 'call'>;
   readonly node_uuid: string;
   leaderName(): string;
-  /** Resolves when what was committed before the call is applied here. */
+  /** Resolves when this node has applied everything that was committed before the call. */
   catchUp(): Promise<void>;
 }
 
 export interface EventHooks {
-  /** On this host only, which founded it. */
+  /** Runs the `cluster-init` post hooks. They run only on this host, which founded the cluster. */
   founded(): void;
-  /** On this host only, as the two after it. Rejects when a script says no, or `signal` ends them. */
+  /**
+   * Runs the pre hooks before the master IP is added. Like the other master IP hooks, they run only on this
+   * host. Rejects if a script fails, or if `signal` aborts the scripts.
+   */
   beforeTurnup(params: MasterIpParams, signal: AbortSignal): Promise<void>;
-  /** Resolves when they have ended, however. */
+  /**
+   * Runs the pre hooks before the master IP is removed. Resolves when they have ended, whether or not they
+   * succeeded.
+   */
   beforeTurndown(params: MasterIpParams): Promise<void>;
   masterIp(held: boolean, params: MasterIpParams): void;
-  /** On every node that has a script for it, and on the new one: a job. */
+  /**
+   * Submits a job that runs the `node-add` post hooks on the new node and on every node that has such a
+   * script.
+   */
   joined(answer: Pick<JoinAnswer, 'uuid' | 'member'>): void;
 }
 
@@ -39,7 +48,10 @@ const submit_timeout_ms = 30_000;
 const never = new AbortController().signal;
 
 export function createEventHooks({ env, state, driver, leader, ...deps }: EventHooksDeps): EventHooks {
-  /** One after the other: an address that goes is told of after it came. */
+  /**
+   * Hooks run one at a time and in order, so that the hook for removing the master IP runs after the hook for
+   * adding it.
+   */
   const queue = createQueue();
 
   const general = (hook: string, op: string, target: string, master: string): Environment => ({
@@ -51,17 +63,17 @@ export function createEventHooks({ env, state, driver, leader, ...deps }: EventH
   });
   const own = (): string => state.get('nodes', deps.node_uuid)?.name ?? '';
 
-  async function run(hook: string, phase: 'pre' | 'post', told: Environment): Promise<void> {
+  async function run(hook: string, phase: 'pre' | 'post', variables: Environment): Promise<void> {
     try {
-      for (const { script, problem } of await driver.run(hook, phase, told, never))
+      for (const { script, problem } of await driver.run(hook, phase, variables, never))
         if (problem !== '') env.log('warn', 'hook failed', { hook, phase, script, problem });
     } catch (error) {
       env.log('warn', 'cannot run hooks', { hook, phase, error: (error as Error).message });
     }
   }
 
-  function tell(hook: string, phase: 'pre' | 'post', told: Environment): Promise<void> {
-    return queue.take(() => run(hook, phase, told));
+  function enqueue(hook: string, phase: 'pre' | 'post', variables: Environment): Promise<void> {
+    return queue.take(() => run(hook, phase, variables));
   }
 
   const ofAddress = (turn: 'up' | 'down', params: MasterIpParams): Environment => ({
@@ -81,13 +93,14 @@ export function createEventHooks({ env, state, driver, leader, ...deps }: EventH
     const node = state.get('nodes', uuid);
     if (node === undefined) return;
     const nodes = [...new Set([...there.map((each) => each.uuid), uuid])];
-    const told = newNodeEnvironment(
+    const variables = newNodeEnvironment(
       node,
       state.get('cluster', cluster_key)?.cluster_name ?? '',
       deps.leaderName(),
     );
-    const op = { OP_ID: 'OP_HOOKS_RUN', hook: 'node-add', nodes, env: told };
-    // A joiner that asks again is told again that it is in, and its hooks run once.
+    const op = { OP_ID: 'OP_HOOKS_RUN', hook: 'node-add', nodes, env: variables };
+    // A joining node may repeat its request and be accepted again. The fixed request ID ensures that its
+    // hooks run only once.
     const job = {
       ops: [op],
       priority: 0,
@@ -101,19 +114,20 @@ export function createEventHooks({ env, state, driver, leader, ...deps }: EventH
   return {
     founded() {
       const cluster_name = state.get('cluster', cluster_key)?.cluster_name ?? '';
-      const told = general('cluster-init', 'OP_CLUSTER_POST_INIT', cluster_name, own());
-      void tell('cluster-init', 'post', { ...told, OBJECT_TYPE: 'CLUSTER' });
+      const variables = general('cluster-init', 'OP_CLUSTER_POST_INIT', cluster_name, own());
+      void enqueue('cluster-init', 'post', { ...variables, OBJECT_TYPE: 'CLUSTER' });
     },
     async beforeTurnup(params, signal) {
-      // Not after the others: a post hook that hangs must not keep the cluster from its address.
+      // This does not queue behind the other hooks, because a post hook that hangs must not keep the cluster
+      // from getting its master IP.
       const reports = await driver.run('master-ip-turnup', 'pre', ofAddress('up', params), signal);
       const failed = reports.find(({ problem }) => problem !== '');
       if (failed) throw new Error(`hook master-ip-turnup-pre.d/${failed.script} failed: ${failed.problem}`);
     },
-    beforeTurndown: (params) => tell('master-ip-turndown', 'pre', ofAddress('down', params)),
+    beforeTurndown: (params) => enqueue('master-ip-turndown', 'pre', ofAddress('down', params)),
     masterIp(held, params) {
       const turn = held ? 'up' : 'down';
-      void tell(`master-ip-turn${turn}`, 'post', ofAddress(turn, params));
+      void enqueue(`master-ip-turn${turn}`, 'post', ofAddress(turn, params));
     },
     joined(answer) {
       submitJoined(answer).catch((error: Error) =>

@@ -1,5 +1,6 @@
 /**
- * Has the log say for which operations this host has hook scripts, so that nobody asks a host that has none.
+ * Records in the Raft log for which operations this host has hook scripts, so that jobs do not call hosts
+ * that have none.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -11,15 +12,17 @@ export interface HookRecordDeps {
   readonly state: Pick<StateView, 'get'>;
   readonly driver: Pick<HookDriver, 'list'>;
   readonly node_uuid: string;
-  /** Whether the state here is that of now. */
+  /** Returns whether this node's state is up to date. */
   isCurrent(): boolean;
   propose(command: Command): Promise<void>;
 }
 
-/** A script that is put there is seen after this at the latest, and a renewal of the lease. */
+/** The interval between checks. A new script is noticed at the first lease renewal after this interval. */
 const poll_every_ms = 5_000;
 
-/** Returns what is to be called whenever the lease was renewed: it looks now and then. */
+/**
+ * Returns a function to call after each lease renewal. It checks the hook scripts at most once per interval.
+ */
 export function createHookRecord({ env, state, driver, node_uuid, ...deps }: HookRecordDeps): () => void {
   let next_ms = 0;
 

@@ -1,6 +1,6 @@
 /**
- * The verb that runs the operator's hook scripts. Interrupted by a crash of the agent, they run again from
- * the first.
+ * The node action that runs the administrator's hook scripts. If a crash of the agent interrupts it, all
+ * scripts run again, starting with the first.
  */
 import type { Actions } from '../../base/steps/types.ts';
 

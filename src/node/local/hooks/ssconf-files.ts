@@ -1,7 +1,7 @@
 /**
- * Keeps Ganeti's `ssconf_*` files in `ssconf/` of the run directory: lost in a reboot, so that none tells of
- * a cluster that this host has not heard of since. They follow what this node knows; nothing of Skein reads
- * them.
+ * Maintains Ganeti's `ssconf_*` files in `ssconf/` under the run directory. The files reflect this node's
+ * state, and Skein itself never reads them. A reboot deletes them, so they never describe a cluster with
+ * which this host has had no contact since it booted.
  */
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,34 +10,35 @@ import { startTask, type Task } from '../../../runtime/task.ts';
 import type { Member } from '../../base/member-types.ts';
 import { ssconfOf } from './ssconf.ts';
 
-/** Between two rounds: a busy cluster changes many times a second. */
+/** The minimum pause between two updates, because a busy cluster changes many times a second. */
 const pause_ms = 500;
 /**
- * A round costs more in a large cluster, so the pause is at least this much for each node and each instance.
+ * An update costs more in a large cluster, so the pause is at least this long for each node and each
+ * instance.
  */
 const pause_for_each_ms = { node: 80, instance: 1 };
 const retry_ms = 30_000;
 
 export const ssconfDir = (run_dir: string): string => join(run_dir, 'ssconf');
 
-/** Of a host that is in no cluster. */
+/** Removes the files. It is called on a host that is not in a cluster. */
 export const removeSsconf = (run_dir: string): Promise<void> =>
   rm(ssconfDir(run_dir), { recursive: true, force: true });
 
-/** @returns what ends it */
+/** @returns A function that stops the updates. */
 export function keepSsconf(member: Member): () => void {
   const { env, state, replica, options } = member;
   const dir = ssconfDir(options.run_dir);
   let written: Readonly<Record<string, string>> = {};
-  /** What they were made of. */
+  /** The values from which the files were last generated. */
   let sources: readonly unknown[] = [];
-  /** Of the instances: read anew only when one of them has changed. */
+  /** The cached list of instance names. It is rebuilt only when an instance has changed. */
   let names: { readonly of: unknown; readonly text: string } | null = null;
   let master = '';
   let changed = false;
 
   async function write(): Promise<void> {
-    // While nobody leads the last one stays.
+    // While there is no leader, the previous leader stays listed as the master.
     const leader = replica.status().leader;
     master = state.list('nodes').find((node) => node.member === leader)?.name ?? master;
     const of = state.list('instances');
@@ -48,7 +49,7 @@ export function keepSsconf(member: Member): () => void {
       ...(['groups', 'nodes', 'networks'] as const).map((table) => state.list(table)),
       names.text,
     ];
-    // Most changes are those of jobs, or of instances that keep their names.
+    // Most changes concern jobs, or instances that keep their names, and do not affect the files.
     if (now.length === sources.length && now.every((source, at) => source === sources[at])) return;
     const wanted = ssconfOf(state, master);
     await mkdir(dir, { recursive: true, mode: 0o755 });

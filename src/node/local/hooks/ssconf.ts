@@ -1,4 +1,7 @@
-/** What Ganeti's `ssconf_*` files say, which scripts read on every node. Pure. */
+/**
+ * Generates the contents of Ganeti's `ssconf_*` files, which scripts read on every node. This file does no
+ * I/O.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { default_hvparams } from '../../../config/hypervisors/index.ts';
@@ -11,8 +14,9 @@ import { ganeti_version } from '../../base/api/api-data.ts';
 const yesNo = (value: boolean): string => (value ? 'True' : 'False');
 
 /**
- * @param master name of the node that leads; '' when unknown. Content by the name behind `ssconf_`; {} in no
- * cluster.
+ * Returns the content of each file, keyed by the file name without `ssconf_`. The result is empty if the host
+ * is not in a cluster.
+ * @param master The name of the leader, or '' if it is unknown.
  */
 export function ssconfOf(state: StateView, master: string): Readonly<Record<string, string>> {
   const cluster = state.get('cluster', 'cluster');

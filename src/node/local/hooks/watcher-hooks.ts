@@ -1,6 +1,6 @@
 /**
- * The scripts that Ganeti's watcher runs on every node at each of its passes, unless it is paused. Nothing
- * waits for them.
+ * Periodically runs the `watcher` hook scripts on this node, as Ganeti's watcher does on each of its runs.
+ * They do not run while the watcher is paused. Nothing waits for them.
  */
 import type { StateView } from '../../../config/api.ts';
 import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';
@@ -11,13 +11,14 @@ import type { Env } from '../../../runtime/env.ts';
 const pause_ms = 5 * 60_000;
 const never = new AbortController().signal;
 
-/** Returns what is to be called at every turn of the lease: it runs them now and then. */
+/** Returns a function to call at every lease renewal. It runs the scripts if the interval has passed. */
 export function createWatcherHooks(
   env: Pick<Env, 'log' | 'now_ms' | 'wall_s'>,
   state: Pick<StateView, 'get'>,
   driver: Pick<HookDriver, 'run'>,
 ): () => void {
-  // Not at once: the log, and a pause in it, may not be read yet.
+  // The first run is delayed, because the Raft log may not have been applied yet, and may say that the
+  // watcher is paused.
   let next_ms = env.now_ms() + pause_ms;
 
   async function run(): Promise<void> {

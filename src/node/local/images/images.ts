@@ -1,4 +1,6 @@
-/** The verbs of the image catalog, and how a node gets an image from the others. */
+/**
+ * The node actions for the image catalog, and the code with which a node copies an image from other nodes.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Image } from '../../../config/model.ts';
@@ -25,8 +27,8 @@ export function imageTask({ signal, progress }: ActionContext): ImageTask {
 }
 
 /**
- * Resolves with the catalog's entry once this node has its file. Any node that has used an image can provide
- * it.
+ * Copies the image's file to this node if necessary, and resolves to the image's catalog entry. Any node that
+ * has used an image can provide the file.
  */
 export async function cachedImage(world: ActionWorld, name: string, task: ImageTask): Promise<Image> {
   const image = world.state.get('images', name);
@@ -57,7 +59,10 @@ export async function cachedImage(world: ActionWorld, name: string, task: ImageT
   );
 }
 
-/** An incomplete upload could still change after it was checked. */
+/**
+ * Throws unless the path is a complete upload of the project. An incomplete upload could still change after
+ * it was checked.
+ */
 async function needUpload({ uploads }: ImageDriver, path: string, project_uuid: string): Promise<void> {
   const upload = (await uploads.list()).find(({ id }) => uploads.pathOf(id) === path);
   if (upload?.project_uuid !== project_uuid || upload.offset < upload.size_bytes)
@@ -87,10 +92,13 @@ export const copyImage: Actions['image.copy'] = async (world, { name }, ctx) => 
   return null;
 };
 
-/** Also removes the files of images whose removal this node has missed. */
+/**
+ * Deletes the cached file of a removed image. It also deletes the files of images whose removal this node has
+ * missed.
+ */
 export const pruneImages: Actions['image.prune'] = async ({ drivers, state }, { image: removed }) => {
-  // A fetch creates its file after this node has applied its step, and the step stays until its job has
-  // ended.
+  // Keep the file of an image that is being fetched. A fetch creates its file only after this node has
+  // applied the fetch step, and the step stays in the state until its job has ended.
   const isWanted = (uuid: string): boolean =>
     state.list('images').some((image) => image.uuid === uuid) ||
     state

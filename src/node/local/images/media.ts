@@ -22,7 +22,7 @@ async function isoPath(world: ActionWorld, name: string, signal?: AbortSignal): 
   return imageDriver(world.drivers).cache.pathOf((await cachedImage(world, name, task)).uuid);
 }
 
-/** Gives a guest this host's files of its `media`. */
+/** Adds this host's file paths for the guest's `media` to its hypervisor parameters. */
 export async function withOwnMedia(
   world: ActionWorld,
   instance: Instance,
@@ -50,7 +50,9 @@ export function withoutOwnMedia(guest: GuestSpec): GuestSpec {
 }
 
 /**
- * The kernels of cloud images often lack the driver for the SATA controller of q35, but they all have virtio.
+ * Returns the parameters that attach the cloud-init volume through virtio-scsi, unless the CD-ROM bus is
+ * already determined. The kernels of cloud images often lack the driver for the SATA controller of q35, but
+ * they all support virtio.
  */
 function seedBus(hvparams: Params, has_iso: boolean): Params {
   const is_chosen = has_iso || hvparams['cdrom_image_path'] || hvparams['cdrom_disk_type'];
@@ -58,7 +60,10 @@ function seedBus(hvparams: Params, has_iso: boolean): Params {
   return { cdrom_disk_type: 'scsi-cd', scsi_controller_type: 'virtio-scsi-pci' };
 }
 
-/** An empty disk cannot boot, so the ISO boots until its installer has finished. */
+/**
+ * Appends the CD-ROM to the boot order. An empty disk cannot boot, so the guest boots from the ISO until the
+ * installer has finished.
+ */
 function isoBootOrder({ boot_order }: Params): Params {
   return String(boot_order).includes('cdrom') ? {} : { boot_order: `${boot_order},cdrom` };
 }
@@ -76,13 +81,13 @@ export async function withMedia(
 ): Promise<GuestSpec> {
   const { hvparams } = guest;
   const availableIso = async (param: string, drive: string): Promise<string> => {
-    // A path that was given for this start takes the drive.
+    // If a hypervisor parameter already gives a path for this drive, that path takes precedence over the ISO.
     const name = hvparams[drive] ? '' : String(instance.osparams[param] ?? '');
     try {
       if (name !== '') await isoPath(world, name, signal);
       return name;
     } catch (error) {
-      // An ISO that was never ejected must not prevent a failover.
+      // Start without the ISO, because a missing ISO that was never ejected must not prevent a failover.
       world.env.log('warn', 'starting a guest without its ISO', {
         instance: guest.name,
         error: (error as Error).message,

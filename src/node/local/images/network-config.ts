@@ -1,4 +1,6 @@
-/** Writes a guest's network in the formats of cloud-init's `network-config`. Pure. */
+/**
+ * Writes a guest's network settings in the formats of cloud-init's `network-config`. This file does no I/O.
+ */
 
 import { isIPv6 } from 'node:net';
 import {
@@ -8,7 +10,10 @@ import {
   type Resolver,
 } from '../../../ops/opcodes/image/guest-network.ts';
 
-/** It is above the defaults of all DHCP clients, so a further NIC does not take the default route. */
+/**
+ * The base route metric for additional NICs. It is higher than the default of any DHCP client, so that such a
+ * NIC does not take over the default route.
+ */
 const fallback_metric = 2000;
 
 const withPrefix = ({ ip, prefix_length }: GuestAddress): string => `${ip}/${prefix_length}`;
@@ -47,7 +52,7 @@ function dhcpSettings(index: number, dns: readonly string[]): object {
   };
   return {
     dhcp4: true,
-    // The default comes from /etc/machine-id, which a clone shares with its source.
+    // The default identifier is derived from /etc/machine-id, which a clone shares with its source.
     'dhcp-identifier': 'mac',
     ...(Object.keys(overrides).length > 0 && { 'dhcp4-overrides': overrides }),
   };
@@ -58,8 +63,8 @@ function staticSettings(addresses: readonly GuestAddress[]): object {
   const routes = addresses.flatMap((address) => address.routes);
   return {
     addresses: addresses.map(withPrefix),
-    // For ifupdown, cloud-init turns a default route in `routes` into a call of a program that many images
-    // lack.
+    // `gateway4` and `gateway6` are used instead of a default route in `routes`. With ifupdown, cloud-init
+    // turns such a route into a call of a program that many images lack.
     gateway4: gateways.find((gateway) => !isIPv6(gateway)),
     gateway6: gateways.find((gateway) => isIPv6(gateway)),
     ...(routes.length > 0 && {
@@ -85,7 +90,10 @@ function version2(interfaces: readonly GuestInterface[], dns: readonly string[])
   return { version: 2, ethernets: Object.fromEntries(ethernets) };
 }
 
-/** More programs read version 1, but only version 2 can give a DHCP client its identity and name servers. */
+/**
+ * Uses format version 1 unless a NIC uses DHCP. More programs can read version 1, but only version 2 can set
+ * a DHCP client's identifier and name servers.
+ */
 export function networkConfigText(interfaces: readonly GuestInterface[], dns: readonly string[]): string {
   const write = interfaces.some(({ dhcp }) => dhcp) ? version2 : version1;
   return JSON.stringify(write(interfaces, dns));

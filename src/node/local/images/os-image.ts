@@ -1,4 +1,7 @@
-/** Writes an image to a disk of an instance whose guest does not run, fenced as a restore is. */
+/**
+ * Writes an OS image to a disk of an instance whose guest is not running. The writing is fenced in the same
+ * way as a restore.
+ */
 import { isLocal } from '../../../config/disk-templates.ts';
 import type { ImagePiece } from '../../../drivers/image/types.ts';
 import { isImageLocation } from '../../../ops/opcodes/instance/os-image.ts';
@@ -21,7 +24,7 @@ function writePieces(
 ): Promise<void> {
   return withFencedStorage(world, template, [spec], ctx.signal, async (storage) => {
     for await (const { offset, bytes, size_bytes } of pieces) {
-      // Holes in the disk stay holes.
+      // Skip data that is already on the disk, so that holes in the disk stay holes.
       const is_there = bytes.equals(await storage.read(spec, offset, bytes.length));
       ctx.signal.throwIfAborted();
       if (!is_there) await storage.write(spec, offset, bytes);

@@ -1,7 +1,7 @@
 /**
- * A guest's cloud-init volume. Its contents are decided when the guest starts, and travel with it in a live
- * migration: the guest may have read a part of them, and the configuration or the link's MTU may have changed
- * since.
+ * Writes a guest's cloud-init volume. The contents are fixed when the guest starts, and are sent along in a
+ * live migration. They must stay the same because the guest may have read a part of them, while the
+ * configuration or the link's MTU may have changed since.
  */
 
 import { identityOf } from '../../../config/backups/backup-owner.ts';
@@ -25,11 +25,11 @@ async function withMtu({ drivers, env }: ActionWorld, nic: NicSpec): Promise<Nic
     .get(nic.mode)
     ?.mtuOf?.(nic.link)
     .catch((error: Error) => {
-      // This must not prevent a failover.
+      // A failure to read the MTU is only logged, because it must not prevent a failover.
       env.log('warn', 'cannot read the MTU of a link', { link: nic.link, error: error.message });
       return undefined;
     });
-  // The default is left out, so that a DHCP server can still announce another value.
+  // The default MTU is left out, so that a DHCP server can still announce another value.
   return mtu === ethernet_mtu ? nic : { ...nic, mtu };
 }
 
@@ -40,8 +40,8 @@ async function newContents(world: ActionWorld, instance: Instance, guest: GuestS
       withNetworkSettings(await withMtu(world, nic), world.state.get('networks', nic.network?.uuid ?? '')),
     ),
   );
-  // With a new instance ID, cloud-init would repeat the first boot of a re-created instance and replace its
-  // host keys.
+  // The ID is the instance's identity, which survives when the instance is re-created. With a new ID,
+  // cloud-init would repeat its first-boot setup and replace the guest's host keys.
   const files = seedFiles(
     {
       name: instance.rehearsal?.name ?? guest.name,
@@ -58,7 +58,10 @@ async function newContents(world: ActionWorld, instance: Instance, guest: GuestS
   return { files };
 }
 
-/** Starting a guest that is already running leaves it with the volume that it has. */
+/**
+ * Returns the contents of the running guest's volume, or null if no guest is running. A repeated start must
+ * not change the volume of a running guest.
+ */
 async function contentsInUse({ drivers }: ActionWorld, instance: Instance): Promise<SeedContents | null> {
   const contents = await imageDriver(drivers).seedContents(instance.uuid);
   if (contents === null) return null;
@@ -66,7 +69,7 @@ async function contentsInUse({ drivers }: ActionWorld, instance: Instance): Prom
   return guests.some(({ uuid, state }) => uuid === instance.uuid && state !== 'shutdown') ? contents : null;
 }
 
-/** Resolves to the path of the volume on this host. */
+/** Writes the volume, and resolves to its path on this host. */
 export async function writeSeed(world: ActionWorld, instance: Instance, guest: GuestSpec): Promise<string> {
   const contents =
     guest.seed_contents ??
@@ -79,8 +82,8 @@ export async function writeSeed(world: ActionWorld, instance: Instance, guest: G
 }
 
 /**
- * For a guest that is described to another host. Older versions kept no contents; the target then uses the
- * configuration.
+ * Adds the volume's contents to a guest's description for the target of a migration. Older releases did not
+ * store the contents. The target then generates them from the configuration.
  */
 export async function withSeedContents({ drivers }: ActionWorld, guest: GuestSpec): Promise<GuestSpec> {
   const seed_contents = guest.media?.seed && (await imageDriver(drivers).seedContents(guest.uuid));

@@ -1,5 +1,6 @@
 /**
- * The life of an upload on this node. Only the job that adds it to the catalog is in the replicated state.
+ * Reports the status of the image uploads on this node, and removes old uploads. An upload is local to the
+ * node. Only the job that adds it to the image catalog is in the replicated state.
  */
 
 import type { Job } from '../../../config/model.ts';
@@ -14,12 +15,15 @@ type World = Pick<Member, 'state' | 'drivers' | 'env' | 'node_uuid'>;
 export const upload_statuses = ['incomplete', 'complete', 'adding', 'added', 'failed'] as const;
 
 export interface UploadStatus extends Omit<Upload, 'mtime' | 'project_uuid'> {
-  /** The name of the project; its UUID if it was removed, so that the image cannot become a shared one. */
+  /**
+   * The name of the upload's project, or null if it has none. If the project was removed, this is its UUID,
+   * so that the image cannot become a shared image.
+   */
   readonly project: string | null;
   readonly node: string;
   readonly path: string;
   readonly status: (typeof upload_statuses)[number];
-  /** The last job that was to add it to the catalog. */
+  /** The ID of the last job that was submitted to add the upload to the catalog, or null if there is none. */
   readonly job: number | null;
   readonly expires: number;
 }
@@ -54,14 +58,17 @@ export function describeUpload(world: World, { mtime, project_uuid, ...upload }:
   return { ...described, status: statusAfter(job), job: job?.id ?? null };
 }
 
-/** By ID: an upload's last `mtime`, and when a sweep first saw it, on the clock that never jumps. */
+/**
+ * For each upload ID, the upload's last `mtime` and the time on the monotonic clock at which a sweep first
+ * saw that `mtime`.
+ */
 type Sightings = ReadonlyMap<string, { readonly mtime: number; readonly since_ms: number }>;
 
 const sightings = new WeakMap<World['drivers'], Sightings>();
 
 /**
- * Removes the uploads that are in the catalog or were abandoned. After a restart of the agent, their day
- * begins again.
+ * Removes the uploads that have been added to the catalog, or have not changed for a day. After a restart of
+ * the agent, that day is counted from zero again.
  */
 export async function sweepUploads(world: World): Promise<void> {
   const seen = new Map<string, { mtime: number; since_ms: number }>();
@@ -77,7 +84,7 @@ export async function sweepUploads(world: World): Promise<void> {
   sightings.set(world.drivers, seen);
 }
 
-/** Sweeps regularly, until the returned function is called. */
+/** Runs `sweepUploads` regularly, until the returned function is called. */
 export function keepSweepingUploads(world: World): () => void {
   return startTask(world.env, 'old-uploads', {
     every_ms: sweep_ms,

@@ -1,10 +1,11 @@
 /**
- * Decides the balloon targets of one host, and whether a waiting guest may start. Pure.
+ * Decides the balloon targets of the guests on one host, and whether a guest that waits for memory may start.
+ * This file does no I/O.
  *
- * Every guest has a claim: the memory that it may occupy without asking. That is its present size if its
- * balloon works, and its maximum otherwise. Spare memory is what the host has for guests beyond all claims.
- * Guests shrink only when it is negative or somebody needs it, and grow only into what exceeds a margin, some
- * time after the last shrinking.
+ * Every guest has a claim, which is the memory that it may occupy without asking. The claim is the guest's
+ * current size if its balloon works, and its maximum otherwise. Spare memory is the host's memory for guests
+ * minus all claims. Guests are shrunk only if spare memory is negative or another guest needs memory. Guests
+ * grow only into the spare memory that exceeds a margin, and only some time after a guest was last shrunk.
  */
 import type { BalloonState } from '../../../ops/types.ts';
 import { step_mib } from './track.ts';
@@ -12,9 +13,12 @@ import { step_mib } from './track.ts';
 export interface Guest {
   readonly uuid: string;
   readonly state: BalloonState;
-  /** An administrator has set its size. Its state is `manual` if it has followed. */
+  /** True if an administrator has set the guest's size. `state` is `manual` once the guest has complied. */
   readonly is_pinned: boolean;
-  /** Its size must not change while it migrates. */
+  /**
+   * The direction of the guest's migration, or null if it is not migrating. Its size must not change during a
+   * migration.
+   */
   readonly migration: 'in' | 'out' | null;
   readonly priority: number;
   readonly least_mib: number;
@@ -22,9 +26,11 @@ export interface Guest {
   readonly target_mib: number;
   readonly size_mib: number;
   readonly resident_mib: number;
-  /** The guest's own word. It affects only who gives memory first. */
+  /**
+   * The memory in use, as reported by the guest itself. It affects only which guest gives up memory first.
+   */
   readonly used_mib: number | undefined;
-  /** When it was last shrunk for lack of memory. */
+  /** When the guest was last shrunk for lack of memory. */
   readonly shrunk_ms: number;
 }
 
@@ -35,14 +41,16 @@ export interface Request {
 
 export interface Host {
   readonly now_ms: number;
-  /** The memory for guests: what they occupy and what is available, without the reserve. */
+  /**
+   * The host's memory for guests: the memory that they occupy plus the available memory, minus the reserve.
+   */
   readonly capacity_mib: number;
   readonly guests: readonly Guest[];
-  /** If false, guests only get their memory back. */
+  /** If false, no guest is shrunk, and guests only get their memory back. */
   readonly may_shrink: boolean;
   /** When any guest was last shrunk for lack of memory, or when this agent started. */
   readonly shrunk_ms: number;
-  /** The guest whose turn it is to start. */
+  /** The guest that is first in the queue for memory, or null if no guest is waiting. */
   readonly waiting: (Request & { readonly since_ms: number }) | null;
 }
 
@@ -56,14 +64,14 @@ export interface Change {
 
 export interface Decision {
   readonly changes: readonly Change[];
-  /** The size that the waiting guest may start with now; null if it may not. */
+  /** The size with which the waiting guest may start now, or null if it may not start yet. */
   readonly granted_mib: number | null;
 }
 
-/** Memory is not given back for so long after it was taken. */
+/** After memory was taken from a guest, it is not given back for this long. */
 export const hold_ms = 30_000;
-/** A start that has its minimum waits so long for more. */
-const patience_ms = 15_000;
+/** If a starting guest can get its minimum memory, it waits at most this long for more. */
+const extra_wait_ms = 15_000;
 
 const sum = <T>(list: readonly T[], of: (item: T) => number): number =>
   list.reduce((total, item) => total + of(item), 0);
@@ -71,10 +79,13 @@ const sum = <T>(list: readonly T[], of: (item: T) => number): number =>
 const within = ({ least_mib, most_mib }: Guest, mib: number): number =>
   Math.max(least_mib, Math.min(most_mib, Math.ceil(mib)));
 
-/** The size at which a guest has no idle memory. */
+/**
+ * Returns the size that covers the guest's used memory plus some headroom. Memory above this size counts as
+ * idle.
+ */
 const comfortable = (guest: Guest): number => within(guest, (guest.used_mib ?? guest.most_mib) * 1.25 + 64);
 
-/** It has used up most of the room that {@link comfortable} leaves it. */
+/** Returns whether the guest has used up most of the headroom that {@link comfortable} gives it. */
 const isCramped = (guest: Guest): boolean =>
   guest.used_mib !== undefined && guest.target_mib < within(guest, guest.used_mib * 1.1 + 16);
 
@@ -97,7 +108,10 @@ export const spareOf = ({
   readonly guests: readonly Sized[];
 }): number => capacity_mib - sum(guests, claimOf);
 
-/** What could become spare if every guest that works, or may soon work, went down to its minimum. */
+/**
+ * Returns the spare memory that there would be if every guest whose balloon works, or may soon work, were
+ * shrunk to its minimum.
+ */
 export function reachableOf(host: Pick<Host, 'capacity_mib' | 'guests'>): number {
   const hopeful = host.guests.filter(
     ({ state, migration, is_pinned }) =>
@@ -106,26 +120,30 @@ export function reachableOf(host: Pick<Host, 'capacity_mib' | 'guests'>): number
   return spareOf(host) + sum(hopeful, (guest) => Math.max(0, claimOf(guest) - guest.least_mib));
 }
 
-/** Measurements vary, and a change smaller than this must not resize anything. */
+/**
+ * Returns the margin below which a change of spare memory must not resize any guest, because measurements
+ * vary.
+ */
 const marginOf = ({ capacity_mib }: Host): number => Math.max(4 * step_mib, Math.ceil(capacity_mib / 100));
 
 /**
- * Divides `mib` among guests, one priority after the other, and within a priority in proportion to `room`.
+ * Divides `mib` among guests, one priority after the other. Within a priority, the shares are proportional to
+ * `limitOf`, which is also the most that a guest can get.
  */
 function divide(
   guests: readonly Guest[],
   mib: number,
   order: 'low-first' | 'high-first',
-  room: (guest: Guest) => number,
+  limitOf: (guest: Guest) => number,
 ): Map<string, number> {
   const shares = new Map<string, number>();
-  const able = guests.filter((guest) => room(guest) > 0);
+  const able = guests.filter((guest) => limitOf(guest) > 0);
   const sorted = able.toSorted((a, b) => (a.priority - b.priority) * (order === 'low-first' ? 1 : -1));
   let left = Math.floor(mib);
   for (const equals of Map.groupBy(sorted, ({ priority }) => priority).values()) {
-    const part = Math.min(1, left / sum(equals, room));
+    const part = Math.min(1, left / sum(equals, limitOf));
     for (const guest of equals) {
-      const share = Math.min(left, room(guest), Math.max(step_mib, Math.ceil(room(guest) * part)));
+      const share = Math.min(left, limitOf(guest), Math.max(step_mib, Math.ceil(limitOf(guest) * part)));
       if (share > 0) shares.set(guest.uuid, share);
       left -= Math.max(0, share);
     }
@@ -133,7 +151,10 @@ function divide(
   return shares;
 }
 
-/** Takes up to `wanted_mib` of idle memory, and then memory in use until `needed_mib` is reached. */
+/**
+ * Shrinks guests by up to `wanted_mib` of idle memory. If that frees less than `needed_mib`, it also takes
+ * memory that is in use.
+ */
 function shrink(guests: readonly Guest[], wanted_mib: number, needed_mib: number, reason: Reason): Change[] {
   const idle = divide(guests, wanted_mib, 'low-first', (guest) => guest.target_mib - comfortable(guest));
   const rest = (guest: Guest): number => guest.target_mib - (idle.get(guest.uuid) ?? 0);
@@ -163,7 +184,7 @@ function grow(
   });
 }
 
-/** Spare memory once the guests have followed the requests that they already have. */
+/** Returns the spare memory that there will be once the guests have reached their current balloon targets. */
 function expectedSpare(host: Host): number {
   const working = host.guests.filter(isProven);
   return spareOf(host) + sum(working, (guest) => claimOf(guest) - guest.target_mib);
@@ -174,19 +195,21 @@ function admit(host: Host, { least_mib, most_mib, since_ms }: NonNullable<Host['
   if (spare_mib >= most_mib) return { changes: [], granted_mib: most_mib };
   const expected_mib = expectedSpare(host);
   const extra_mib = marginOf(host) / 2;
-  // A guest can touch all of its memory before its driver loads, so idle memory is taken for its maximum.
+  // Free idle memory up to the new guest's maximum, because a guest can touch all of its memory before its
+  // balloon driver loads.
   const wanted_mib = expected_mib < most_mib ? most_mib + extra_mib - expected_mib : 0;
   const needed_mib = expected_mib < least_mib ? least_mib + extra_mib - expected_mib : 0;
   const changes = shrink(host.guests.filter(isAdjustable), wanted_mib, needed_mib, 'start');
   const more_comes = changes.length > 0 || expected_mib > spare_mib;
-  if (spare_mib < least_mib || (more_comes && host.now_ms - since_ms < patience_ms))
+  if (spare_mib < least_mib || (more_comes && host.now_ms - since_ms < extra_wait_ms))
     return { changes, granted_mib: null };
   return { changes, granted_mib: Math.max(least_mib, Math.floor(spare_mib - extra_mib)) };
 }
 
 function relieve(host: Host, expected_mib: number): Change[] {
   const extra_mib = marginOf(host) / 2;
-  // An unproven guest may never touch the rest of its claim, so others give up only idle memory for that.
+  // A guest whose balloon is not known to work may never touch the rest of its claim. Other guests therefore
+  // give up only idle memory for that part.
   const unproven = host.guests.filter((guest) => !isProven(guest));
   const untouched = (guest: Guest) =>
     Math.max(0, claimOf(guest) - Math.max(guest.target_mib, guest.resident_mib));
@@ -199,7 +222,8 @@ function relieve(host: Host, expected_mib: number): Change[] {
 function serveCramped(host: Host, expected_mib: number): Change[] {
   const adjustable = host.guests.filter(isAdjustable);
   const below = adjustable.filter(({ target_mib, least_mib }) => target_mib < least_mib);
-  // Those below their minimum are served alone, or the guests that gave memory for them would get it back.
+  // If any guests are below their minimum, only they get memory. Otherwise the guests that gave up memory for
+  // them would get it back.
   const cramped =
     below.length > 0
       ? below
@@ -218,9 +242,10 @@ function giveBack(host: Host): Change[] {
   if (surplus_mib < 0 || host.now_ms - host.shrunk_ms < hold_ms) return [];
   const adjustable = host.guests.filter(isAdjustable);
   const owed_mib = sum(adjustable, ({ most_mib, target_mib }) => most_mib - target_mib);
-  // Memory returns in a few large steps, not in one for each measurement.
+  // Give memory back in a few large steps, and not in a small step after each measurement.
   const is_enough = surplus_mib >= Math.min(owed_mib, marginOf(host) / 2);
-  // The claim of such a guest is its maximum already.
+  // A guest whose balloon does not work can be set to its maximum without using spare memory, because its
+  // claim is already its maximum.
   const failed = host.guests.filter(
     ({ state, migration, is_pinned, target_mib, most_mib }) =>
       !is_pinned &&
@@ -241,7 +266,9 @@ function rebalance(host: Host): Change[] {
   return served.length > 0 ? served : giveBack(host);
 }
 
-/** Asks for a little memory from each guest whose driver reports, but has never had a request. */
+/**
+ * Tests balloons: slightly shrinks each guest whose balloon driver reports but has never been given a target.
+ */
 function tests({ guests, may_shrink }: Host): Change[] {
   if (!may_shrink) return [];
   return guests.flatMap((guest): Change[] => {

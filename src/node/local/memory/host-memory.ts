@@ -1,7 +1,7 @@
 /**
- * Automatic ballooning as the rest of the agent uses it. Where the policy is off and no guest is shrunk, it
- * does nothing. It stores nothing itself: the hypervisor's driver keeps each guest's target, and a new agent
- * tests the balloons again.
+ * The interface through which the rest of the agent uses automatic ballooning. It does nothing if the
+ * ballooning policy is off and no guest is shrunk. It stores nothing on disk: the hypervisor driver keeps
+ * each guest's balloon target, and a restarted agent tests the balloons again.
  */
 import { fillBeParams } from '../../../config/params.ts';
 import { featureOf } from '../../../drivers/hypervisor/features.ts';
@@ -15,11 +15,11 @@ import { watchShrinking } from './shrink-watch.ts';
 
 const round_interval_ms = 2_000;
 const poll_ms = 500;
-/** Long enough for the guest that was started before to boot and load its balloon driver. */
+/** This is long enough for a previously started guest to boot and load its balloon driver. */
 const admit_timeout_ms = 180_000;
 const follow_timeout_ms = 60_000;
 const max_waiting = 1_000;
-/** An older survey is not reported, so that placement falls back to `maxmem`. */
+/** A measurement older than this is not reported, so that placement falls back to `maxmem`. */
 const max_survey_age_ms = 30_000;
 
 type Named = Pick<GuestSpec, 'uuid' | 'name'>;
@@ -30,7 +30,7 @@ class NoMemory extends Error {}
 export class HostMemory {
   readonly #deps: RoundsDeps;
   readonly #rounds: Rounds;
-  /** Guests get their memory in this order. */
+  /** The guests that are waiting for memory, in the order in which they get it. */
   readonly #queue = new Set<object>();
   #next_round_ms = 0;
 
@@ -48,8 +48,8 @@ export class HostMemory {
   }
 
   /**
-   * Call it with the guests of each node report. It starts a round if one is due, and adds the results of the
-   * last.
+   * Call it with the guests of each node report. It starts a ballooning round if one is due, and adds the
+   * results of the last round to the report.
    */
   report(guests: LiveNode['guests']): Report {
     const { env } = this.#deps;
@@ -76,7 +76,10 @@ export class HostMemory {
     };
   }
 
-  /** Such a guest gets its memory back even after the policy was switched off. */
+  /**
+   * Returns whether the guest may currently be below its maximum. Such a guest gets its memory back even
+   * after the policy was switched off.
+   */
   #mayBeShrunk({ uuid, epoch, memory_mib }: LiveNode['guests'][number]): boolean {
     const { state } = this.#deps;
     const found = this.#rounds.last?.guests.find((guest) => guest.uuid === uuid && guest.epoch === epoch);
@@ -85,19 +88,22 @@ export class HostMemory {
     return !!cluster && !!instance && memory_mib > 0 && memory_mib < fillBeParams(cluster, instance).maxmem;
   }
 
-  /** What one more guest could get, with the others shrunk to their minimum; null if the policy is off. */
+  /**
+   * Returns the MiB that an additional guest could get if the others were shrunk to their minimum. Returns
+   * null if the policy is off.
+   */
   async obtainable(): Promise<number | null> {
     if (!this.#is_on) return null;
-    // A request that nothing can satisfy makes the round measure without changing anything.
+    // Request an infinite amount, so that the round only measures and changes nothing.
     const all = Number.POSITIVE_INFINITY;
     const asked = { uuid: '', name: '', least_mib: all, most_mib: all, since_ms: 0 };
     return Math.max(0, Math.floor((await this.#rounds.run(asked)).reachable_mib));
   }
 
   /**
-   * Frees memory for a guest, and keeps it from all others while `use` runs. If the policy is off, `use` runs
-   * at once.
-   * @param use gets a size within the request, which was measured to be free
+   * Frees memory for a guest, and reserves it for that guest while `use` runs. If the policy is off, `use`
+   * runs at once.
+   * @param use Receives a size within the requested range, which was measured to be free.
    */
   async withMemory<T>(
     guest: Named,
@@ -157,7 +163,8 @@ export class HostMemory {
     signal: AbortSignal | undefined,
     launch: (guest: GuestSpec) => Promise<T>,
   ): Promise<T> {
-    // Huge pages come from their own pool, and a repeated step finds its guest running.
+    // Do not wait for memory if the guest uses huge pages, which come from their own pool, or if it is
+    // already running because the step is being repeated.
     if (
       !this.#is_on ||
       guest.hvparams['mem_path'] ||
@@ -179,8 +186,8 @@ export class HostMemory {
   }
 
   /**
-   * Frees memory for a running guest whose maximum is to grow.
-   * @param plug gets the reason if that was impossible
+   * Frees memory for a running guest whose maximum is being raised, and then calls `plug`.
+   * @param plug Receives the reason if the memory could not be freed, and otherwise null.
    */
   async enlarge<T>(
     driver: HypervisorDriver,
@@ -198,8 +205,8 @@ export class HostMemory {
   }
 
   /**
-   * An administrator's own size. The maximum returns the guest to automatic ballooning. Resolves with what it
-   * has.
+   * Sets a guest's memory to a size that an administrator has chosen. Setting it to the maximum returns the
+   * guest to automatic ballooning. Resolves to the size that the guest has afterwards.
    */
   async resize(
     driver: HypervisorDriver,
@@ -222,7 +229,8 @@ export class HostMemory {
   }
 
   /**
-   * Shrinks a guest that is about to migrate to what its target has granted, and waits until it has followed.
+   * Shrinks a guest that is about to migrate to the size that the target node has granted, and waits until
+   * the guest has reached that size.
    */
   async shrinkTo(
     driver: HypervisorDriver,

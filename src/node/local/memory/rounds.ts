@@ -1,6 +1,6 @@
 /**
- * One round of automatic ballooning: measure, decide, ask the guests, and announce the changes. Rounds take
- * turns.
+ * Runs the rounds of automatic ballooning. Each round measures memory, decides on new balloon targets,
+ * applies them and announces the changes. Only one round runs at a time.
  */
 import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
@@ -70,13 +70,16 @@ function aboutToBoot({ uuid, least_mib, most_mib }: Waiting, target_mib: number)
 export class Rounds {
   /** The result of the last round. */
   last: (Survey & { readonly at_ms: number }) | null = null;
-  /** By uuid, the guests that were granted memory and may not be listed yet. */
+  /** The guests that were granted memory but may not be listed by the hypervisor yet, by UUID. */
   readonly #granted = new Map<string, Guest>();
   readonly #shrunk_ms = new Map<string, number>();
   readonly #turns = createTurns();
   readonly #deps: RoundsDeps;
   readonly #survey: () => Promise<Survey>;
-  /** A new agent does not know when the last one took memory. */
+  /**
+   * When any guest was last shrunk. It starts as the agent's start time, because a restarted agent does not
+   * know the real time.
+   */
   #any_shrunk_ms: number;
 
   constructor(deps: RoundsDeps) {
@@ -97,7 +100,8 @@ export class Rounds {
   /** Memory that is granted to `waiting` stays reserved until {@link release}. */
   run(waiting: Waiting | null): Promise<Outcome> {
     return this.between(async () => {
-      // The copy is made first, because a guest that is released during the survey may be missing from it.
+      // Copy the grants before measuring. A guest whose grant is released during the measurement may be
+      // missing from its result.
       const granted = new Map(this.#granted);
       const survey = await this.#survey();
       this.last = { ...survey, at_ms: this.#deps.env.now_ms() };
@@ -158,7 +162,10 @@ export class Rounds {
     this.announce((await Promise.all(changes.map(ask))).flat());
   }
 
-  /** Logs changes here, and makes them events on every node. Ballooning never waits for the leader. */
+  /**
+   * Logs the changes on this node, and records them as events on every node. It does not wait for that,
+   * because ballooning must never wait for the leader.
+   */
   announce(all: readonly Announcement[]): void {
     const { env, node_uuid, propose } = this.#deps;
     for (const { name, ...change } of all) env.log('info', 'ballooned a guest', { guest: name, ...change });

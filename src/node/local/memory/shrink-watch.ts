@@ -1,6 +1,9 @@
-/** Balloons need minutes to free hundreds of GiB, so a wait for them ends only when they have stopped. */
+/**
+ * Detects that shrinking by a balloon has stalled. Balloons need minutes to free hundreds of GiB, so a wait
+ * for them times out only when they stop making progress.
+ */
 
-/** A guest that frees less than this in a period does not prolong the wait. */
+/** The minimum progress per period. Freeing less than this does not extend the wait. */
 const step_mib = 1024;
 
 /** Returns a function that takes the present size, and tells whether the wait should be given up. */

@@ -13,7 +13,7 @@ import { defaultHypervisor, hostResources } from '../guests/host-resources.ts';
 import type { Guest } from './decide.ts';
 import { type Track, updateTrack } from './track.ts';
 
-/** A guest whose balloon driver has not reported for so long is taken to have none. */
+/** A guest whose balloon driver has not reported within this time is assumed to have no driver. */
 const boot_ms = 180_000;
 
 export interface SurveyDeps {
@@ -30,7 +30,9 @@ export interface SurveyedGuest extends Omit<Guest, 'shrunk_ms'> {
 }
 
 export interface Survey {
-  /** What guests occupy and what is available, without the reserve. */
+  /**
+   * The host's memory for guests: the memory that they occupy plus the available memory, minus the reserve.
+   */
   readonly capacity_mib: number;
   readonly guests: readonly SurveyedGuest[];
 }
@@ -41,7 +43,10 @@ function stateOf({ proof, since_ms }: Track, is_pinned: boolean, now_ms: number)
   return ({ untested: 'testing', working: 'working', stuck: 'not-following' } as const)[proof];
 }
 
-/** The returned function must not be called again before it has settled. */
+/**
+ * Returns a function that takes one measurement. That function must not be called while a previous call is
+ * still running.
+ */
 export function createSurvey({ env, state, drivers, node_uuid }: SurveyDeps): () => Promise<Survey> {
   let tracks = new Map<string, Track>();
 
@@ -54,8 +59,8 @@ export function createSurvey({ env, state, drivers, node_uuid }: SurveyDeps): ()
     const instance = state.get('instances', uuid);
     const is_migrating = instance?.migration !== undefined || instance?.memory_from !== undefined;
     const balloon = driver.balloon?.automatic;
-    // Only a guest that is starting or ending cannot be inspected. The worst case is that it has touched
-    // nothing yet.
+    // The inspection fails only for a guest that is starting or ending. Then assume the worst case, which is
+    // that the guest has not touched any of its memory yet.
     const found = await balloon?.inspect(name).catch(() => undefined);
     const { maxmem } = fillBeParams(
       state.get('cluster', 'cluster') ?? { beparams: {} },
@@ -63,7 +68,8 @@ export function createSurvey({ env, state, drivers, node_uuid }: SurveyDeps): ()
     );
     const most_mib = found?.most_mib ?? (size_mib || maxmem);
     const resident_mib = found?.resident_mib ?? (balloon ? 0 : size_mib);
-    // An earlier release did not record the size that an administrator asked for.
+    // Without a recorded balloon setting, treat the current size as set by an administrator. An earlier
+    // release did not record such sizes.
     const unrecorded = { withheld_mib: most_mib - (size_mib || most_mib), manual: true };
     const { withheld_mib, manual = false } = found?.setting ?? unrecorded;
     const target_mib = most_mib - withheld_mib;
@@ -108,7 +114,10 @@ export function createSurvey({ env, state, drivers, node_uuid }: SurveyDeps): ()
   };
 }
 
-/** What a working guest occupies beyond its size is the hypervisor's overhead, which no guest can use. */
+/**
+ * Returns the memory that a guest occupies. If its balloon works, any excess over its size is the
+ * hypervisor's overhead. That is left out, because no guest can use it.
+ */
 function occupied({ state, resident_mib, size_mib, target_mib }: SurveyedGuest): number {
   return state === 'working' || state === 'manual'
     ? Math.min(resident_mib, Math.max(size_mib, target_mib))

@@ -1,52 +1,60 @@
 /**
- * Whether a guest's balloon works, judged from successive readings. Pure. A guest is believed only as far as
- * the host can confirm it: its driver must report, it must follow a request, and its memory must really be
- * gone from the host.
+ * Judges from successive readings whether a guest's balloon works. This file does no I/O. The guest is
+ * trusted only as far as the host can confirm its behaviour: its driver must report, it must comply with a
+ * balloon target, and the host must really get the memory back.
  */
 
 export interface Reading {
   readonly most_mib: number;
-  /** What it was last asked to use. */
+  /** The balloon target that the guest was last given. */
   readonly target_mib: number;
-  /** What it says that it has. */
+  /** The size that the guest reports. */
   readonly size_mib: number;
-  /** What it occupies, as measured by the host. */
+  /** The memory that the guest occupies, as measured by the host. */
   readonly resident_mib: number;
-  /** Undefined if there is no news from its balloon driver. */
+  /** The latest statistics from the guest's balloon driver, or undefined if there are none. */
   readonly report?: { readonly age_ms: number; readonly available_mib?: number } | undefined;
 }
 
 export interface Track {
   /**
-   * `silent`: no driver reports. `untested`: it has not followed a request yet. `stuck`: it has failed to
-   * follow one.
+   * The state of the balloon. `silent`: no driver reports. `untested`: the guest has not complied with a
+   * target yet. `stuck`: the guest has failed to comply with a target.
    */
   readonly proof: 'silent' | 'untested' | 'working' | 'stuck';
   readonly since_ms: number;
   readonly heard_ms: number;
   readonly size_mib: number;
   readonly resized_ms: number;
-  /** When it last met its target or came a step closer, and its size then. */
+  /** When the guest last met its target or came closer to it by `step_mib`, and its size at that time. */
   readonly progress: { readonly at_ms: number; readonly size_mib: number };
-  /** Its size without the memory that it calls available. Undefined if it does not say. */
+  /** The guest's size minus the memory that it reports as available. Undefined if it does not report that. */
   readonly used_mib: number | undefined;
 }
 
-/** The smallest change that is worth making, and the size of the test of a balloon. */
+/**
+ * The smallest resize that is worth making. A balloon is also tested by shrinking the guest by this amount.
+ */
 export const step_mib = 16;
 
-const silence_ms = 15_000;
+const report_timeout_ms = 15_000;
 const stall_ms = 30_000;
 const retest_ms = 3_600_000;
-/** Statistics are a few seconds old, so they do not match the size of a guest that is being resized. */
+/**
+ * Statistics are ignored for this long after a resize. They are a few seconds old, so they do not match the
+ * new size yet.
+ */
 const settle_ms = 5_000;
 
-/** The hypervisor's own memory is part of what the host measures. */
+/**
+ * Returns by how many MiB the measured memory may exceed the guest's size. The measurement includes the
+ * hypervisor's own memory.
+ */
 const tolerance = (most_mib: number): number => 192 + most_mib / 32;
 
 function proofOf(before: Track, now: Omit<Track, 'proof' | 'since_ms'>, reading: Reading, now_ms: number) {
   const { most_mib, target_mib, size_mib, resident_mib } = reading;
-  if (now_ms - now.heard_ms > silence_ms) return 'silent';
+  if (now_ms - now.heard_ms > report_timeout_ms) return 'silent';
   if (resident_mib > Math.max(size_mib, target_mib) + tolerance(most_mib) && target_mib < most_mib)
     return 'stuck';
   if (before.proof !== 'silent' && now_ms - now.progress.at_ms > stall_ms) return 'stuck';
@@ -56,7 +64,7 @@ function proofOf(before: Track, now: Omit<Track, 'proof' | 'since_ms'>, reading:
   return before.proof === 'stuck' && now_ms - before.since_ms < retest_ms ? 'stuck' : 'untested';
 }
 
-/** @param last undefined for a guest that this agent has not seen before */
+/** @param last The previous result, or undefined for a guest that this agent has not seen before. */
 export function updateTrack(last: Track | undefined, reading: Reading, now_ms: number): Track {
   const { size_mib, target_mib, report } = reading;
   const here = { at_ms: now_ms, size_mib };

@@ -26,19 +26,23 @@ export async function recordCleanStop(
     return mirror.in_sync.length > 1 && job?.state === 'in-sync' && job.since >= mirror.since;
   });
   if (disks.length === 0) return;
-  const said = world.propose({
+  const proposed = world.propose({
     type: 'mirror-even',
     time: world.env.wall_s(),
     uuid: instance.uuid,
     if_epoch: guest.epoch,
     disks: disks.map(({ disk, mirror }) => ({ uuid: disk.uuid, if_epoch: mirror.epoch })),
   });
-  await within(world.env.after, said, propose_timeout_ms, 'recording that the replicas are identical').catch(
-    (error: Error) =>
-      world.env.log('info', 'the next start will need a full resync', {
-        instance: instance.name,
-        error: error.message,
-      }),
+  await within(
+    world.env.after,
+    proposed,
+    propose_timeout_ms,
+    'recording that the replicas are identical',
+  ).catch((error: Error) =>
+    world.env.log('info', 'the next start will need a full resync', {
+      instance: instance.name,
+      error: error.message,
+    }),
   );
 }
 
@@ -47,16 +51,20 @@ async function recordFailed(
   { uuid, epoch }: Pick<GuestInfo, 'uuid' | 'epoch'>,
   failed: readonly MirrorJob[],
 ): Promise<void> {
-  const said = failed.map(({ disk }) =>
+  const proposed = failed.map(({ disk }) =>
     world.propose({ type: 'mirror-failed', time: world.env.wall_s(), uuid, if_epoch: epoch, disk }),
   );
   // An error is only logged, because the guest has ended in any case, and the job that stopped it must learn
   // that.
-  await within(world.env.after, Promise.all(said), propose_timeout_ms, 'recording a replica failure').catch(
-    (error: Error) =>
-      world.env.log('error', 'a replica has failed, and the failure may not be recorded in the Raft log', {
-        instance: uuid,
-        error: error.message,
-      }),
+  await within(
+    world.env.after,
+    Promise.all(proposed),
+    propose_timeout_ms,
+    'recording a replica failure',
+  ).catch((error: Error) =>
+    world.env.log('error', 'a replica has failed, and the failure may not be recorded in the Raft log', {
+      instance: uuid,
+      error: error.message,
+    }),
   );
 }

@@ -39,23 +39,26 @@ const zero_hashes: readonly unknown[] = [
   'rX+sslhvxulmwATX0dFrAk9YBf98tHx6hdq9i0iJLKc=',
   'B2onx55azio9R/ndLoPk/26ohys8Ihj2bJK4m1XzZWA=',
 ];
-const looks = 6;
+const max_checks = 6;
 /**
  * A block is reported if it was locally stable and differed from the other replica in this many of the
  * checks.
  */
 const needed = 3;
-const look_again_ms = 250;
+const recheck_delay_ms = 250;
 const max_ranges = 20;
 
-/** Hashes of a range, one for each `block_bytes`. */
+/** Returns the hashes of a range, one for each block of `block_bytes`. */
 export type Hasher = (ask: Omit<HashAsk, 'disk'>) => Promise<readonly string[]>;
 
 export interface CompareOptions {
   readonly size_bytes: number;
   /** The limit on the read rate, or 0 for no limit. */
   readonly bytes_per_s: number;
-  /** The guest may discard data, which then reads as zeros on only one replica. That is no difference. */
+  /**
+   * True if the guest may discard data. Discarded data may read as zeros on only one replica, which then does
+   * not count as a difference.
+   */
   readonly discards?: boolean;
   now_ms(): number;
   pause(delay_ms: number): Promise<void>;
@@ -77,7 +80,7 @@ export async function compareCopies(
     const whole = { offset, length, block_bytes: length };
     const [one, two] = await Promise.all([own(whole), other(whole)]);
     if (one[0] !== two[0]) {
-      const found = await lookAgain(own, other, { offset, length }, options);
+      const found = await compareBlocks(own, other, { offset, length }, options);
       for (const at of found.differing) join(differing, { offset: at, length: block_bytes });
       restless_bytes += found.restless * block_bytes;
     }
@@ -101,7 +104,7 @@ const agreeOrZero = (a: string, b: string | undefined): boolean =>
 export const mayDiscard = (state: StateView, instance: Instance): boolean =>
   fillHvParams(state.get('cluster', 'cluster')!, instance)['disk_discard'] === 'unmap';
 
-async function lookAgain(
+async function compareBlocks(
   own: Hasher,
   other: Hasher,
   range: Range,
@@ -112,7 +115,7 @@ async function lookAgain(
    * Counts how often each block was locally stable and differed. A block that matches even once is removed.
    */
   const suspects = new Map<number, number>();
-  for (let look = 0; look < looks; look += 1) {
+  for (let look = 0; look < max_checks; look += 1) {
     const before = await own(ask);
     const there = await other(ask);
     const after = await own(ask);
@@ -123,7 +126,7 @@ async function lookAgain(
       else suspects.set(at, (suspects.get(at) ?? 0) + (before[at] === after[at] ? 1 : 0));
     }
     if (suspects.size === 0) break;
-    await pause(look_again_ms);
+    await pause(recheck_delay_ms);
   }
   // The guest may have discarded or rewritten only a part of a block.
   for (const at of discards ? [...suspects.keys()] : []) {

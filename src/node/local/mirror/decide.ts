@@ -1,9 +1,9 @@
 /**
  * A pure function that decides the next step of a mirrored disk's primary node (docs/internals/mirror.md).
- * The Raft log says which replicas are in sync, and gives the disk an epoch that rises at least whenever one
- * stops being so. The hypervisor's mirror job knows which blocks differ. The gate is the process that relays
- * the guest's writes to the secondary. To "release" the gate for an epoch lets writes complete without the
- * secondary. Relaying withdraws that release for good.
+ * The Raft log says which replicas are in sync. It also gives the disk an epoch, which rises at least
+ * whenever a replica goes out of sync. The hypervisor's mirror job knows which blocks differ. The gate is the
+ * process that relays the guest's writes to the secondary. To "release" the gate for an epoch lets writes
+ * complete without the secondary. Switching the gate to relaying withdraws that epoch's release permanently.
  *
  * The gate is released only in an epoch in which the primary replica alone is in sync, and whose release was
  * never withdrawn. The secondary is proposed as in sync only after the epoch's release was withdrawn, and
@@ -46,7 +46,7 @@ export interface MirrorView {
    * not offline. The instance's secondaries may then not be marked out of sync.
    */
   readonly needs_second: boolean;
-  /** The secondary's host is about to be switched off, or the quorum is about to end. */
+  /** Whether the secondary's host is about to be switched off, or the cluster is about to lose its quorum. */
   readonly secondary_leaves?: boolean;
   /**
    * The state of the mirror job. It is `unknown` if the hypervisor has not answered, or may be unable to. It

@@ -5,10 +5,11 @@ import type { ActionWorld } from '../../base/steps/types.ts';
 import type { MirroredDisk } from './disks.ts';
 
 /**
- * Returns the part of a guest's mirror settings that allows discards. The feature level shows that the
- * secondary's host is upgraded, wherever the replica moves later. A gate can outlive that upgrade, so this
- * host's is asked too. It must know the disk already. It sends discards as zeros, which the other gate
- * executes in any version.
+ * Returns the part of a guest's mirror settings that allows discards. Two things must support discards. The
+ * feature level shows that the secondary's host is upgraded, wherever the replica moves later. This host's
+ * disk gate is checked separately, because a gate process can outlive an upgrade. The disk must already be
+ * known to the gate. The gate sends discards as writes of zeros, which every version of the secondary's gate
+ * can execute.
  */
 export async function discardOption(
   { state, drivers }: Pick<ActionWorld, 'state' | 'drivers'>,

@@ -25,7 +25,7 @@ export interface MirrorTarget {
   readonly driver: HypervisorDriver;
   readonly mirrored: MirroredDisk;
   readonly memory: DiskMemory;
-  /** The primary replica must not be used. Even looking it up may fail. */
+  /** True if the primary replica has failed and must not be used. Even looking up its path may fail. */
   readonly has_failed?: true;
 }
 

@@ -1,6 +1,6 @@
 /**
- * What the mirror loop remembers about a disk between passes. It is only a cache: losing it never breaks a
- * safety rule.
+ * The state that the mirror loop keeps about a disk between passes. It is only a cache, so losing it never
+ * endangers data.
  */
 
 import type { Disk } from '../../../config/model.ts';
@@ -60,7 +60,10 @@ export interface DiskMemory {
    * decides nothing.
    */
   setbacks: Setbacks | null;
-  /** The owner's epoch in which the primary replica returned an error to the guest; 0 for none. */
+  /**
+   * The owner's epoch in which the primary replica returned an error to the guest, or 0 if it has returned
+   * none.
+   */
   failed_in: number;
   /**
    * The hypervisor's last report, or null before the first. It is not refreshed while all of the guest's
@@ -106,7 +109,7 @@ export function newDiskMemory(): DiskMemory {
   };
 }
 
-/** The primary replica has returned an error, and the Raft log does not say so yet. */
+/** Returns whether the primary replica has returned an error that the Raft log does not record yet. */
 export function isNewlyFailed({ instance, mirror }: MirroredDisk, memory: DiskMemory): boolean {
   return memory.failed_in === instance.owner.epoch && mirror.own_failed !== true;
 }
@@ -130,7 +133,7 @@ export function progressOf(
   disk: Disk,
   memory: DiskMemory,
   now_ms: number,
-  patience_ms: number,
+  min_failing_ms: number,
 ): MirrorLeft | null {
   const { job, problem, failing } = memory;
   const stall_cause = stallCause(memory.setbacks, now_ms);
@@ -142,6 +145,6 @@ export function progressOf(
   return {
     ...left,
     problem,
-    ...(keepsFailing(failing, since, now_ms, patience_ms) && { keeps_failing: since }),
+    ...(keepsFailing(failing, since, now_ms, min_failing_ms) && { keeps_failing: since }),
   };
 }

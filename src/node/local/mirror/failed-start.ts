@@ -1,7 +1,7 @@
 /**
- * Puts the secondary replicas back in sync after a start that failed before the guest could write
- * (docs/internals/mirror.md, "Failed starts"). Every start gives them up first, so without this a guest that
- * its host cannot start could not start on the other host either.
+ * Marks the secondary replicas as in sync again after a start that failed before the guest could write
+ * (docs/internals/mirror.md, "Failed starts"). Every start first marks them as out of sync. Without this
+ * step, a guest that fails to start on its host could not be started on the other host either.
  */
 import { isUnwritten } from '../../../config/disks/generations.ts';
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
@@ -13,8 +13,8 @@ import { type MirroredDisk, mirroredDisks } from './disks.ts';
 import { hasGuest } from './guest-here.ts';
 
 /**
- * By the UUID of a disk, the epoch that one start has created while the secondary replica still had every
- * write.
+ * Maps a disk's UUID to the epoch that the current start has created while the secondary replica still had
+ * every write.
  */
 export type FreshEpochs = Map<string, number>;
 
@@ -26,13 +26,15 @@ export function isSecondaryComplete(
   { state }: Pick<ActionWorld, 'state'>,
   { instance, disk, mirror }: MirroredDisk,
 ): boolean {
-  // A migration gives its source up only after a disk error there.
+  // After a migration, the source's replica is marked out of sync only if it had a disk error, so it is not
+  // complete.
   const is_migrated = instance.owner_log.at(-1)?.evidence.kind === 'migrated';
   return mirror.in_sync.length > 1 || (isUnwritten(state, disk) && !is_migrated);
 }
 
 /**
- * The caller must know that its hypervisor never got as far as writing the disks. It never rejects.
+ * Marks the secondary replicas as in sync again. The caller must be sure that the hypervisor has not written
+ * to the disks. It never rejects.
  * @param check Throws if the start's step is over, because another start may then have used the same epoch.
  */
 export async function restoreSecondaries(
@@ -51,7 +53,8 @@ export async function restoreSecondaries(
   );
   try {
     for (const { disk, mirror } of unwritten) {
-      // From now on every writer must raise the epoch first, and the entry below is then refused.
+      // After this call, any writer must raise the disk's epoch first. The `mirror-in-sync` entry below would
+      // then be refused.
       await drivers.mirror.withdraw(disk.uuid, mirror.epoch);
       if (await hasGuest(world, uuid)) return;
       await drivers.mirror.close(disk.uuid, mirror.epoch);

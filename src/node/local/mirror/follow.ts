@@ -30,7 +30,10 @@ export interface FollowDeps extends CheckDeps {
   isVerified(): boolean;
 }
 
-/** The checks before another host may write a replica here. `from` is that host's member number. */
+/**
+ * The checks that must pass before another host may write to a replica on this node. `from` is that host's
+ * member number.
+ */
 export interface Follower {
   followed(from: number, ask: SyncAsk): MirroredDisk;
   ready(from: number, ask: SyncAsk): Promise<MirroredDisk>;
@@ -93,7 +96,10 @@ export function serveFollow(deps: FollowDeps): Follower {
     }
   }
 
-  /** The primary leaves out what it has sent before, so this must still be the replica that received it. */
+  /**
+   * Also checks the replica's generation. The primary skips the data that it has sent before, so this must
+   * still be the replica that received that data.
+   */
   async function readyAndCurrent(
     from: number,
     ask: SyncAsk & Pick<FollowAsk, 'generation'>,

@@ -4,9 +4,9 @@ import { hypervisorOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 
 /**
- * Names this host's guests that an older release would leave waiting. Its gate would never answer their
- * flushes, or its agent would not handle the disk errors that pause them. A guest that cannot be asked is
- * named too.
+ * Lists the guests on this host that would hang after a downgrade to an older release. That release's disk
+ * gate would never answer their flushes, or its agent would not handle the disk errors that pause them. A
+ * guest that cannot be queried is listed too.
  */
 export async function forwardingGuests(
   { state, drivers, node_uuid }: ActionWorld,

@@ -22,14 +22,17 @@ interface MirrorTarget {
 }
 
 /**
- * The guest waits this long for its new space. After that it gets the space at the price of a full
- * comparison.
+ * How long the guest waits for its new space while the secondary catches up. After that it gets the space
+ * anyway, at the cost of a comparison of the whole disk.
  */
 const catch_up_ms = 30_000;
-/** Each attempt pauses the guest. */
-const most_attempts = 3;
+/** The attempts to replace the mirror job are limited, because each attempt pauses the guest. */
+const max_attempts = 3;
 
-/** It never waits for the storage, because the same pass may have to release stalled writes. */
+/**
+ * Returns the state of the disk's growth. It never waits for the storage, because the same pass of the mirror
+ * loop may have to release stalled writes.
+ */
 export function observeGrowth(
   deps: MirrorLoopDeps,
   target: MirrorTarget,
@@ -46,7 +49,7 @@ export function observeGrowth(
     return 'waiting';
   }
   const is_hopeless =
-    mirrored.mirror.nodes.length < 2 || memory.problem !== '' || growth.attempts >= most_attempts;
+    mirrored.mirror.nodes.length < 2 || memory.problem !== '' || growth.attempts >= max_attempts;
   return is_hopeless || deps.env.now_ms() - growth.ready_at_ms > catch_up_ms ? 'overdue' : 'ready';
 }
 
@@ -59,7 +62,8 @@ async function checkVolume(
   try {
     const storage = storageOf(drivers, disk.dev_type);
     if ((await storage.info(spec)).size >= spec.size) growth.ready_at_ms = env.now_ms();
-    // The job that was to grow the volume has failed.
+    // No job uses the instance, so the job that should have grown the volume has failed. Grow the volume
+    // here.
     else if (!isUsedByJob(state, instance)) await storage.grow(spec);
   } catch (error) {
     const { message } = error as Error;
@@ -72,7 +76,8 @@ async function checkVolume(
 }
 
 /**
- * It runs in the background, because pausing the guest waits for the loop's release if the secondary stalls.
+ * Replaces the mirror job with one for the new size. This runs in the background: if the secondary stalls,
+ * pausing the guest has to wait until the mirror loop releases the writes.
  */
 export function beginSwitch({ env }: MirrorLoopDeps, { driver, mirrored, memory }: MirrorTarget): void {
   const { instance, disk } = mirrored;

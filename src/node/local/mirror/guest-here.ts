@@ -26,7 +26,10 @@ export async function needNoOrphan(
     );
 }
 
-/** Call it before a resync. Only with io_uring can a guest's writes outlive its process and escape a sync. */
+/**
+ * Waits for the writes that an ended guest may still have in flight. Call it before a resync. Only with
+ * io_uring can a guest's writes outlive its process and be missed by a sync.
+ */
 export async function awaitLeftWrites(
   { state, drivers }: Pick<MirrorLoopDeps, 'state' | 'drivers'>,
   { instance, disk, spec }: MirroredDisk,

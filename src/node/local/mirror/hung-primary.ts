@@ -1,6 +1,7 @@
 /**
- * Stops a mirrored guest for a failover although this host's storage may hang (docs/internals/fencing.md, "A
- * killed process that cannot exit"). Every other stop still needs the process to be gone.
+ * Stops a guest with mirrored disks for a failover, even if this host's storage hangs and the process
+ * therefore cannot exit (docs/internals/fencing.md, "A killed process that cannot exit"). Every other kind of
+ * stop succeeds only when the process is gone.
  */
 import { nodesInSync } from '../../../config/ha/protected.ts';
 import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -16,7 +17,7 @@ const isolation_timeout_ms = 20_000;
 const poll_ms = 200;
 const shutdown_check_ms = 20_000;
 
-/** @param stop the ordinary stop */
+/** @param stop Performs the ordinary stop. */
 export async function stopForFailover(
   world: ActionWorld,
   driver: HypervisorDriver,
@@ -27,12 +28,13 @@ export async function stopForFailover(
   const { name, uuid, state, storage_hang } = guest;
   const hangs = storage_hang !== undefined || state === 'killed';
   if (if_hung && !hangs) throw new Error(`${name} was not stopped, because its storage answers again`);
-  // The secondary may have fallen behind since the job made its plan.
+  // The secondary replicas may have gone out of sync since the job was planned.
   if (hangs && !nodesInSync(mirroredDisks(world.state, instanceOf(world, uuid)))?.has(to))
     throw new Error(`${name} was not stopped, because its secondary replicas are no longer in sync`);
   try {
     if (!hangs) return await stop().finally(killIfItHangs(world, driver, guest, to));
-    // The guest could not shut down, and the rest of an ordinary stop would wait for the storage.
+    // Kill the guest directly. It could not shut down with hanging storage, and the rest of an ordinary stop
+    // would wait for the storage.
     world.stopping(uuid);
     await driver.stop(name, 0, false);
     return { was_running: true };
@@ -44,8 +46,8 @@ export async function stopForFailover(
 }
 
 /**
- * A hang takes a while to be noticed, so a shutdown may begin that can never finish. The result ends the
- * watch.
+ * Kills the guest if its storage turns out to hang during a shutdown. A hang takes a while to be noticed, so
+ * a shutdown may begin that can never finish. The returned function ends the monitoring.
  */
 function killIfItHangs(
   world: ActionWorld,
@@ -67,7 +69,10 @@ function killIfItHangs(
   return startTask(env, null, { first_ms: shutdown_check_ms, on_failure: log, run: check }).stop;
 }
 
-/** Whether the process runs no code and has no network, or has exited after all. */
+/**
+ * Waits until the killed process runs no code and has no network, or has exited after all. Returns false if
+ * that does not happen.
+ */
 async function isIsolated(
   { env }: ActionWorld,
   driver: HypervisorDriver,
@@ -82,7 +87,10 @@ async function isIsolated(
   return false;
 }
 
-/** The process's sockets stay open, and may still contain writes. */
+/**
+ * Stops the disk gate from relaying the guest's writes to the secondary. The sockets of the killed process
+ * stay open, and may still contain writes.
+ */
 async function holdGates(world: ActionWorld, uuid: string): Promise<void> {
   const { state, drivers } = world;
   const statuses = await drivers.mirror.status();

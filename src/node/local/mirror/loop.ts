@@ -34,7 +34,7 @@ export interface MirrorLoop {
    * written.
    */
   progress(): readonly MirrorLeft[];
-  /** Starts a pass soon. Call it when entries were applied. */
+  /** Starts a pass soon. Call it whenever Raft log entries were applied. */
   wake(): void;
   stop(): void;
 }
@@ -44,7 +44,7 @@ const poll_timeout_ms = 5_000;
 /**
  * While a write has waited for this long, the hypervisor is not asked, because it may be unable to answer.
  */
-const silent_ms = 250;
+const stalled_write_ms = 250;
 
 interface Guest {
   readonly driver: HypervisorDriver;
@@ -115,7 +115,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
         !isNewlyFailed(one, memoryOf(one.disk.uuid)) &&
         !isSecondaryLeaving(state, one),
     );
-    const waits = disks.some(({ disk }) => (gateOf(disk.uuid, statuses)?.waiting_ms ?? 0) > silent_ms);
+    const waits = disks.some(({ disk }) => (gateOf(disk.uuid, statuses)?.waiting_ms ?? 0) > stalled_write_ms);
     const drain = disks.some((one) => needsDrain(one, statuses, memoryOf(one.disk.uuid)));
     const { instance } = disks[0]!;
     // Backups, snapshots and growth drain the disks too, so any query may have to wait for a drain.
@@ -150,12 +150,12 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       if (watch.aborted || signal.aborted || instance?.owner.epoch !== owner.epoch) return null;
       for (const mirrored of mirroredDisks(state, instance)) {
         const gate = gateOf(mirrored.disk.uuid, statuses);
-        if (gate === null || gate.waiting_ms <= silent_ms) continue;
+        if (gate === null || gate.waiting_ms <= stalled_write_ms) continue;
         reconcileDisk(deps, control, { driver, mirrored, memory: memoryOf(gate.disk) }, { gate, jobs: null });
       }
-      return silent_ms;
+      return stalled_write_ms;
     }
-    return startTask(env, null, { first_ms: silent_ms, on_failure: task.fail, run: check }).stop;
+    return startTask(env, null, { first_ms: stalled_write_ms, on_failure: task.fail, run: check }).stop;
   }
 
   /**
@@ -185,12 +185,12 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
 
   return {
     progress() {
-      const patience_ms = copyPatienceMs(state.get('cluster', cluster_key)?.ha ?? default_ha);
+      const min_failing_ms = copyPatienceMs(state.get('cluster', cluster_key)?.ha ?? default_ha);
       return ownMirrored(deps)
         .flatMap(({ disks }) => disks)
         .flatMap((uuid) => {
           const [disk, memory] = [state.get('disks', uuid), memories.get(uuid)];
-          return (disk && memory && progressOf(disk, memory, env.now_ms(), patience_ms)) ?? [];
+          return (disk && memory && progressOf(disk, memory, env.now_ms(), min_failing_ms)) ?? [];
         });
     },
     wake,
@@ -217,7 +217,7 @@ function ownMirrored({ state, node_uuid, boot }: MirrorLoopDeps): readonly Insta
     .filter(({ disk_template }) => usesDiskGate(disk_template));
 }
 
-/** The guests of these instances that run here under the current epoch. */
+/** Returns the guests of the `owned` instances that run on this host at their current epoch. */
 async function runningGuests(
   { env, state, drivers, onPowerOff }: MirrorLoopDeps,
   owned: readonly Instance[],
@@ -238,7 +238,10 @@ async function runningGuests(
   return found;
 }
 
-/** The instance of these disks, if one of its secondary replicas is out of sync. */
+/**
+ * Returns an entry for the instance of these disks if one of its secondary replicas is out of sync, and
+ * otherwise an empty list.
+ */
 function outOfSync(
   disks: readonly MirroredDisk[],
   statuses: readonly MirrorStatus[],
@@ -258,7 +261,10 @@ function outOfSync(
   ];
 }
 
-/** A resync ends only at a moment without writes in flight, and a busy guest may never have one by itself. */
+/**
+ * Returns whether the disk's writes must be drained to finish its resync. A resync can end only at a moment
+ * without writes in flight, and a busy guest may never have such a moment.
+ */
 function needsDrain(
   { disk, mirror }: MirroredDisk,
   statuses: readonly MirrorStatus[],

@@ -1,6 +1,7 @@
 /**
- * Ends the process of a mirrored guest that has powered itself off, and of any guest that has crashed. That
- * process stays to report on the replicas, so that the next start needs no comparison (clean-stop.ts).
+ * Ends the process of a mirrored guest that has powered itself off, and of any guest that has crashed. The
+ * process is kept alive until then so that it can report the state of the replicas, which spares the next
+ * start a comparison (clean-stop.ts).
  */
 import type { GuestCrash, GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
@@ -12,17 +13,20 @@ export async function endPoweredOff(
   guest: GuestInfo,
 ): Promise<void> {
   const replicas = await world.generations.aroundStop(guest.uuid, () => driver.stop(guest.name, 0, true));
-  // The target of a migration may still take over the disks.
+  // Record nothing during a migration, because its target may still take over the disks.
   if (!world.state.get('instances', guest.uuid)?.migration) await recordCleanStop(world, guest, replicas);
 }
 
-/** Does that in the background, but never at the same time as a step that starts or stops the same guest. */
+/**
+ * Runs {@link endPoweredOff} in the background, but never at the same time as a job step that starts or stops
+ * the same guest.
+ */
 export class PowerOffs {
   readonly #onPowerOff: (uuid: string, crash?: GuestCrash) => void;
   readonly #ending = new Map<string, Promise<void>>();
   readonly #steps: string[] = [];
 
-  /** @param onPowerOff is called before the process is killed */
+  /** @param onPowerOff Is called before the process is killed. */
   constructor(onPowerOff: (uuid: string, crash?: GuestCrash) => void) {
     this.#onPowerOff = onPowerOff;
   }
@@ -46,7 +50,10 @@ export class PowerOffs {
     await endPoweredOff(world, driver, guest);
   }
 
-  /** Steps do not wait for each other, because a forced stop must overtake a slow one. */
+  /**
+   * Runs a job step that starts or stops the guest, and suspends the background handling of that guest during
+   * the step. Steps do not wait for each other, because a forced stop must overtake a slow one.
+   */
   async leaveTo<T>(uuid: string, step: () => Promise<T>): Promise<T> {
     this.#steps.push(uuid);
     try {

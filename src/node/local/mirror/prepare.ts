@@ -141,7 +141,8 @@ async function markSecondariesOutOfSync(
 }
 
 async function mayRelease(world: ActionWorld, { disk, mirror }: MirroredDisk): Promise<boolean> {
-  // The Raft log still falls back on the secondary in this epoch.
+  // In this epoch, the Raft log still treats the primary replica as unwritten and may fall back on the
+  // secondary. A new epoch is needed before writing.
   if (isUnwritten(world.state, disk)) return false;
   const alone = mirror.in_sync.length === 1 && mirror.in_sync[0] === world.node_uuid;
   return alone && (await world.drivers.mirror.withdrawn(disk.uuid)) < mirror.epoch;

@@ -108,8 +108,8 @@ async function decideAndAct(
   const { uuid } = mirrored.disk;
   const job = jobs?.find((one) => one.disk === uuid);
   memory.job = job ?? memory.job;
-  // QEMU does not see this error. Without it, the stall would be blamed on the secondary, which has the good
-  // replica.
+  // QEMU does not see a read error of the gate. If the error were not noted here, the stall would be blamed
+  // on the secondary, which has the good replica.
   if (gate?.read_failed && gate.epoch === mirrored.mirror.epoch)
     memory.failed_in = mirrored.instance.owner.epoch;
   if (gate?.mode === 'relay' && gate.waiting_ms > 0)

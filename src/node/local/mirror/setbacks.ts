@@ -1,6 +1,6 @@
 /**
- * Notices a resync whose attempts keep failing. Each attempt is too short for stalls.ts to detect a stall.
- * Pure.
+ * Detects a resync whose attempts keep failing. Each attempt is too short for stalls.ts to detect a stall.
+ * This file does no I/O.
  */
 
 export interface Setbacks {
@@ -19,8 +19,8 @@ const stalled_after_ms = 20_000;
 const forgotten_after_ms = 20_000;
 
 /**
- * An attempt on a secondary that hangs stalls the guest, so one that has failed repeatedly is followed by
- * this pause.
+ * Returns the pause before the next attempt, which is 0 unless attempts have failed repeatedly. The pause is
+ * needed because each attempt on a hanging secondary stalls the guest.
  */
 export const restAfter = (setbacks: Setbacks | null): number =>
   setbacks !== null && setbacks.last_ms > setbacks.first_ms ? forgotten_after_ms / 2 : 0;

@@ -11,9 +11,10 @@ interface Copying {
 }
 
 /**
- * Call the result with the copies that are under way, regularly. It marks those that have not advanced for a
- * minute.
- * @param pauseMs how much longer a disk's speed limit may keep it from advancing
+ * Call the returned function regularly with the resyncs that are in progress. It marks those that have made
+ * no progress for a minute as stalled.
+ * @param pauseMs Returns the extra time for which a disk's speed limit may keep its resync from making
+ * progress.
  */
 export function createStallWatch(now_ms: () => number, pauseMs: (disk: string) => number = () => 0) {
   let last = new Map<string, { readonly left_bytes: number; readonly advanced_ms: number }>();

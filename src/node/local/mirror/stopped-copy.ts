@@ -14,13 +14,19 @@ import type { FollowDeps, Follower } from './follow.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 
 const block_bytes = 1 << 20;
-/** A start of the instance waits for at most one range to be read. */
+/**
+ * The size of a range is limited, because a start of the instance has to wait until the current range has
+ * been read.
+ */
 const range_bytes = 16 * block_bytes;
-/** The secondary may have to sync a whole volume, or to map the holes of a large file. */
+/**
+ * The timeout for calls in which the secondary may have to sync a whole volume, or to map the holes of a
+ * large file.
+ */
 const slow_timeout_ms = 90_000;
 
 export interface CopyPosition {
-  /** The replicas are equal up to here. */
+  /** The offset up to which the replicas are equal. */
   done_bytes: number;
 }
 
@@ -74,8 +80,8 @@ export async function copyToSecondary(
 }
 
 /**
- * The secondary's side. It answers only the owner, under the disk's present epoch, and only while its replica
- * is out of sync.
+ * Serves the secondary's side of the copy. It answers only the instance's owner, only for the disk's current
+ * epoch, and only while the local replica is out of sync.
  */
 export function serveStoppedCopies(
   { drivers, mesh, volumes, node_uuid }: FollowDeps & { readonly volumes: VolumeGuard },
@@ -90,14 +96,15 @@ export function serveStoppedCopies(
   mesh.handle('mirror.sync-begin', async (from, ask) => {
     await follower.ready(from, ask);
     const { disk, spec } = admitted(from, ask);
-    // A write of the last guest may still be on its way through the gate.
+    // Close the gate first, because a write of the last guest may still be on its way through it.
     await drivers.mirror.close(disk.uuid, ask.epoch);
     const storage = storageOf(drivers, disk.dev_type);
     const { exists, path, size } = await storage.info(spec);
     if (!exists) throw new Error(`the replica of disk ${spec.index} is missing: ${path}`);
     await storage.activate(spec, 'exclusive');
     if (size < spec.size) await storage.grow(spec);
-    // What compares as equal is not written again, so it must be durable already.
+    // Sync the replica first. Data that compares as equal is not written again, so it must already be
+    // durable.
     await volumes.inTurn(disk.uuid, () => storage.sync(spec));
     return null;
   });

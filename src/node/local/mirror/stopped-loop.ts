@@ -24,7 +24,7 @@ import { isUsedByJob } from './used-by-job.ts';
 const tick_ms = 2_000;
 const retry_max_ms = 60_000;
 
-/** The copy of a disk under one epoch. */
+/** The state of copying one disk in one epoch. */
 interface Attempt extends CopyPosition {
   readonly epoch: number;
   problem: string;

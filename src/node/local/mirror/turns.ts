@@ -12,7 +12,7 @@ export interface OutOfSyncInstance {
   readonly instance: string;
   readonly priority: number;
   readonly begun: boolean;
-  /** The amount that is left to copy, or null if it is not known yet. */
+  /** The number of bytes that are left to copy, or null if it is not known yet. */
   readonly left_bytes: number | null;
 }
 

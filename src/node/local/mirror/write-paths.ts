@@ -1,6 +1,7 @@
 /**
- * Observes which path the writes to this host's primary disks take, for `instance info`. It also has the
- * hypervisor probed for every instance with a replica here, so that a failover finds the answer ready.
+ * Observes whether the writes to this host's primary disks take the disk gate's fast path, for
+ * `instance info`. It also probes the hypervisor's capabilities for every instance with a replica here, so
+ * that the result is already cached when a failover needs it.
  */
 import { cluster_key } from '../../../config/keys.ts';
 import { fillHvParams } from '../../../config/params.ts';
@@ -11,18 +12,27 @@ import { within } from '../../../runtime/within.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 
 const refresh_ms = 2_000;
-/** The answer is cached, so this only notices a new instance or a new QEMU. */
+/**
+ * The interval between probes. The driver caches the result, so a repeated probe matters only for a new
+ * instance or a new QEMU.
+ */
 const probe_ms = 10_000;
 const timeout_ms = 30_000;
 
 type Deps = Pick<MirrorLoopDeps, 'env' | 'state' | 'drivers' | 'node_uuid'>;
 
-/** The result returns the latest observation, by the UUID of a disk, and starts the next one if it is due. */
+/**
+ * The returned function gives the latest observation by disk UUID, and starts the next observation if it is
+ * due.
+ */
 export function watchWritePaths(deps: Deps): () => Readonly<Record<string, WritePath>> {
   const { env, state, drivers, node_uuid } = deps;
   let paths: Readonly<Record<string, WritePath>> = {};
   if (![...drivers.hypervisors.values()].some(({ mirror }) => mirror?.probe)) return () => paths;
-  /** By disk and epoch. A job is replaced only in a new epoch, and before the gate relays in it. */
+  /**
+   * The cached mirror jobs, by disk and epoch. Caching is safe because a job is replaced only in a new epoch,
+   * before the gate starts relaying in that epoch.
+   */
   let jobs = new Map<string, MirrorJob>();
   let [due_ms, probe_due_ms] = [0, 0];
 

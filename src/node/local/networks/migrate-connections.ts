@@ -9,8 +9,11 @@ import { heldNics } from '../../../config/networks/pool.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 
-/** The guest is paused meanwhile. Whatever takes longer is copied while it runs on the target. */
-const longest_pause_ms = 300;
+/**
+ * The wait for the copy is limited, because the guest is paused during it. Any remaining connections are
+ * copied while the guest already runs on the target.
+ */
+const max_pause_ms = 300;
 const entries_per_call = 2_000;
 
 /**
@@ -40,7 +43,7 @@ export async function sendConnections(
     ),
   );
   const timeout = Promise.withResolvers<void>();
-  const cancel = env.after(longest_pause_ms, timeout.resolve);
+  const cancel = env.after(max_pause_ms, timeout.resolve);
   await Promise.race([copied, timeout.promise]);
   cancel();
 }

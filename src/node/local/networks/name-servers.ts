@@ -1,8 +1,8 @@
-/** Where the guests of a network find Skein's DNS. */
+/** Determines the addresses at which the guests of a network reach Skein's DNS server. */
 import type { Network } from '../../../config/model.ts';
 import { service_ipv4, service_ipv6 } from '../../../drivers/network/services/types.ts';
 
-/** One address for each of the network's families, IPv4 first. A network without DHCP has none. */
+/** Returns one address for each IP version of the network, IPv4 first. A network without DHCP has none. */
 export function nameServersOf(network: Network | undefined): readonly string[] {
   if (!network?.dhcp) return [];
   const servers =

@@ -1,4 +1,4 @@
-/** Makes this host's filters and network services follow the state. */
+/** Keeps this host's packet filters and network services for guests in line with the replicated state. */
 import type { TableName } from '../../../config/model.ts';
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { AttachedNic } from '../../../drivers/network/filter/types.ts';
@@ -12,7 +12,7 @@ import type { Machine } from '../../base/store/machine.ts';
 import { createPlans } from './plans.ts';
 
 const repair_ms = 2_000;
-/** Open vSwitch may start later than the agent. */
+/** The removal of leftovers is retried, because Open vSwitch may start later than the agent. */
 const leftovers_retry_ms = 30_000;
 const inputs: ReadonlySet<TableName> = new Set([
   'instances',
@@ -36,17 +36,19 @@ export interface NetworkLoopDeps {
 
 export interface NetworkLoop {
   leaseChanged(): void;
-  /** What is in force once the present state has been applied. */
+  /** Applies the current state, and resolves to the filters that are then in force for each NIC. */
   enforced(): Promise<readonly EnforcedNic[]>;
-  /** Removes the services, because this host leaves the cluster. Filters stay until their guests stop. */
+  /**
+   * Removes the network services when this host leaves the cluster. The filters stay until their guests stop.
+   */
   retire(): Promise<void>;
-  /** Leaves everything in place for the next agent. */
+  /** Stops the loop, but leaves all filters and services in place for the next agent process. */
   stop(): void;
 }
 
 /**
- * Runs `act`, which must not reject, at most once at a time. Calls that arrive meanwhile share one further
- * run.
+ * Returns a function that runs `act`, but never twice at the same time. All calls that arrive during a run
+ * share one further run. `act` must not reject.
  */
 function coalesced(act: () => Promise<void>): () => Promise<void> {
   const queue = createQueue();
@@ -83,10 +85,12 @@ export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks)
         await networks.adopt(await runningNics());
         is_adopted = true;
       });
-    // Until the first lease, the state may be older than the rules that the previous agent loaded.
+    // Wait for the first lease. Until then, the state may be older than the rules that the previous agent
+    // process loaded.
     is_following ||= is_adopted && deps.isCurrent();
   });
-  // A migrated guest must not wait for other guests' rules, nor a rule for a slow service.
+  // Networks and filters are updated independently. A migrated guest must not wait for the rules of other
+  // guests, and a rule must not wait for a slow service.
   const updates = [() => networks.updateNetworks(), () => networks.updateFilters()].map(coalesced);
 
   async function update(): Promise<void> {

@@ -1,4 +1,4 @@
-/** What a host needs to know of private networks. Pure. */
+/** Computes what a host needs to know to set up private networks. This file does no I/O. */
 import type { Network } from '../../../config/model.ts';
 import { canonical } from '../../../config/networks/addresses.ts';
 import type { HostPlan, OverlayPlan } from '../../../drivers/network/overlay/types.ts';
@@ -48,7 +48,10 @@ export function overlayPlan(host: HostView, network: Network, vni: number): Over
   };
 }
 
-/** Nodes on loopback addresses share one machine, as in a lab, and must leave its network alone. */
+/**
+ * Returns whether the node can take part in private networks. Nodes on loopback addresses share one machine,
+ * as in a lab, and must not change its network.
+ */
 export function canTunnel(state: State, node_uuid: string): boolean {
   const node = state.get('nodes', node_uuid);
   return node !== undefined && ![node.primary_ip, node.secondary_ip].some(isLoopback);

@@ -1,4 +1,7 @@
-/** Computes from the state what this host must enforce and serve. Pure. */
+/**
+ * Computes from the replicated state which packet filters this host must enforce and which network services
+ * it must provide. This file does no I/O.
+ */
 
 import { isBlocked, needsFilter, nicFilter } from '../../../config/firewall/nic-filter.ts';
 import { memberAddresses, networkOfNic, policyOf } from '../../../config/firewall/policy.ts';
@@ -36,7 +39,8 @@ function filterPlan(
   const retired = instance?.retired?.nics.findLast((each) => isRunningAs(each, running));
   const configured = instance?.nics.find(({ uuid }) => uuid === running.uuid) ?? retired;
   if (configured === undefined) return undefined;
-  // New groups apply at once, but a new network or address may wait for the guest's next start.
+  // Changed security groups apply at once, but a changed network or address may be pending until the guest's
+  // next start.
   const nic = { nicparams: configured.nicparams, network: running.network?.uuid ?? null };
   const addresses = addressesOf(retired || configured.network !== nic.network ? running : configured);
   const network = networkOfNic(state, nic);
@@ -79,7 +83,8 @@ function membershipsOf(
     ...(retired && { has_pending_change: true as const }),
   };
   const memberships = new Map<string | null, readonly NetworkMember[]>();
-  // Of the versions of one NIC, the running guest usually has the one that was retired first.
+  // If a NIC has several versions because of pending changes, the running guest usually has the oldest. So
+  // the retired versions come first.
   for (const nic of [...(retired?.nics ?? []), ...nics]) {
     const earlier = memberships.get(nic.network) ?? [];
     if (earlier.some(({ mac }) => mac === nic.mac)) continue;
@@ -151,7 +156,10 @@ export function createPlans(host: HostView): Plans {
   const { state } = host;
   const remembered = new Map<string, readonly string[]>();
   let remembered_index = -1;
-  /** Many rules and NICs name the same groups. */
+  /**
+   * Caches the addresses of security groups until the state changes, because many rules and NICs name the
+   * same groups.
+   */
   const members: typeof memberAddresses = (_state, group, scope) => {
     if (remembered_index !== state.index) remembered.clear();
     remembered_index = state.index;

@@ -1,6 +1,7 @@
 /**
- * Repeats the probes of this host, and keeps their last results. Nothing waits for a probe without a limit,
- * and one that hangs or fails loses its result and is reported itself.
+ * Runs this host's probes (background health checks) repeatedly, and keeps their last results. Every wait for
+ * a probe has a time limit. A probe that hangs or fails has no valid result, and is reported as a problem
+ * itself.
  */
 import { sameData } from '../../../config/store/canonical.ts';
 import type { HostProblem, ProbeReport } from '../../../ops/host-problems.ts';
@@ -12,23 +13,23 @@ import type { Probe } from './probe.ts';
 
 export interface ProbeLoopDeps {
   readonly env: Pick<Env, 'after' | 'wall_s' | 'log'>;
-  /** Multiplies the pauses (`timeScale`). */
+  /** Returns the factor by which the pauses between runs are multiplied (see `timeScale`). */
   scale(): number;
   /** False while this host's configuration may be outdated, or the host is shutting down. */
   mayRun(): boolean;
-  /** Problems that the agent has run into by itself, and that need no probe. */
+  /** Returns the problems that the agent has noticed during its normal work, without a probe. */
   known?(): readonly HostProblem[];
-  /** The problems have changed. */
+  /** Is called when the list of problems has changed. */
   changed(): void;
 }
 
 export interface ProbeLoop {
   report(): ProbeReport;
-  /** Runs all probes now. Those that take too long keep their last result. */
+  /** Runs all probes now. A probe that takes too long keeps its previous result. */
   refresh(): Promise<ProbeReport>;
   /** Call when something other than a probe has found a change on this host. */
   hostChanged(): void;
-  /** Call when entries were applied. */
+  /** Call it whenever Raft log entries were applied. */
   wake(): void;
   stop(): void;
 }
@@ -39,11 +40,11 @@ const while_failing_ms = 15_000;
 const after_change_ms = 2_000;
 const hangs_after_ms = 45_000;
 const refresh_ms = 6_000;
-/** These keep a lease renewal small. */
+/** These limits keep the lease renewal, which carries the problems, small. */
 export const most_problems = 32;
-const most_chars = 500;
+const max_chars = 500;
 
-const clip = (text: string): string => redactSecrets(text).slice(0, most_chars).toWellFormed();
+const clip = (text: string): string => redactSecrets(text).slice(0, max_chars).toWellFormed();
 
 function bounded({ unmet, ...problem }: HostProblem): HostProblem {
   const texts = { text: clip(problem.text), remedy: clip(problem.remedy) };
@@ -84,9 +85,10 @@ class RepeatedProbe {
 
   refresh(): Promise<void> {
     const runAgain = async (): Promise<void> => {
-      // A run that is under way may have begun before the administrator's repair.
+      // Wait for a run in progress and then start a new one, because that run may have begun before the
+      // administrator fixed the problem.
       await this.#running;
-      // A later request needs a later run.
+      // A request that arrives from now on must not share this run, but needs a later one.
       this.#refreshing = null;
       await this.#run(true);
       if (this.#hasUnconfirmed()) await this.#run(true);
@@ -99,7 +101,7 @@ class RepeatedProbe {
     try {
       if (!this.#deps.mayRun() || !this.probe.isOutdated?.()) return;
     } catch {
-      // The run reports the error, which must not reach a lease renewal.
+      // Run the probe, which then reports the error. The error must not propagate into a lease renewal.
     }
     this.checked_s = null;
     void this.#run(false);
@@ -123,13 +125,14 @@ class RepeatedProbe {
     return this.#running;
   }
 
-  /** Resolves with the pause until the next run. */
+  /** Runs the probe once, and resolves to the pause until the next run. */
   async #runOnce(is_requested: boolean): Promise<number> {
     const { probe } = this;
     const { env, mayRun } = this.#deps;
     if (this.#task.signal.aborted || !mayRun()) {
       this.checked_s = null;
-      // Guests must not be moved for a fault that may have ended meanwhile.
+      // Drop the old result, because guests must not be moved for a fault that may have ended in the
+      // meantime.
       this.guest_networks = undefined;
       return confirm_ms;
     }
@@ -146,11 +149,13 @@ class RepeatedProbe {
     try {
       const found = await probe.run(is_requested);
       this.#last_found = found.slice(0, most_problems).map(bounded);
-      // A result from which problems are left out must not pass for a good one.
+      // A result that omits problems, because they are too many or not confirmed yet, must not count as a
+      // completed check.
       const is_whole = found.length <= most_problems && found.every(({ id }) => earlier.has(id));
-      // The time of a frequent probe is rounded, because every change makes the node send its whole report.
+      // The check time of a frequent probe is rounded to minutes, because every change makes the node send
+      // its whole report.
       const step_s = probe.every_ms < 60_000 ? 60 : 1;
-      // A result that was declared void during this run stays void until the next one.
+      // If the result was invalidated during this run, it stays invalid until the next run.
       const is_void = this.checked_s === null && this.#refreshing !== null;
       this.checked_s = is_whole && !is_void ? Math.floor(env.wall_s() / step_s) * step_s : null;
       is_outdated = probe.isOutdated?.() === true;
@@ -199,7 +204,8 @@ export function startProbeLoop(probes: readonly Probe[], deps: ProbeLoopDeps): P
   }
   const changes = startTask(env, null, { run: followChanges });
   function report(): ProbeReport {
-    // A result says nothing about a guest that was added or changed since.
+    // Apply pending configuration changes first, because an old result says nothing about a guest that was
+    // added or changed since.
     if (!changes.isIdle()) followChanges();
     const guest_networks = repeated.find((each) => each.guest_networks)?.guest_networks;
     return {

@@ -10,7 +10,7 @@ import type { Mesh } from '../../base/typed-mesh.ts';
 export interface ProbeWorld extends ActionWorld {
   readonly options: AgentOptions;
   readonly mesh: Mesh;
-  /** The files beside `member.json`. */
+  /** The small state files that are stored next to `member.json`. */
   readonly records: Records;
   runningSteps(): readonly ActProgress[];
 }
@@ -23,24 +23,28 @@ export interface Probe {
    */
   readonly every_ms: number;
   /**
-   * Resolves with all problems that exist now. A run never overlaps another of the same probe.
-   * @param is_requested an administrator is waiting for the result, so nothing that may have changed is taken
-   * from a cache
+   * Resolves to all problems that exist now. Two runs of the same probe never overlap.
+   * @param is_requested True if an administrator is waiting for the result. Nothing that may have changed is
+   * then taken from a cache.
    */
   run(is_requested: boolean): Promise<readonly HostProblem[]>;
   /**
-   * Whether the configuration now needs something that the last run did not test. It is asked after changes.
+   * Returns whether the configuration now needs something that the last run did not test. It is called after
+   * configuration changes.
    */
   isOutdated?(): boolean;
   /**
-   * Its result is void as soon as anything else finds a change on this host, so that no two reports
-   * contradict each other.
+   * If true, the probe's result becomes invalid as soon as anything else finds a change on this host, so that
+   * no two reports contradict each other.
    */
   readonly follows_others?: true;
-  /** What repair must know about the networks of guests, as of the last run. Only one probe has it. */
+  /**
+   * Returns the faults of guest networks that the last run found, which automatic repair needs. Only one
+   * probe implements this method.
+   */
   guestNetworks?(): GuestNetworkFaults | undefined;
   stop?(): void;
 }
 
-/** Returns null if the host has nothing to probe with, as in simulations. */
+/** Creates a probe. Returns null if the host lacks the drivers that the probe needs, as in simulations. */
 export type ProbeFactory = (world: ProbeWorld) => Probe | null;

@@ -1,4 +1,4 @@
-/** All probes. */
+/** The list of all probes (background health checks) that a host runs. */
 
 import { createBridgeProbe } from './bridges/bridge-probe.ts';
 import { createDirectoryProbe } from './host/directories.ts';

@@ -1,5 +1,6 @@
 /**
- * What two sites tell each other about their roles. The caller and the site that answers do the same with it.
+ * Implements the `exchange` call, in which two sites tell each other their role for each replicated instance.
+ * The calling site and the answering site process the reports in the same way.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -18,8 +19,9 @@ const replicasOf = (state: TableReader, site: string): readonly SiteReplica[] =>
   state.list('site_replicas').filter((replica) => replica.site === site);
 
 /**
- * Guests stop in the reverse of their start order, so the other site must learn of all handovers of a switch
- * at once. Until then an instance is reported as it was before its demotion.
+ * Returns the report about one instance. While a switch job is running, the instance is still reported as
+ * primary. Guests stop in the reverse of their start order, so the other site must learn of all handovers of
+ * a switch at once.
  */
 function announced(state: TableReader, replica: SiteReplica): ReplicaReport {
   const report = reportOf(replica);
@@ -32,7 +34,7 @@ export function reportsFor(state: TableReader, site: string): ReplicaReport[] {
   return replicasOf(state, site).map((replica) => announced(state, replica));
 }
 
-/** The command that records a site's reports; null if they change nothing. */
+/** Returns the command that records another site's reports, or null if they change nothing. */
 export function observation(
   state: TableReader,
   site: string,
@@ -56,7 +58,10 @@ export function observation(
     : { type: 'site-observe', time, site, reports, missing };
 }
 
-/** The command that records a site's addresses; null if they are known, or cannot be recorded yet. */
+/**
+ * Returns the command that records another site's addresses. Returns null if they are already known, or if
+ * the feature level does not allow recording them yet.
+ */
 export function announcement(
   state: TableReader,
   name: string,

@@ -1,6 +1,6 @@
 /**
- * Tells the other site, around a planned switch, what would keep its instances from running or failing over
- * here.
+ * Answers the other site's checks before and after a planned switch: what would keep its instances from
+ * running or failing over at this site.
  */
 
 import type { SiteReplica } from '../../../config/sites/replica.ts';
@@ -32,14 +32,18 @@ export const check: SiteHandler<'check'> = async (world, site, { instances, max_
   const checks = instances.map(({ instance }) => {
     const obstacle = role_obstacles[replicaOf(instance)?.role ?? 'standby'];
     if (obstacle !== null) return { obstacle, warnings: [], is_pending: false };
-    // The transfer creates the standby, or says why it cannot.
+    // A missing standby is only a warning. The transfer of the switch creates the standby, or reports why it
+    // cannot.
     const warnings = [`${notes.unchecked}, because it has no standby yet`];
     return found.get(instance) ?? { obstacle, warnings, is_pending: false };
   });
   return { checks };
 };
 
-/** It leaves the differences out, because an earlier release has no way to accept them. */
+/**
+ * The form of `check` that earlier releases call. It reports only obstacles and no warnings, because such a
+ * release has no way to accept them.
+ */
 export const obstacles: SiteHandler<'obstacles'> = async (world, site, { instances }) => {
   const { checks } = await check(world, site, { instances, max_age_ms: 0, verifies: false });
   return { problems: checks.map(({ obstacle }) => obstacle) };

@@ -1,4 +1,7 @@
-/** Everything that one site can ask of another. Both directions are untrusted. */
+/**
+ * Defines all calls that one site can make to another. Both the parameters and the results are untrusted
+ * input.
+ */
 
 import * as z from 'zod';
 import * as is from '../../../config/field-schemas.ts';
@@ -13,15 +16,21 @@ import { file_calls, transfer } from './transfer/file-calls.ts';
 
 const reports = z.object({
   replicas: z.array(replicaReport).max(2_000),
-  /** Where the sender's nodes listen. Older releases do not say. */
+  /** The addresses at which the sender's nodes listen. Older releases omit this field. */
   addresses: siteAddresses.optional(),
 });
 const sender = replicaReport.pick({ instance: true, epoch: true });
 
 export const site_calls = {
-  /** Each side tells the other its roles. The answer follows a read barrier, so it is never stale. */
+  /**
+   * Each site tells the other its role for each replicated instance. The answer is computed after a read
+   * barrier, so it is never stale.
+   */
   exchange: { params: reports, result: reports },
-  /** Before a planned switch: whether each instance would work. Earlier releases lack this call. */
+  /**
+   * Asks before a planned switch whether each instance would work at the other site. Earlier releases do not
+   * have this call.
+   */
   check: {
     params: z.object({
       instances: z.array(switchQuestion).max(2_000),
@@ -30,18 +39,21 @@ export const site_calls = {
     }),
     result: z.object({ checks: z.array(standbyCheck).max(2_000) }),
   },
-  /** What earlier releases ask instead: for each instance, why it could not be taken over and started. */
+  /**
+   * Earlier releases use this call instead of `check`. It returns for each instance why it could not be taken
+   * over and started.
+   */
   obstacles: {
     params: z.object({
       instances: z.array(z.object({ instance: is.id, start: z.boolean() })).max(2_000),
-      /** The caller will also call `verify`. */
+      /** True if the caller will also call `verify`. */
       verifies: z.boolean().optional(),
     }),
     result: z.object({ problems: z.array(replicaReport.shape.error).max(2_000) }),
   },
   /**
-   * Before a planned switch: compares the standbys. The caller repeats it with the first answer's `since`
-   * until none is pending.
+   * Compares the standbys' disks with their checksums before a planned switch. The caller repeats the call
+   * with the `since` of the first answer, until no comparison is pending.
    */
   verify: {
     params: z.object({ instances: z.array(is.id).max(2_000), since: z.nullable(is.jobId) }),
@@ -55,30 +67,36 @@ export const site_calls = {
       }),
     ),
   },
-  /** After a planned switch: which of the instances run with a secondary replica out of sync. */
+  /**
+   * Asks after a planned switch which of the instances are running with a secondary replica that is out of
+   * sync.
+   */
   'out-of-sync': {
     params: z.object({ instances: z.array(is.id).max(2_000) }),
     result: z.object({ instances: z.array(is.id).max(2_000) }),
   },
   /**
-   * The receiver names the new point, and the point that it may build on. `wait` says why it is not ready
-   * yet.
+   * Begins a transfer. The receiver returns the ID for the new recovery point and the ID of the point that it
+   * may build on. If the receiver is not ready, it returns `wait` with the reason.
    */
   begin: {
     params: sender.extend({ ...identity_fields, name: is.instanceName }),
     result: z.union([z.object({ id: pointId, base: z.nullable(pointId) }), z.object({ wait: is.text })]),
   },
-  /** All files of the point are durable. The receiver starts the job that checks and applies them. */
+  /**
+   * Tells the receiver that all files of the recovery point are durably stored. The receiver then starts the
+   * job that checks and applies them.
+   */
   complete: {
     params: sender.extend({ id: pointId, schedule: replicationSchedule, running: z.boolean() }),
     result: z.null(),
   },
-  /** What has become of a complete transfer. */
+  /** Asks whether a completed transfer is still pending, has been applied, or has failed. */
   outcome: {
     params: transfer,
     result: z.union([z.enum(['pending', 'applied']), z.object({ error: is.text })]),
   },
-  /** The recovery points, rehearsals and room of the caller's standbys. */
+  /** Asks for the recovery points and rehearsals of the caller's standbys, and whether they could start. */
   status: status_call,
   /**
    * Each side describes what its replicated instances use. The answer also says what the caller's standbys
@@ -92,7 +110,9 @@ export type SiteCall = keyof typeof site_calls;
 export type CallParams<C extends SiteCall> = z.infer<(typeof site_calls)[C]['params']>;
 export type CallResult<C extends SiteCall> = z.infer<(typeof site_calls)[C]['result']>;
 
-/** Asks any node of a site that answers. It ends in bounded time, and its result has been validated. */
+/**
+ * Makes a call to any node of a site that responds. The call has a time limit, and its result is validated.
+ */
 export type AskSite = <C extends SiteCall>(
   site: string,
   call: C,

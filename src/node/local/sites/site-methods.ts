@@ -30,7 +30,7 @@ async function readSite(member: Member, name: string): Promise<SiteRow> {
   throw new ApiFailure('not-found', `there is no site ${JSON.stringify(name)}`, 'skein site list');
 }
 
-/** Only root pairs clusters, because a site can be sent every disk. */
+/** Only root may pair clusters, because the data of every disk can be sent to a paired site. */
 export const site_methods = {
   'site.add': clusterMethod({
     params: newSite.extend({ expires_s: z.int().min(1).max(604_800).default(3_600) }),
@@ -40,7 +40,8 @@ export const site_methods = {
       const { state, env } = member;
       const { name, expires_s, advertise } = wanted;
       await readState(member, false);
-      // A mistyped name must not leave the old key valid.
+      // Require that the site exists. Otherwise a mistyped name would create a new site and leave the old key
+      // valid.
       if (wanted.new_key) await readSite(member, name);
       checkNewSite(state, wanted);
       const settings = await completeSettings(member, wanted, signal);

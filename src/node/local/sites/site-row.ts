@@ -6,7 +6,7 @@ import type { Site } from '../../../config/sites/site.ts';
 export interface SiteRow extends Omit<Site, 'key' | 'token_expires' | 'announced'> {
   readonly token_expires: number | null;
   readonly target_location: string;
-  /** Null if the directory is shared. */
+  /** The name of the node that has the target's directory, or null if the directory is shared. */
   readonly target_node: string | null;
 }
 

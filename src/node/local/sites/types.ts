@@ -1,4 +1,4 @@
-/** What answers the calls of another site. */
+/** The types of the handlers that answer the calls of another site. */
 
 import type { Site } from '../../../config/sites/site.ts';
 import type { Member } from '../../base/member-types.ts';
@@ -14,8 +14,9 @@ export interface SiteWorld
 }
 
 /**
- * The site is authenticated, paired and not paused, and the parameters are valid. A call may arrive twice,
- * also at two nodes. The other site sees the message of an error.
+ * Handles one call of another site. The site is already authenticated, paired and not paused, and the
+ * parameters are valid. A call may arrive twice, possibly at two different nodes. The message of a thrown
+ * error is sent to the other site.
  */
 export type SiteHandler<C extends SiteCall> = (
   world: SiteWorld,

@@ -1,4 +1,7 @@
-/** Compares the standbys here before the other site switches its guests to them. */
+/**
+ * Compares the disks of this site's standbys with their checksums before the other site switches its guests
+ * over to them.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { meta_key } from '../../../config/keys.ts';
@@ -34,7 +37,7 @@ function findingsOf(state: StateView, standbys: readonly string[], since: number
   });
 }
 
-/** Each call submits the next jobs, so the work ends when the other site stops asking. */
+/** Each call submits the next comparison jobs, so the work ends when the other site stops calling. */
 export const verifyStandbys: SiteHandler<'verify'> = async ({ state, env, propose }, site, asked) => {
   if (!mayCompare(state)) return null;
   const { next_job } = state.get('meta', meta_key)!;
@@ -42,7 +45,7 @@ export const verifyStandbys: SiteHandler<'verify'> = async ({ state, env, propos
   if (since > next_job) throw new Error('it has not begun that comparison');
   const standbys = standbysAmong(state, site.name, asked.instances);
   const findings = findingsOf(state, standbys, since);
-  // One failure ends the switch.
+  // After a failure, no more comparisons are started, because one failure aborts the switch.
   const left = findings.some(({ failed }) => failed)
     ? []
     : standbys.filter((uuid) => lacksComparison(state, uuid, since));
@@ -52,7 +55,8 @@ export const verifyStandbys: SiteHandler<'verify'> = async ({ state, env, propos
     .filter((uuid) => !running.includes(uuid))
     .slice(0, Math.max(0, transferSlots(state) - running.length))
     .map((uuid) => ({ ops: [verifyOp(site.name, uuid, since)], priority: 0, depends: [], reason }));
-  // Calls that have seen the same jobs submit only once.
+  // The request ID contains the next job ID, so that concurrent calls that see the same state submit the jobs
+  // only once.
   if (jobs.length > 0)
     await propose({
       type: 'job-submit',
@@ -64,8 +68,9 @@ export const verifyStandbys: SiteHandler<'verify'> = async ({ state, env, propos
 };
 
 /**
- * An earlier release never calls `verify`. Its question about obstacles is the only sign that a switch will
- * follow.
+ * Wraps a handler so that it also marks the standbys for a comparison before a switch. This is needed for
+ * callers with an earlier release, which never call `verify`. Their check for obstacles is the only sign that
+ * a switch will follow.
  */
 export function expectingSwitch<C extends 'check' | 'obstacles'>(answer: SiteHandler<C>): SiteHandler<C> {
   return async (world, site, asked) => {

@@ -1,6 +1,6 @@
 /**
- * Deletes the snapshot volumes that the Raft log marks as stale on this node, and reports that. It is idle
- * while there are none.
+ * Deletes the snapshot volumes that the Raft log marks as stale on this node, and records their deletion
+ * there. It does nothing while there are no stale volumes.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -13,7 +13,7 @@ import { type RemovalDeps, removeVolumes } from './volumes.ts';
 export interface StaleCopyDeps extends RemovalDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;
   readonly state: Pick<StateView, 'get' | 'find'>;
-  /** The applied state is recent, and not a part of the log that is being replayed. */
+  /** Returns whether the applied state is up to date, and not an old state from a replay of the Raft log. */
   isCurrent(): boolean;
   propose(command: Command): Promise<void>;
 }
@@ -27,7 +27,8 @@ export function createStaleCopyRemover(deps: StaleCopyDeps): { wake(): void; sto
 
   async function remove(snapshot: Snapshot): Promise<void> {
     const { uuid } = snapshot;
-    // An earlier report with an unknown outcome may have been applied, and a new copy may be in its place.
+    // Check again just before each deletion. An earlier report of a deletion, whose outcome was unknown, may
+    // have been applied, and a new copy may have been created since.
     const isStale = (): boolean =>
       !task.signal.aborted && deps.isCurrent() && state.get('snapshots', uuid)?.copies[node_uuid] === 'stale';
     if (await removeVolumes(deps, snapshot, isStale))

@@ -1,5 +1,6 @@
 /**
- * Takes a snapshot on the primary node. Neither method changes the guest's block devices or its image format.
+ * Takes a snapshot of an instance on its primary node, either with the storage's native snapshots or by
+ * copying the disks. Neither method changes the guest's block devices or its image format.
  */
 
 import type { Instance, Snapshot } from '../../../config/model.ts';
@@ -14,7 +15,7 @@ import { hostVolumes, removeVolumes, snapshotOf, writeOrRemove } from './volumes
 type Taken = NodeVerbs['snapshot.take']['result'];
 
 const freeze_limit_ms = 60_000;
-/** After this time the guest continues, and the snapshot fails. */
+/** The maximum time for which the guest is paused. After it, the guest resumes and the snapshot fails. */
 const pause_limit_ms = 10_000;
 
 async function runningOn(
@@ -29,7 +30,8 @@ async function runningOn(
 
 export const chooseMethod: Actions['snapshot.method'] = async (world, args) => {
   const instance = instanceOf(world, args.instance);
-  // The volumes for DRBD disks belong to another driver, which knows nothing of those disks.
+  // A native snapshot needs volumes of the instance's own disk template. The snapshot volumes of DRBD disks
+  // belong to another storage driver, which knows nothing of those disks.
   if (args.volumes.some(({ dev_type }) => dev_type !== instance.disk_template)) return { method: 'copy' };
   const driver = await runningOn(world, instance);
   if (driver !== null && args.volumes.length > 1 && driver.whilePaused === undefined)
@@ -49,7 +51,10 @@ async function takeNative(
   const finish = async (): Promise<void> => {
     for (const volume of volumes) await volume.storage.snapshots!.finish?.(volume);
   };
-  /** None of the calls may still be running when the volumes are removed after a failure. */
+  /**
+   * Wait for all calls even if one fails, so that none is still running when the volumes are removed after
+   * the failure.
+   */
   const create = async (): Promise<void> => {
     const ends = await Promise.allSettled(volumes.map((volume) => volume.storage.snapshots!.create(volume)));
     for (const end of ends) if (end.status === 'rejected') throw end.reason;
@@ -61,7 +66,8 @@ async function takeNative(
   }
   const atOneInstant = async (): Promise<number> => {
     const begun_ms = world.env.now_ms();
-    // The storage makes the snapshot of one volume atomic, and holds back the guest's writes meanwhile.
+    // A single volume needs no pause of the guest. The storage makes its snapshot atomic, and holds back the
+    // guest's writes in the meantime.
     if (volumes.length === 1) await create();
     else if (driver.whilePaused) await driver.whilePaused(instance.name, pause_limit_ms, create);
     else throw new Error(`the guest of ${instance.name} was started in the meantime`);
@@ -109,7 +115,8 @@ export const takeSnapshot: Actions['snapshot.take'] = (world, { snapshot: uuid, 
   if (instance.owner.node !== world.node_uuid)
     throw new Error(`this node is not the primary node of ${instance.name}`);
   return writeOrRemove(world, snapshot, ctx.signal, async () => {
-    // An agent that died may have left some of the volumes, from an earlier instant.
+    // If the agent crashed during this step, it may have left some volumes that were captured at an earlier
+    // instant.
     await removeVolumes(world, snapshot);
     const { consistency, paused_ms } =
       snapshot.method === 'native'

@@ -30,13 +30,13 @@ const holes_method = 'snapshot.holes';
 const create_limit_ms = 15_000;
 /** This is enough for a busy disk to sync 128 MiB. */
 const write_limit_ms = 60_000;
-/** A new logical volume is zeroed without any report of progress. */
+/** The extra time allowed for creating a logical volume, which is zeroed without any progress report. */
 const zeroing_ms_per_mib = 50;
 
 /**
- * A context whose next report of progress fails the step if the primary node of the snapshot's instance goes
- * down. The job holds that instance's lock, and its failover must not wait for a long copy between other
- * nodes.
+ * Wraps a step's context so that its next progress report fails the step if the primary node of the
+ * snapshot's instance goes down. The job holds that instance's lock, and the failover must not wait for a
+ * long copy between other nodes.
  */
 export function yieldingToFailover(
   { state }: ActionWorld,
@@ -55,7 +55,10 @@ export function yieldingToFailover(
   };
 }
 
-/** Makes `target`, which has the volume's size, equal to the volume at `index` on the node `from`. */
+/**
+ * Copies the snapshot's volume at `index` from the node `from` to `target`, which must have the volume's
+ * size.
+ */
 export async function fetchVolume(
   world: ActionWorld,
   { snapshot, from, index }: { readonly snapshot: string; readonly from: string; readonly index: number },
@@ -65,7 +68,8 @@ export async function fetchVolume(
 ): Promise<void> {
   const name = nodeName(world.state, from);
   const isHoleHere = holesBy(readHoles(await storage.activate(target, 'exclusive'), ctx.signal));
-  // If the other node does not answer, the ranges are asked for one by one, with retries.
+  // If this call fails, assume that there are no holes. The ranges are then requested one by one, with
+  // retries.
   const isHoleThere = holesBy((window) =>
     world.ask(from, holes_method, { snapshot, index, window }).catch(() => new Uint8Array()),
   );
@@ -75,14 +79,17 @@ export async function fetchVolume(
     ...copying(world, ctx, `copying disk ${index} of the snapshot from ${name}`, target.size * bytes_per_mib),
     ask(range) {
       ctx.signal.throwIfAborted();
-      // The job holds the instance's lock, which a failover needs.
+      // Do not retry a node that is down, because the job holds the instance's lock, which a failover needs.
       if (!isReachable(world.state, from)) throw new Error(`node ${name} is down`);
       return world.ask(from, read_method, { ...range, snapshot, index });
     },
   });
 }
 
-/** A sparse file takes its space only as it is written. */
+/**
+ * Wraps the driver so that each write to a file first checks that the file system keeps its reserve of free
+ * space. A sparse file takes up space only as it is written.
+ */
 async function keepingReserve(storage: StorageDriver, volume: DiskSpec): Promise<StorageDriver> {
   const access = await storage.activate(volume, 'exclusive');
   if (access.kind !== 'file') return storage;
@@ -127,7 +134,10 @@ export const findSnapshot: Actions['snapshot.find'] = async (world, args) => {
   return { missing: null };
 };
 
-/** Answers only a node that has an open step which reads the snapshot from here. */
+/**
+ * Serves reads of snapshot volumes, but only to a node that has an open job step that reads the snapshot from
+ * this node.
+ */
 export function serveSnapshotReads(
   deps: VolumeDeps & {
     readonly state: StateView;
@@ -158,7 +168,8 @@ export function serveSnapshotReads(
   mesh.handle(read_method, async (member, { snapshot, index, ...range }) => {
     const volume = await volumeFor(member, snapshot, index);
     return readRange(volume.storage, volume.snapshot, range).catch(async () => {
-      // A logical volume may be inactive after a reboot. Activating it for every range would be slow.
+      // Activate the volume and retry, because a logical volume may be inactive after a reboot. Activating it
+      // before every read would be slow.
       await volume.storage.activate(volume.snapshot, 'exclusive');
       return readRange(volume.storage, volume.snapshot, range);
     });

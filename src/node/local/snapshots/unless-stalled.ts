@@ -1,10 +1,11 @@
-/** Ends a step whose storage hangs, without waiting for the calls that hang. */
+/** Fails a job step whose storage hangs, without waiting for the hanging calls to return. */
 import type { Env } from '../../../runtime/env.ts';
 import type { ActionContext } from '../../base/steps/types.ts';
 
 /**
- * `work` calls `allow` with the time that may pass until each next report of progress. If that runs out, its
- * signal is aborted, and it must clean up after itself when the storage answers again.
+ * `work` calls `allow` to set the maximum time between two progress reports. If that time passes without a
+ * report, the result rejects and the signal of `work` is aborted. `work` must then clean up after itself when
+ * the storage responds again.
  */
 export function unlessStalled<T>(
   { after }: Pick<Env, 'after'>,

@@ -46,7 +46,7 @@ export function hostVolumes(
 const inDisk = ({ method }: Snapshot, { storage }: HostVolume) =>
   method === 'native' ? storage.snapshots?.in_disk : undefined;
 
-/** The path of the volume if it is missing here, or too small; otherwise null. */
+/** Returns the path of the volume if it is missing on this host or too small, and otherwise null. */
 export async function missingVolume(snapshot: Snapshot, volume: HostVolume): Promise<string | null> {
   const { size, path } = await (inDisk(snapshot, volume)?.info(volume) ??
     volume.storage.info(volume.snapshot));
@@ -68,8 +68,9 @@ export async function withOpenVolume<T>(
 }
 
 /**
- * Also removes what an interrupted attempt has left. A copy that the Raft log lists as complete is never
- * removed. Resolves to false if a volume was left for that reason, or because `isUnwanted` said no.
+ * Deletes the snapshot's volumes on this host, including those that an interrupted attempt has left. A copy
+ * that the Raft log lists as complete is never removed. Resolves to false if a volume was kept for that
+ * reason, or because `isUnwanted` returned false.
  */
 export async function removeVolumes(
   deps: RemovalDeps,
@@ -87,8 +88,8 @@ export async function removeVolumes(
 }
 
 /**
- * Runs `write`, and removes the volumes if it fails or its step has ended. The removal of stale copies may
- * have passed already, and would not come back for them.
+ * Runs `write`, and removes the volumes if it fails or its step has ended. This cannot be left to
+ * stale-copies.ts, which may already have handled the snapshot and would not do so again.
  */
 export async function writeOrRemove<T>(
   deps: RemovalDeps,

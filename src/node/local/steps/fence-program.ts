@@ -1,8 +1,8 @@
 /**
- * Hands a step's program to the keeper before it begins (docs/internals/fencing.md, "Programs that write to
- * disks"). An agent that was frozen after it accepted the step may have a new lease without having read that
- * the step has ended. As for a guest, there is therefore no await between checking the Raft log and sending
- * the request.
+ * Registers a job step's program with the keeper before the program begins to write, so that the keeper can
+ * fence it (docs/internals/fencing.md, "Programs that write to disks"). An agent that was frozen after it
+ * accepted the step may have a new lease without knowing yet that the step has ended. As when a guest is
+ * started, there is therefore no `await` between checking the state and sending the request to the keeper.
  */
 
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
@@ -13,12 +13,15 @@ import { withActiveDisks } from '../guests/disk-activation.ts';
 
 const poll_ms = 100;
 /**
- * A renewal that is late is no reason to fail. One that does not come ends the step, unless the host is
- * disarmed.
+ * How long to wait for a lease. A late renewal must not fail the step. If no renewal comes, the step fails,
+ * unless HA is disarmed on the host.
  */
 const timeout_ms = 60_000;
 
-/** Resolves when the program may begin. @param signal aborted when its step is over */
+/**
+ * Resolves when the program may begin.
+ * @param signal Aborts when the program's job step is over.
+ */
 export async function fenceProgram(
   world: Pick<ActionWorld, 'env' | 'mayStart' | 'adopt'>,
   pid: number,
@@ -34,8 +37,8 @@ export async function fenceProgram(
 }
 
 /**
- * Activates disks for a step that fills them. If another host can take them over, a fenced process writes
- * them.
+ * Activates disks for a job step that fills them. If another host could take the disks over, the writes go
+ * through a process that the keeper can fence.
  */
 export function withFencedStorage<T>(
   world: ActionWorld,

@@ -1,16 +1,16 @@
 /**
- * The node's side of a step: what is checked before it acts, that it acts once per key, and that an act whose
- * step is over ends.
+ * Executes job steps on this node at the request of the leader. It validates each call, runs the step's
+ * action at most once for each step key, and aborts an action whose step is over.
  *
- * A call carries its key, the leader's term and the index of its *step begun* entry. The node first applies
- * to there, then checks that this very step is still open, that the caller's term is not superseded, and, for
- * a verb that writes disks or starts guests, that its own lease lives; so a call that was delayed on the way
- * finds nothing to do.
+ * A call carries the step's key, the leader's term and the index of the Raft log entry that began the step.
+ * The node first applies the Raft log up to that index. It then checks that the step is still open and that
+ * the caller's term is still current. For an action that writes disks or starts guests, it also checks that
+ * its own lease is valid. A call that was delayed in transit is therefore refused.
  *
- * An act belongs to its step in the log, not to the call that began it: a caller that goes away (a leader
- * that died or lost the lead) ends nothing, because the next leader joins the same act. It is ended when the
- * log says that its step is over, when the operation is being rolled back here, and, if it writes disks, when
- * the lease has run out.
+ * A running action belongs to its step in the Raft log, and not to the call that began it. If the leader dies
+ * or loses the leadership, the action continues, and the next leader's call joins it. An action is aborted
+ * when the Raft log says that its step is over, or when its operation is being rolled back on this node. An
+ * action that writes disks is also aborted when the lease expires.
  */
 
 import { cluster_key, stepKey } from '../../../config/keys.ts';
@@ -27,21 +27,25 @@ import type { Journal, Outcome, Undo } from '../../base/steps/journal.ts';
 import { type ActProgress, createRunningActs } from '../../base/steps/running-acts.ts';
 import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types.ts';
 
-/** Thrown when there is nothing to do for this call; `code` travels to the caller. */
+/** Thrown when a call must not be executed. `code` is sent to the caller. */
 export class StepRefused extends Error {
   readonly code = 'refused';
 }
 
 export interface StepServer {
-  /** Resolves with the verb's result; rejects with code `failed` (the driver's words) or `refused`. */
+  /**
+   * Resolves to the action's result. Rejects with the code `failed` and the action's error message, or with
+   * the code `refused`.
+   */
   serve(call: StepCall, onProgress: (progress: Progress) => void): Promise<unknown>;
   running(): readonly ActProgress[];
-  /** Entries were applied: acts whose step is over are ended. */
+  /** Aborts the actions whose step is over. Call it whenever Raft log entries were applied. */
   wake(): void;
-  /** The lease has run out: programs that write disks are ended. */
+  /** Aborts the actions that write to disks. Call it when the lease has expired. */
   leaseLost(): void;
   /**
-   * This host leaves the cluster: everything is ended and nothing begun any more. Resolves when nothing runs.
+   * Aborts all actions and refuses new ones, because this host is leaving the cluster. Resolves when no
+   * action is running, or after a timeout.
    */
   close(reason: string): Promise<void>;
 }
@@ -50,10 +54,10 @@ export interface StepServerDeps {
   readonly world: ActionWorld;
   readonly journal: Journal;
   readonly actions: Actions;
-  /** The highest term this replica knows. */
+  /** Returns the highest Raft term that this node knows. */
   term(): number;
   waitApplied(index: number, timeout_ms: number): Promise<void>;
-  /** Called when a step has ended: live data changed. */
+  /** Is called when an action has ended, because the node's live data may have changed. */
   acted(): void;
 }
 
@@ -61,20 +65,28 @@ export class StepFailed extends Error {
   readonly code = 'failed';
 }
 
-/** Longest wait for the own replica to reach a call's index. */
+/** The maximum time to wait until this node has applied the Raft log up to the index of a call. */
 export const catch_up_timeout_ms = 30_000;
-/** Longest wait of an undo for the acts it ends; the caller tries again after it. */
+/**
+ * The maximum time that an undo waits for the actions that it has aborted. After that, the caller has to
+ * retry.
+ */
 const end_timeout_ms = 15_000;
 
 const catch_up_poll_ms = 100;
 
-/** Resolves when this node's replica has caught up with its lease, or at the deadline. */
+/**
+ * Resolves when this node has applied the Raft log up to the index that its lease names, or at the deadline.
+ */
 async function untilCurrent(world: ActionWorld, deadline_ms: number, signal?: AbortSignal): Promise<void> {
   while (world.isCatchingUp() && world.env.now_ms() < deadline_ms && !signal?.aborted)
     await sleep(world.env, catch_up_poll_ms);
 }
 
-/** On a busy cluster, a node can fall behind the log in the middle of a step. */
+/**
+ * Runs the action, and retries a repeatable action that failed because this node's state was not up to date.
+ * On a busy cluster, a node can fall behind the Raft log in the middle of a step.
+ */
 async function actWhenCurrent(
   actions: Actions,
   world: ActionWorld,
@@ -127,7 +139,10 @@ export function createStepServer(deps: StepServerDeps): StepServer {
     if (no_lease !== null) throw new StepRefused(`${call.verb} needs a lease: ${no_lease}`);
   }
 
-  /** Kept with the key: when the job has ended the log has it no more. */
+  /**
+   * Returns the step's undo action. It is stored in the journal with the step's key, because the replicated
+   * state no longer has it once the job has ended.
+   */
   function undoOf({ job, op, step, undo }: StepKey): Undo | undefined {
     const recorded = world.state.get('steps', stepKey(job, op, step));
     const generation = world.state.get('cluster', cluster_key)?.generation;
@@ -137,8 +152,9 @@ export function createStepServer(deps: StepServerDeps): StepServer {
 
   async function act(call: StepCall, ctx: ActionContext): Promise<Outcome> {
     try {
-      // Its key was written, which may have taken long; the outcome is kept, so only what stays true is asked
-      // again.
+      // Writing the step's key to the journal may have taken a long time, so check again. The outcome is
+      // stored permanently, so only the abort is checked here, which unlike other conditions cannot be
+      // reversed.
       if (ctx.signal.aborted) return { ok: false, message: String(ctx.signal.reason) };
       return { ok: true, value: (await actWhenCurrent(actions, world, call, ctx)) ?? null };
     } catch (error) {
@@ -154,7 +170,10 @@ export function createStepServer(deps: StepServerDeps): StepServer {
     }
   }
 
-  /** Nothing of an op may still be at work on this node when it is undone here. */
+  /**
+   * Aborts the operation's running actions and waits for them. None of them may still be running on this node
+   * when the operation is undone here.
+   */
   async function endForwardActs(key: StepKey): Promise<void> {
     const left = await acts.end(
       (running) => running.job === key.job && running.op === key.op && !running.undo,
@@ -175,7 +194,8 @@ export function createStepServer(deps: StepServerDeps): StepServer {
         await endForwardActs(call.key);
         check(call);
       }
-      // No wait between the check and here: an undo that comes later finds the act among the running ones.
+      // There is no `await` between the check and this call, so an undo that arrives later finds the action
+      // among the running ones.
       const outcome = await acts.join(call.key, call.verb, onProgress, (ctx) =>
         journal.once(call.key, call.verb, () => act(call, ctx), undoOf(call.key)),
       );

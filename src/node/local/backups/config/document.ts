@@ -1,7 +1,7 @@
 /**
- * The document that holds a cluster's configuration. Later releases must read every version of it, so a
- * stored object that changes its shape needs a new version and a conversion here. testing/version-1.json pins
- * the first.
+ * Defines the document in which a configuration backup stores a cluster's configuration. Later releases must
+ * be able to read every version of the document. So if a stored object changes its shape, the document needs
+ * a new version and a conversion in this file. testing/version-1.json is a fixed sample of version 1.
  */
 
 import * as z from 'zod';
@@ -28,7 +28,10 @@ export const saved_tables = [
 ] as const;
 export type SavedTable = (typeof saved_tables)[number];
 
-/** Why each other table is not saved whole. A new table belongs in one of the two lists. */
+/**
+ * The tables that are not saved completely, each with the reason. A new table must be added either here or to
+ * `saved_tables`.
+ */
 export const other_tables: Readonly<Record<Exclude<TableName, SavedTable>, string>> = {
   cluster: 'It is saved without its keys and certificates.',
   nodes: 'The hosts are lost. Their names, groups and tags are noted.',
@@ -65,7 +68,7 @@ export type ConfigDocument = { readonly [T in SavedTable]: readonly Tables[T][] 
   readonly format: 'skein-configuration';
   readonly version: 1;
   readonly time: number;
-  /** What the cluster called the target that holds this document. */
+  /** The saved cluster's name for the backup target that holds this document. */
   readonly target: string;
   readonly cluster: Cluster;
   readonly nodes: readonly Pick<Tables['nodes'], 'uuid' | 'name' | 'group' | 'tags'>[];
@@ -74,7 +77,7 @@ export type ConfigDocument = { readonly [T in SavedTable]: readonly Tables[T][] 
   readonly acme: boolean;
 };
 
-/** Its secrets are still sealed. */
+/** Builds the document from the current state. The secrets in the result are still sealed (encrypted). */
 export function documentOf(state: StateView, target: string, time: number): ConfigDocument {
   const {
     secrets_key: _key,
@@ -91,7 +94,8 @@ export function documentOf(state: StateView, target: string, time: number): Conf
     target,
     cluster,
     ...(tables as Pick<ConfigDocument, SavedTable>),
-    // A new pairing would adopt the target of a site, although its directory was lost with the hosts.
+    // Leave out the targets that are reserved for paired sites. A new pairing would adopt such a target,
+    // although its directory was lost with the hosts.
     backup_targets: state
       .list('backup_targets')
       .filter(({ name }) => whyReserved(state.list('sites'), name) === null),
@@ -110,7 +114,11 @@ export function documentOf(state: StateView, target: string, time: number): Conf
 
 const header = z.object({ format: z.literal('skein-configuration'), version: z.int() });
 
-/** The text must be authenticated. The commands that restore its objects validate them. @throws Error */
+/**
+ * Parses a document and checks only its header. The caller must have authenticated the text. The objects are
+ * validated later, by the commands that restore them.
+ * @throws Error if the text is not a configuration backup of a known version.
+ */
 export function parseDocument(text: string): ConfigDocument {
   let value: unknown;
   try {

@@ -27,10 +27,13 @@ export interface ConfigBackup {
 
 const max_document_mib = 32;
 
-/** Thousands of secrets or objects in one turn of the event loop would delay heartbeats. */
+/**
+ * Yields to the event loop. Processing thousands of secrets or objects without yielding would delay
+ * heartbeats.
+ */
 export const nextTurn = (env: Env): Promise<void> => sleep(env, 0);
 
-/** In no order. */
+/** Lists the configuration backups in one folder, in no particular order. */
 async function readFolder(
   store: BackupStore,
   folder: string,
@@ -50,7 +53,10 @@ async function readFolder(
   });
 }
 
-/** Oldest first. @param now_s see `OrderHints` */
+/**
+ * Lists the configuration backups of all clusters in the store, oldest first.
+ * @param now_s The current time. See `OrderHints` for its effect.
+ */
 export async function listConfigBackups(
   store: BackupStore,
   now_s = Infinity,
@@ -62,7 +68,7 @@ export async function listConfigBackups(
   return mergeInOrder(found, now_s).map(({ position: _position, ...backup }) => backup);
 }
 
-/** @param store of an encrypted target */
+/** @param store The store of an encrypted backup target. */
 export async function readConfigBackup(
   store: BackupStore,
   { id, cluster_uuid, size_bytes }: ConfigBackup,
@@ -90,12 +96,12 @@ export const saveConfig: Actions['backup.config'] = async (world, { target, rete
     );
   await claimTarget(world, series);
   const earlier = await readFolder(store, folder);
-  // For earlier releases, two backups of the same second would have no order.
+  // Earlier releases order backups by time alone, so each backup gets a second of its own.
   let time = Math.floor(sealed.time);
   while (earlier.some((backup) => backup.time === time)) time++;
   const id = newBackupId(time, env.uuid());
   const all: readonly Orderable[] = [...earlier, { id, time, position: nextPosition(earlier, time) }];
-  // The position comes first, so that an interruption leaves no backup without one.
+  // Write the positions first, so that an interruption cannot leave a backup without a position.
   await writePositions(store, folder, all);
   await store.writeText(folder, manifestName(id), text);
   if ((await store.readTexts(folder, [manifestName(id)]))[0] !== text)

@@ -1,6 +1,6 @@
 /**
- * The API methods on configuration backups. A restore is not a job, so that its secrets are in no job or
- * step.
+ * The API methods for configuration backups. A restore does not run as a job, so that its secrets are never
+ * stored in a job or a step.
  */
 
 import * as z from 'zod';
@@ -52,7 +52,10 @@ async function open(
   return { store, backups: found.map((each) => ({ ...each, this_cluster: each.cluster_uuid === uuid })) };
 }
 
-/** Without an ID, it takes the newest backup of the only other cluster. */
+/**
+ * Chooses the backup to restore. Without an ID, it chooses the newest backup of another cluster, and fails if
+ * the target has backups of several other clusters.
+ */
 export function chooseBackup(backups: readonly Listed[], target: string, id?: string): Listed {
   const matching = backups.filter((each) => (id === undefined ? !each.this_cluster : each.id === id));
   if (new Set(matching.map(({ cluster_uuid }) => cluster_uuid)).size > 1)

@@ -1,6 +1,6 @@
 /**
- * The positions of a folder's configuration backups. They are in one small file, so that a listing reads no
- * document.
+ * Stores the order of the configuration backups in a folder. The positions of all backups are kept in one
+ * small file, so that listing the backups does not require reading them.
  */
 
 import * as z from 'zod';
@@ -12,7 +12,10 @@ import { type Orderable, type Position, position } from '../order.ts';
 const file_name = 'order.json';
 const max_bytes = 16 << 20;
 
-/** By ID. It is empty if the file is missing or damaged, because the backups must be usable without it. */
+/**
+ * Returns the positions by backup ID. The result is empty if the file is missing or damaged, because the
+ * backups must be usable without the file.
+ */
 export async function readPositions(
   store: BackupStore,
   folder: string,

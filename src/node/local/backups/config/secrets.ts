@@ -1,6 +1,6 @@
 /**
- * The one list of the secrets in a configuration document. A backup unseals them, and a restore seals them
- * again.
+ * Converts every secret in a configuration document. This is the only place that lists where the secrets are.
+ * A backup unseals (decrypts) them, and a restore seals them again.
  */
 
 import type { ConfigDocument } from './document.ts';

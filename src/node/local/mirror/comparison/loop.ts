@@ -28,19 +28,22 @@ type World = Pick<ActionWorld, 'env' | 'state' | 'drivers' | 'node_uuid' | 'mayS
 const tick_ms = 60_000;
 const turn_ms = 30_000;
 /** A comparison must fail this many times without progress before its error is recorded. */
-const most_failures = 5;
+const max_failures = 5;
 
-/** What this agent remembers of one pair of replicas. */
+/** The progress of the comparison of one pair of replicas. It is kept only in memory. */
 interface Progress {
   readonly since: number;
   done_bytes: number;
   failures: number;
   ended_ms?: number;
-  /** A node has asked for a comparison after the one with this time, or for the first one. */
+  /**
+   * Set if a node has requested a new comparison. The value is the time of the last comparison before the
+   * request, or null if there was none.
+   */
   wanted_after?: number | null;
 }
 
-/** The comparison continues later at the same place. */
+/** Thrown when a comparison has to pause. The comparison continues later at the same offset. */
 class Interrupted extends Error {}
 
 export class ComparisonLoop {
@@ -91,7 +94,8 @@ export class ComparisonLoop {
   #interval_s(disk: Disk): number {
     const { state } = this.#world;
     const interval_s = clusterParameter(clusterOf(state), 'replica_compare_days') * day_s;
-    // A suspect disk is compared even where the regular comparison is turned off.
+    // A disk for which a node has requested a comparison (suspects.ts) is compared even if regular
+    // comparisons are turned off.
     return interval_s === 0 && this.#isWanted(disk) ? day_s : interval_s;
   }
 
@@ -99,7 +103,10 @@ export class ComparisonLoop {
     return this.#progress.get(disk.uuid)?.wanted_after === comparedAt(this.#world.state, disk);
   }
 
-  /** The caller repeats its request, so one for a disk that no pass has seen yet is dropped. */
+  /**
+   * Notes a request to compare a disk soon. A request for a disk that this loop has not seen yet is dropped,
+   * which is safe because the caller repeats it.
+   */
   #want(disk: string, compared_at: number | null): null {
     const progress = this.#progress.get(disk);
     if (progress) progress.wanted_after = compared_at;
@@ -187,7 +194,7 @@ export class ComparisonLoop {
     try {
       outcome = { differs_at: await this.#compare(mirrored, progress) };
     } catch (error) {
-      if (error instanceof Interrupted || ++progress.failures < most_failures) return;
+      if (error instanceof Interrupted || ++progress.failures < max_failures) return;
       outcome = { error: (error as Error).message.slice(0, 300).toWellFormed() };
     } finally {
       await this.#claimBoth(mirrored, true);

@@ -19,8 +19,8 @@ export interface Times {
 }
 
 /**
- * The seconds since the disk became due, which are negative until then.
- * @param is_wanted a node has asked for it
+ * Returns the seconds since the disk's comparison became due. The result is negative if it is not due yet.
+ * @param is_wanted True if a node has requested a comparison of the disk.
  */
 export function overdueBy(
   { ctime, mirror }: Pick<Disk, 'ctime' | 'mirror'>,
@@ -44,7 +44,10 @@ export class Turn {
   #disk: string | null = null;
   #until_ms = 0;
 
-  /** The turn lapses unless it is claimed again, because the primary may have died. */
+  /**
+   * Claims this node for comparing `disk`, and returns false if another disk holds the claim. A claim expires
+   * unless it is renewed, because the primary node may have died.
+   */
   claim(disk: string, now_ms: number, for_ms: number): boolean {
     if (this.#disk !== null && this.#disk !== disk && now_ms < this.#until_ms) return false;
     this.#disk = disk;

@@ -1,7 +1,8 @@
 /**
- * After an upgrade from a release whose exports skip syncs under QEMU 10 (docs/internals/mirror.md, "FUA"),
- * this host replaces those exports, and has each of its mirrored disks compared once. It needs no replicated
- * state: it stores each disk's last comparison, and the disk is suspect until the Raft log has a later one.
+ * Handles the upgrade from a release whose NBD exports skip syncs under QEMU 10 (docs/internals/mirror.md,
+ * "FUA"). This host replaces those exports, and requests one comparison of each of its mirrored disks. No new
+ * replicated state is needed: the host stores the time of each disk's last comparison locally, and the disk
+ * counts as suspect until the Raft log has a later comparison.
  */
 import type { StateView } from '../../../../config/api.ts';
 import { comparisonOf } from '../../../../config/disks/comparisons.ts';
@@ -34,7 +35,10 @@ export function replicasHere({
     .filter(({ mirror }) => mirror.nodes.length > 1 && mirror.nodes.includes(node_uuid));
 }
 
-/** Those of the stored disks that have been neither compared nor given a new replica since. */
+/**
+ * Returns the disks in `suspects` that have been neither compared nor given a new replica since they were
+ * stored.
+ */
 export function stillSuspect(
   { state, node_uuid }: Pick<World, 'state' | 'node_uuid'>,
   suspects: Suspects | null,
@@ -56,7 +60,9 @@ export class SuspectReplicas {
   readonly #world: World;
   readonly #driver: SkippedSyncs;
   #suspects: Suspects | null = null;
-  /** The disks whose exports are still to be replaced. It is null until they have been looked for. */
+  /**
+   * The disks whose exports have yet to be replaced. It is null until the running exports have been listed.
+   */
   #exports: Set<string> | null = null;
   readonly #task: Task;
 
@@ -76,7 +82,8 @@ export class SuspectReplicas {
   }
 
   /**
-   * The disks that need a comparison now. One that began before the export was replaced would prove nothing.
+   * Returns the disks that need a comparison now. A disk is included only after its export was replaced,
+   * because an earlier comparison would prove nothing.
    */
   due(): readonly MirroredDisk[] {
     const suspects = stillSuspect(this.#world, this.#suspects);
@@ -96,8 +103,8 @@ export class SuspectReplicas {
   }
 
   /**
-   * Stores the suspects, and returns the exports to replace. Those are ended only afterwards, because they
-   * are evidence.
+   * Stores the suspect disks, and returns the exports to replace. The exports must be ended only afterwards,
+   * because they are the evidence of which disks are suspect.
    */
   async #record(): Promise<Set<string>> {
     const stored = await this.#driver.suspects();
@@ -118,12 +125,14 @@ export class SuspectReplicas {
   }
 
   /**
-   * The primary notices the broken connection and asks for a new export. Its guest's writes wait until then.
+   * Ends the old export of a disk. The primary node notices the broken connection and asks for a new export.
+   * Its guest's writes wait until then.
    */
   async #replace({ instance, disk, spec }: MirroredDisk): Promise<void> {
     const { env, state, drivers, ask } = this.#world;
     const { path } = await storageOf(drivers, disk.dev_type).info(spec);
-    // Without the primary's agent, the guest would stall until that returns.
+    // Check that the primary node's agent is reachable. Otherwise the guest would stall until that agent is
+    // back.
     await ask(instance.owner.node, 'agent.status', {});
     if (state.get('instances', instance.uuid)?.migration || this.#world.mayStart() !== null) return;
     await this.#driver.endExport(disk.uuid, path);

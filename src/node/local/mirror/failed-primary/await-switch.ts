@@ -1,6 +1,7 @@
 /**
- * Repair begins a migration as soon as a switch is in the Raft log, but the guest can only leave once it has
- * resumed.
+ * Waits until a guest whose primary storage has failed has switched to its secondary replicas. Automatic
+ * repair starts a migration as soon as the switch is in the Raft log, but the guest can be migrated only
+ * after it has resumed.
  */
 
 import { switchedTo } from '../../../../config/disks/switched.ts';
@@ -11,7 +12,10 @@ import type { ActionWorld } from '../../../base/steps/types.ts';
 const timeout_ms = 20_000;
 const poll_ms = 100;
 
-/** @throws if the instance is switched in the Raft log, and its guest does not follow in time */
+/**
+ * @throws Error if the Raft log records a switch for the instance, and the guest does not complete it in
+ * time.
+ */
 export async function awaitSwitch(
   { env, state }: ActionWorld,
   driver: HypervisorDriver,

@@ -9,7 +9,7 @@ import type { MirrorView } from '../decide.ts';
 
 type Gate = MirrorView['gate'];
 
-/** How long a paused guest waits for its secondary replicas to confirm that they have everything. */
+/** How long a paused guest waits for its secondary replicas to confirm that they have all writes. */
 export const switch_patience_ms = 10_000;
 
 export interface ReplicaView {
@@ -21,8 +21,8 @@ export interface ReplicaView {
 }
 
 /**
- * Whether the secondary has every acknowledged write on stable storage. The gate has it sync as soon as the
- * writes pause, so the answer for a busy guest changes to true by itself.
+ * Whether the secondary has every acknowledged write on stable storage. The gate syncs the secondary as soon
+ * as the writes pause, so for a guest that was busy the result becomes true without further action.
  */
 export function hasEverything({ epoch, since, gate, job }: ReplicaView): boolean {
   const is_mirrored = job?.state === 'in-sync' && job.since >= since;
@@ -35,10 +35,10 @@ export function needsResend(gate: Gate): boolean {
 }
 
 /**
- * The next step that connects the gate to the secondary, or null if there is none. It is never a release,
- * however long the guest has waited. `compare` keeps a switched guest off the fast path, which serves no
- * reads and depends on the primary replica.
- * @param follows whether the secondary has agreed to accept writes in this epoch
+ * Returns the next step that connects the gate to the secondary, or null if there is none. The step never
+ * releases the gate to complete writes without the secondary, however long the guest has waited. `compare`
+ * keeps a switched guest off the gate's fast path, which serves no reads and depends on the primary replica.
+ * @param follows Whether the secondary has agreed to accept writes in this epoch.
  */
 export function gateStep(
   epoch: number,

@@ -1,7 +1,8 @@
 /**
- * Handles a guest that a disk error has paused and that cannot switch. QEMU can only repeat the request, and
- * cannot be told to pass the error on. If the error persists, the guest is therefore ended, and repair starts
- * it again in a process that reports errors to it (`pausesOnError`).
+ * Handles a guest that a disk error has paused and that cannot switch to its secondary replicas. QEMU can
+ * only repeat the request, and cannot be told to pass the error on. If the error persists, the guest is
+ * therefore ended, and automatic repair starts it again in a process that reports errors to it
+ * (`pausesOnError`).
  */
 
 import { soundNodeIn, unfitSource } from '../../../../config/ha/good-replica.ts';
@@ -14,7 +15,10 @@ import { type FailedGuest, mayResume } from './switch.ts';
 
 const retry_interval_ms = 1_000;
 const retries_before_restart = 5;
-/** A disk may need minutes to fail one request. An error after a longer time than this is a new one. */
+/**
+ * An error that comes more than this long after the last retry counts as a new error. The time is long
+ * because a disk may need minutes to fail one request.
+ */
 const forget_after_ms = 300_000;
 
 export interface Retries {
@@ -22,7 +26,10 @@ export interface Retries {
   last_ms: number;
 }
 
-/** Call it only if the Raft log records the failure and no switch. */
+/**
+ * Retries the failed request, or ends the guest after too many retries. Call it only if the Raft log records
+ * the failure and no switch.
+ */
 export async function retryOrRestart(
   deps: MirrorLoopDeps,
   failed: FailedGuest,
@@ -46,8 +53,9 @@ export async function retryOrRestart(
 }
 
 /**
- * A guest that would stay down is better off paused.
- * @throws if its storage or its settings would prevent a start
+ * Returns whether the guest would be restarted if it were ended. If not, it is better to leave the guest
+ * paused.
+ * @throws Error if the guest's storage or settings would prevent a start.
  */
 async function wouldStartAgain(deps: MirrorLoopDeps, { driver, disks }: FailedGuest): Promise<boolean> {
   const { env, state } = deps;

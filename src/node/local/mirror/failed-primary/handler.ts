@@ -17,7 +17,10 @@ import { checkSecondaries, type FailedGuest, proposeSwitch, useSecondaries } fro
 
 interface Memory {
   busy: boolean;
-  /** Since when a switch has been tried. The time without a lease or in a migration does not count. */
+  /**
+   * When the attempts to switch to the secondary replicas began, or null. It is reset while the node has no
+   * lease or the instance is migrating.
+   */
   tried_since_ms: number | null;
   last_error: string;
   readonly retries: Retries;
@@ -26,7 +29,10 @@ interface Memory {
 export class FailedPrimaries {
   readonly #deps: MirrorLoopDeps;
   readonly #loop: LoopControl;
-  /** It is keyed by the loop's memory of the first disk, and so ends when the instance leaves this host. */
+  /**
+   * The state of each guest. The key is the mirror loop's `DiskMemory` of the guest's first disk, so the
+   * entry disappears when the instance leaves this host.
+   */
   readonly #memories = new WeakMap<object, Memory>();
 
   constructor(deps: MirrorLoopDeps, loop: LoopControl) {
@@ -35,8 +41,8 @@ export class FailedPrimaries {
   }
 
   /**
-   * Starts the guest's next step, if it needs one. Returns true if the rest of the loop must leave its disks
-   * alone.
+   * Starts the guest's next step, if it needs one. Returns true if the rest of the mirror loop must not touch
+   * the guest's disks.
    */
   handle(listed: FailedGuest): boolean {
     const deps = this.#deps;

@@ -1,6 +1,6 @@
 /**
- * The two halves of a switch to the secondary replicas: the entry in the Raft log, and then the work on this
- * host.
+ * Switches a guest whose primary storage has failed to its secondary replicas. The switch is first recorded
+ * in the Raft log, and then carried out on this host.
  */
 
 import { featureOf, mirrorJobs } from '../../../../drivers/hypervisor/features.ts';
@@ -62,14 +62,18 @@ export function proposeSwitch(
   });
 }
 
-/** Whether the secondary replicas can take over. @throws if their node does not answer */
+/**
+ * Returns whether the secondary replicas can take over.
+ * @throws Error if their node does not respond.
+ */
 export async function checkSecondaries(
   deps: MirrorLoopDeps,
   failed: FailedGuest,
 ): Promise<'ready' | 'not-yet' | 'never'> {
   const { driver, guest, disks } = failed;
   if ((await gatesOf(deps, failed)).some(needsResend)) return 'never';
-  // The Raft log still lists a dead secondary as in sync if the guest has not written since.
+  // Contact the secondary first. The Raft log still lists a dead secondary as in sync if the guest has not
+  // written anything since it died.
   await Promise.all(disks.map((mirrored) => act(deps, failed, mirrored, 'ask')));
   await connectGates(deps, failed, false);
   const jobs = await mirrorJobs(driver, guest.name);
@@ -90,8 +94,8 @@ export function mayResume({ state, mayStart }: MirrorLoopDeps, { uuid, epoch }: 
 }
 
 /**
- * Keeps a switched guest connected to its replicas on `node`. If it is still paused, it moves there and
- * resumes.
+ * Keeps a switched guest connected to its replicas on `node`. If the guest is still paused, its disks are
+ * redirected to those replicas and it is resumed.
  */
 export async function useSecondaries(deps: MirrorLoopDeps, failed: FailedGuest, node: string): Promise<void> {
   const { driver, guest } = failed;

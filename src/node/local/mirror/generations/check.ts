@@ -1,6 +1,7 @@
 /**
- * Compares this host's replicas with their recorded generations before they are used, and records in the Raft
- * log whether they are outdated (docs/internals/replica-generations.md).
+ * Detects outdated replicas on this host, such as a restored earlier copy. Before a replica is used, the
+ * generation that is stored with it is compared with the one in the Raft log, and any fault is recorded there
+ * (docs/internals/replica-generations.md).
  */
 
 import { faultOn, faultText, recordedGeneration } from '../../../../config/disks/generations.ts';
@@ -21,8 +22,8 @@ export function generationsOf({ drivers }: CheckDeps, { disk }: MirroredDisk): G
 }
 
 /**
- * A higher number is good: the host may have died before it recorded that one, or the entry was lost in a
- * recovery.
+ * Returns what is wrong with the stored generation, or null. A number higher than the recorded one is fine:
+ * the host may have crashed before it recorded that number, or the entry was lost in a cluster recovery.
  */
 export function faultOf(found: Generation | 'missing' | null, recorded: Generation): ReplicaFault | null {
   if (found === 'missing') return 'missing';
@@ -39,7 +40,8 @@ async function observe(
   try {
     return faultOf(await generationsOf(deps, one).read(one.spec), recorded);
   } catch (error) {
-    // The errors of a disk that is in use are judged by what happens to the guest's requests.
+    // Report `unreadable` only for an unused primary replica. If the disk is in use, its failure is detected
+    // from the guest's own requests.
     const { owner, uuid } = one.instance;
     if (owner.node !== deps.node_uuid || (await hasGuest(deps, uuid))) throw error;
     if (!faultOn(one.mirror, deps.node_uuid))
@@ -55,22 +57,25 @@ async function isOpen(deps: CheckDeps, { instance, disk, mirror }: MirroredDisk)
 }
 
 /**
- * Resolves to what is wrong with this host's replica, or to null if it is current or has no generation yet.
- * @param told the recorded generation according to another node
+ * Resolves to what is wrong with this host's replica, or to null if the replica is current or has no
+ * generation yet.
+ * @param reported The recorded generation according to another node.
  */
 export async function checkReplica(
   deps: CheckDeps,
   one: MirroredDisk,
-  told?: Generation,
+  reported?: Generation,
 ): Promise<string | null> {
   const { env, state, node_uuid: node } = deps;
   const disk = one.disk.uuid;
-  // The record is read first, because a concurrent update reaches the storage before it reaches the record.
+  // Read the recorded generation before the stored one, because a concurrent update reaches the storage
+  // before it reaches the Raft log.
   const own = recordedGeneration(state, disk, node);
-  const recorded = told && told.number > (own?.number ?? 0) ? told : own;
+  const recorded = reported && reported.number > (own?.number ?? 0) ? reported : own;
   if (recorded === undefined) return null;
   const { id, number } = recorded;
-  // A read that overlaps an update may see half of it, so a fault has to show twice.
+  // A read that overlaps an update may see only half of the update, so a fault counts only if two reads show
+  // it.
   const fault = (await observe(deps, one, recorded)) && (await observe(deps, one, recorded));
   const mirror = state.get('disks', disk)?.mirror ?? one.mirror;
   const problem = fault && faultText(state, one.disk, node, fault);
@@ -83,8 +88,8 @@ export async function checkReplica(
   }
   env.log('error', 'a replica is outdated', { instance: one.instance.name, disk, fault });
   const is_open = !faultOn(mirror, node) && (await isOpen(deps, one));
-  // The export may still write the file that was replaced. A guest with a failed primary replica may depend
-  // on that.
+  // Close the export, which may still be writing to the file that was replaced. Keep it open if the primary
+  // replica has failed, because the guest may then depend on it.
   if (one.instance.owner.node !== node && !mirror.own_failed)
     await deps.drivers.mirror.close(disk, mirror.epoch - 1);
   await deps.propose({ type: 'mirror-outdated', time, disk, node, if_number: number, fault, is_open });
@@ -109,7 +114,7 @@ export async function replicaProblem(
   return advice ?? `${problem}; see skein instance why ${instance.name}`;
 }
 
-/** @throws the {@link replicaProblem} */
+/** @throws Error with the text from {@link replicaProblem} if a replica on this host has a problem. */
 export async function needCurrentReplicas(deps: CheckDeps, instance: Instance): Promise<void> {
   const problem = await replicaProblem(deps, instance);
   if (problem !== null) throw new Error(problem);

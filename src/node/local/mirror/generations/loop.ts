@@ -1,6 +1,7 @@
 /**
- * Advances the generations of this host's replicas while they are written, so that earlier copies become
- * recognizable (docs/internals/replica-generations.md). No write of a guest ever waits for it.
+ * Increments ("advances") the generation numbers of this host's replicas while they are being written, so
+ * that an earlier copy of a replica can be recognized (docs/internals/replica-generations.md). A guest's
+ * writes never wait for this.
  */
 
 import { levelHasCommand } from '../../../../config/commands.ts';
@@ -19,21 +20,27 @@ import { act_timeout_ms, type MirrorLoopDeps } from '../loop-deps.ts';
 import { isUsedByJob } from '../used-by-job.ts';
 import { checkReplica, faultOf, generationsOf, replicaProblem } from './check.ts';
 
-/** A host whose replicas are written all the time advances them once in this many passes. */
+/** If a host's replicas are written continuously, their generations are advanced once in this many passes. */
 const passes_per_advance = 20;
-/** After a quiet time, this many advances may follow each other at once. */
+/** After a period without writes, this many passes in a row may advance generations. */
 const burst = 3;
-/** Each advance of a volume rewrites the metadata of its whole volume group. */
+/**
+ * The minimum interval between advances of an LVM volume. Each advance rewrites the metadata of the whole
+ * volume group.
+ */
 const volume_interval_ms = 60_000;
-/** A stop or a pass waits this long for the storage. An update that takes longer is recorded on its own. */
-const patience_ms = 1_000;
+/**
+ * A stop or a pass waits this long for the storage. An update that takes longer is recorded in the Raft log
+ * separately, when it finishes.
+ */
+const storage_timeout_ms = 1_000;
 
 interface Advance extends Generation {
   readonly disk: string;
   readonly since: number;
 }
 
-/** A replica as it was just before its last advance or check. */
+/** The state of a replica just before its last advance or check. */
 interface Seen {
   readonly activity: string;
   readonly phase: string;
@@ -47,8 +54,8 @@ interface Listing {
 }
 
 /**
- * It changes when writes to a replica may have begun or ended, as at a start, a migration or the loss of the
- * other replica.
+ * Returns a string that changes when writes to a replica may have begun or ended, for example at a start, a
+ * migration or the loss of the other replica.
  */
 const phaseOf = ({ mirror }: MirroredDisk): string =>
   `${mirror.epoch} ${mirror.in_sync.length} ${mirror.even}`;
@@ -56,11 +63,14 @@ const phaseOf = ({ mirror }: MirroredDisk): string =>
 export class GenerationLoop {
   readonly #deps: MirrorLoopDeps;
   readonly #seen = new Map<string, Seen>();
-  /** When a replica that had an error or is outdated gets its next attempt. */
+  /** For each replica that had an error or is outdated, the time of the next attempt. */
   readonly #retry_at_ms = new Map<string, number>();
   readonly #hidden = new Set<string>();
   readonly #stopping = new Set<string>();
-  /** Keeps a hung replica from being visited again. */
+  /**
+   * The visits in progress, by disk. A replica whose storage hangs is not visited again until its visit has
+   * ended.
+   */
   readonly #visits = createTurns();
   readonly #updates = createTurns();
   #credit = burst;
@@ -87,8 +97,10 @@ export class GenerationLoop {
   }
 
   /**
-   * Advances the instance's replicas on this host. It neither rejects nor waits long.
-   * @param will_write they are being written from now on, so their ctime need not be kept
+   * Advances the generations of the instance's replicas on this host. It never rejects, and does not wait
+   * long.
+   * @param will_write True if the replicas are about to be written, so that the ctime of their files need not
+   * be preserved.
    */
   async advance(uuid: string, will_write = false): Promise<void> {
     const { env, state } = this.#deps;
@@ -100,16 +112,20 @@ export class GenerationLoop {
       return this.#updates.take(one.disk.uuid, () => this.#update(one, activity, will_write));
     });
     const recorded = Promise.all(all).then((advances) => this.#record(advances));
-    await within(env.after, recorded, patience_ms, 'advancing a generation').catch(this.#task.fail);
+    await within(env.after, recorded, storage_timeout_ms, 'advancing a generation').catch(this.#task.fail);
   }
 
-  /** Runs `stop`, which ends the instance's guest. No copy from before it passes for a replica afterwards. */
+  /**
+   * Runs `stop`, which ends the instance's guest, and advances the generations before and after it. A copy
+   * that was taken before the stop is then recognized as outdated.
+   */
   async aroundStop<T>(uuid: string, stop: () => Promise<T>): Promise<T> {
     const { state, node_uuid, ask } = this.#deps;
     const instance = state.get('instances', uuid);
     const [first] = instance?.owner.node === node_uuid && this.#isEnabled() ? this.#replicasOf(instance) : [];
     if (first === undefined) return stop();
-    // This is the last moment at which the image's ctime may change.
+    // Advance before the stop. Once the guest has stopped, a change of the disk image's ctime would make the
+    // next backup a full one.
     await this.advance(uuid);
     this.#stopping.add(uuid);
     const result = await stop().finally(() => {
@@ -118,7 +134,9 @@ export class GenerationLoop {
     });
     const others = first.mirror.in_sync
       .filter((node) => node !== node_uuid)
-      .map((node) => ask(node, 'mirror.advance', { instance: uuid }, patience_ms).catch(this.#task.fail));
+      .map((node) =>
+        ask(node, 'mirror.advance', { instance: uuid }, storage_timeout_ms).catch(this.#task.fail),
+      );
     await Promise.all([this.advance(uuid), ...others]);
     return result;
   }
@@ -131,7 +149,8 @@ export class GenerationLoop {
   }
 
   /**
-   * Large clusters and full hosts go slower, which bounds the entries in the Raft log and the work of a host.
+   * Returns the interval between passes. It is longer in large clusters and on hosts with many replicas,
+   * which limits the number of Raft log entries and the work of a host.
    */
   #passMs(): number {
     return Math.max(500, 25 * this.#deps.state.count('nodes'), 50 * this.#seen.size);
@@ -162,7 +181,8 @@ export class GenerationLoop {
     const has_credit = this.#credit >= 1;
     const advances: (Advance | null)[] = [];
     for (const { disk } of all) {
-      // The successor of a missing replica must not wait for its first generation.
+      // A new replica that replaces a missing one has no generation yet. Clear the retry delay, so that it
+      // gets its first generation at once.
       if (
         !recordedGeneration(this.#deps.state, disk.uuid, this.#deps.node_uuid) &&
         this.#seen.delete(disk.uuid)
@@ -176,7 +196,7 @@ export class GenerationLoop {
           if (!this.#retry_at_ms.has(disk.uuid)) this.#task.fail(error);
           return this.#rest(disk.uuid);
         });
-      await within(env.after, visit, patience_ms, 'advancing a generation').then(
+      await within(env.after, visit, storage_timeout_ms, 'advancing a generation').then(
         (advance) => void advances.push(advance),
         () => void visit.then((late) => this.#record([late])),
       );
@@ -206,13 +226,14 @@ export class GenerationLoop {
     if (faultOn(mirror, node_uuid)) return (await checkReplica(this.#deps, one)) ? this.#rest(uuid) : null;
     if (mirror.outdated && instance.owner.node === node_uuid) await this.#rebuildSecondary(one);
     const activity = await this.#activity(one);
-    // The job may be creating or removing the replica.
+    // Skip a missing or inactive volume while a job uses the instance, because the job may be creating or
+    // removing the replica.
     if (activity === '' && isUsedByJob(state, instance)) return null;
     const seen = recordedGeneration(state, uuid, node_uuid) && this.#seen.get(uuid);
     const is_new_phase = seen?.phase !== phaseOf(one);
     if (seen && activity === seen.activity && !is_new_phase) return null;
-    // Skein does not write it now. An advance could overwrite the generation of a copy that is just being
-    // restored.
+    // The guest has stopped cleanly, so Skein is not writing this replica. Only check it: an advance could
+    // overwrite the generation of a copy that somebody is restoring right now.
     if (seen && mirror.even) {
       await checkReplica(this.#deps, one);
       this.#seen.set(uuid, { ...seen, activity, phase: phaseOf(one) });
@@ -226,7 +247,10 @@ export class GenerationLoop {
     return this.#updates.take(uuid, () => this.#update(one, activity, false));
   }
 
-  /** It is empty for a volume that is missing or inactive. */
+  /**
+   * Returns a string that changes when the replica is written. It is empty if the volume is missing or
+   * inactive.
+   */
   #activity(one: MirroredDisk): Promise<string> {
     return generationsOf(this.#deps, one)
       .activity(one.spec)
@@ -240,19 +264,24 @@ export class GenerationLoop {
     await this.#deps.propose({ type: 'mirror-rebuild', time, disk: disk.uuid, if_epoch: mirror.epoch });
   }
 
-  /** Stores the next generation, unless the replica turns out to be outdated. The caller records it. */
+  /**
+   * Stores the next generation with the replica, unless the replica turns out to be outdated. The caller
+   * records the result in the Raft log.
+   */
   async #update(one: MirroredDisk, activity: string, will_write: boolean): Promise<Advance | null> {
     const { env, state, node_uuid } = this.#deps;
     const { instance, disk, mirror, spec } = one;
     const is_primary = instance.owner.node === node_uuid;
-    // With an old record, an old replica would be advanced until it looks current.
+    // The state must be up to date. Compared with an old recorded generation, an outdated replica would be
+    // advanced until it looks current.
     if (this.#deps.mayStart() !== null || (is_primary && mirror.own_failed)) return null;
     const recorded = recordedGeneration(state, disk.uuid, node_uuid);
     const keep_ctime =
       is_primary && recorded !== undefined && !will_write && !(await this.#isRunning(instance));
     function next(found: Generation | null): Generation {
       const number = (found?.number ?? 0) + 1;
-      // The Raft index exceeds the numbers of earlier replicas of this disk on this node.
+      // The first generation starts at the Raft index, which exceeds the numbers of all earlier replicas of
+      // this disk on this node.
       if (recorded === undefined)
         return { id: `${disk.uuid}.${node_uuid}`, number: Math.max(number, state.index) };
       if (faultOf(found, recorded) !== null) throw new Error(`the replica of disk ${disk.uuid} is outdated`);
@@ -272,16 +301,16 @@ export class GenerationLoop {
   async #isRunning({ uuid, hypervisor }: Instance): Promise<boolean> {
     const { env, drivers } = this.#deps;
     const driver = drivers.hypervisors.get(hypervisor);
-    // One list serves all replicas of a pass, because it queries every guest.
+    // The list of guests is cached for all replicas of a pass, because listing queries every guest.
     if (driver && (this.#listed?.hypervisor !== hypervisor || env.now_ms() > this.#listed.until_ms)) {
       const guests = within(env.after, driver.list(), act_timeout_ms, 'listing guests');
-      this.#listed = { hypervisor, guests, until_ms: env.now_ms() + patience_ms };
+      this.#listed = { hypervisor, guests, until_ms: env.now_ms() + storage_timeout_ms };
     }
     const guests = await this.#listed?.guests;
     return !this.#stopping.has(uuid) && guests?.find((guest) => guest.uuid === uuid)?.state === 'running';
   }
 
-  /** An advance that does not reach the Raft log is repeated. */
+  /** Records the advances in the Raft log. If an advance cannot be recorded, a later pass repeats it. */
   async #record(results: readonly (Advance | null)[]): Promise<void> {
     const { env, state, node_uuid: node, propose } = this.#deps;
     const advances = results.filter((advance) => advance !== null);

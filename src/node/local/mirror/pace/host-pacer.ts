@@ -1,4 +1,4 @@
-/** Connects the pacer to this host's state and drivers. */
+/** Connects the resync pacer, which adjusts the speed of resyncs, to this host's state and drivers. */
 import { mirroredDisks, resyncRate } from '../disks.ts';
 import type { MirrorLoopDeps } from '../loop-deps.ts';
 import { ResyncPacer } from './pacer.ts';

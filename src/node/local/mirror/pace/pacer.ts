@@ -1,6 +1,6 @@
 /**
- * Applies speed.ts to the resyncs of this host's guests. It only sets speed limits, so no safety rule depends
- * on it.
+ * Adjusts the speed limits of the resyncs of this host's guests, by the rules in speed.ts. It only sets speed
+ * limits, so the safety of the data does not depend on it.
  */
 import type { HypervisorDriver } from '../../../../drivers/hypervisor/types.ts';
 import type { GuestCounters } from '../../../../drivers/hypervisor/usage-types.ts';
@@ -38,11 +38,17 @@ interface Resync {
   is_telling: boolean;
   /** The data that the gate has handled since this resync was first seen. */
   done_bytes: number;
-  /** It is 0 if the hypervisor does not know it, and undefined until it was asked. */
+  /**
+   * The allocated size of the disk. It is 0 if the hypervisor does not know it, and undefined until the
+   * hypervisor has been asked.
+   */
   allocated_bytes?: number;
 }
 
-/** Differences are sent without a limit for about this long, before the job is slowed down. */
+/**
+ * The interval between samples. If the replicas start to differ while there is no limit, data is sent at full
+ * speed for about this long before the job is slowed down.
+ */
 const sample_ms = 100;
 const slow_ms = 1_000;
 const timeout_ms = 5_000;
@@ -66,15 +72,18 @@ export class ResyncPacer {
     });
   }
 
-  /** An estimate of what is left of a disk without its holes, which take almost no time. */
+  /**
+   * Estimates how many bytes of a disk are left to resync. Holes are not counted, because they take almost no
+   * time. Returns undefined if there is no estimate.
+   */
   dataLeft(disk: string): number | undefined {
     const { allocated_bytes = 0, done_bytes = 0 } = this.#resyncs.get(disk) ?? {};
     return allocated_bytes > done_bytes ? allocated_bytes - done_bytes : undefined;
   }
 
   /**
-   * How long QEMU may sleep between two copies of this disk. A change of the limit can make it copy twice at
-   * once.
+   * Returns how long QEMU may sleep between two bursts of copying this disk. The time covers two bursts,
+   * because a change of the limit can make QEMU copy two at once.
    */
   pauseMs(disk: string): number {
     const bytes_s = this.#resyncs.get(disk)?.told?.bytes_s;
@@ -113,18 +122,19 @@ export class ResyncPacer {
       resync.traffic = traffic;
       resync.sampled_ms = now_ms;
       // A guest that does not answer must not delay the limits of the others.
-      void this.#attempt(`limiting the resync of ${paced.guest}`, this.#tell(paced, resync));
+      void this.#attempt(`limiting the resync of ${paced.guest}`, this.#applyLimit(paced, resync));
     }
     if (this.#resyncs.size > 0) return void this.#attempt('reading the usage of guests', this.#readUsage());
     this.#usage = null;
     this.#is_idle = false;
   }
 
-  async #tell({ guest, disk, rate_bytes_s }: PacedDisk, resync: Resync): Promise<void> {
+  async #applyLimit({ guest, disk, rate_bytes_s }: PacedDisk, resync: Resync): Promise<void> {
     const { env, hypervisor } = this.#deps;
     const bytes_s = speedLimit(resync.pace, rate_bytes_s, this.#is_idle);
     const { told } = resync;
-    // The limit is repeated, because the mirror loop sets the plain rate whenever it resumes the job.
+    // An unchanged limit is set again regularly, because the mirror loop resets it to the configured rate
+    // whenever it resumes the job.
     if (resync.is_telling || (told?.bytes_s === bytes_s && env.now_ms() - told.at_ms < slow_ms)) return;
     resync.is_telling = true;
     resync.told = { bytes_s, at_ms: env.now_ms() };
@@ -152,7 +162,8 @@ export class ResyncPacer {
 }
 
 function newResync(traffic: Traffic, now_ms: number): Resync {
-  // With a low rate, QEMU may already sleep for a long time after its first blocks.
+  // Use the traffic so far as the first sample. With a low rate, QEMU may already be sleeping for a long time
+  // after its first blocks.
   const pace = { ...first_pace, is_matching: traffic.matched_bytes > traffic.sent_bytes };
   return { pace, traffic, sampled_ms: now_ms, told: null, is_telling: false, done_bytes: 0 };
 }

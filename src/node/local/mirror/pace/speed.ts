@@ -7,9 +7,12 @@
 import type { GuestCounters } from '../../../../drivers/hypervisor/usage-types.ts';
 
 export interface Pace {
-  /** How much more was sent than the rate allows. It is negative if up to one second's worth is unused. */
+  /**
+   * How many bytes more were sent than the rate allows. It is negative if some of the allowance is unused,
+   * down to one second's worth.
+   */
   readonly excess_bytes: number;
-  /** Most of the latest data did not have to be sent. */
+  /** True if most of the latest data was equal on both replicas and did not have to be sent. */
   readonly is_matching: boolean;
 }
 
@@ -21,15 +24,19 @@ export interface Sample {
 }
 
 export const first_pace: Pace = { excess_bytes: 0, is_matching: false };
-/** QEMU copies this much at once, under any limit. */
+/** QEMU copies this many bytes in one burst, whatever the speed limit is. */
 export const burst_bytes = 16 << 20;
-/** Logs and journals stay below these. */
+/**
+ * Guests count as idle while their disk I/O stays below these rates. Writing logs and journals stays below
+ * them.
+ */
 const idle_bytes_s = 4 << 20;
 const idle_requests_s = 100;
 
 export function nextPace(pace: Pace, sample: Sample, rate_bytes_s: number, is_idle: boolean): Pace {
   const { elapsed_ms, sent_bytes, matched_bytes } = sample;
-  // The gate also counts the guest's writes. While those matter, QEMU's own limit is trusted instead.
+  // The gate's count includes the guest's own writes. So unless the guests are idle, assume that the resync
+  // has sent what QEMU's limit allows.
   const used_bytes = is_idle ? sent_bytes : (speedLimit(pace, rate_bytes_s, false) * elapsed_ms) / 1000;
   const excess_bytes = pace.excess_bytes + used_bytes - (rate_bytes_s * elapsed_ms) / 1000;
   const has_copied = matched_bytes > 0 || sent_bytes >= 1 << 20;
@@ -39,7 +46,7 @@ export function nextPace(pace: Pace, sample: Sample, rate_bytes_s: number, is_id
   };
 }
 
-/** In bytes per second; 0 means no limit. */
+/** Returns the speed limit for the mirror job in bytes per second, or 0 for no limit. */
 export function speedLimit(
   { excess_bytes, is_matching }: Pace,
   rate_bytes_s: number,

@@ -16,8 +16,9 @@ interface Point {
 }
 
 /**
- * Call the result regularly with the resyncs that are under way. It adds `left_s` to those that advance.
- * @param dataLeft what is left of a disk without its holes, if that is known
+ * Call the returned function regularly with the resyncs that are in progress. It adds `left_s` to those that
+ * are making progress.
+ * @param dataLeft Returns how many bytes of a disk are left without counting its holes, if that is known.
  */
 export function createTimeLeft(now_ms: () => number, dataLeft: (disk: string) => number | undefined) {
   let histories = new Map<string, readonly Point[]>();
@@ -27,7 +28,8 @@ export function createTimeLeft(now_ms: () => number, dataLeft: (disk: string) =>
     return copies.map((copy) => {
       if (copy.problem !== undefined || copy.stalled) return copy;
       const bytes = Math.min(copy.left_bytes, dataLeft(copy.disk) ?? Infinity);
-      // Amounts with and without holes cannot be compared.
+      // Keep separate histories for amounts that include holes and amounts that do not, because they cannot
+      // be compared.
       const key = `${copy.disk} ${dataLeft(copy.disk) === undefined}`;
       const points = (before.get(key) ?? []).filter(
         (point) => at_ms - point.at_ms <= window_ms && point.bytes >= bytes,

@@ -15,31 +15,37 @@ import { type Exchange, type ExchangeWorld, FrameExchange } from './exchange.ts'
 import { bridgeProblem, judgeBridge, shrunkenBridge, type Verdict } from './verdicts.ts';
 
 /**
- * The pause between two exchanges while all is well. It grows with the group, because every frame reaches all
- * hosts.
+ * The minimum pause between two exchanges of test frames while there is no fault. The pause grows with the
+ * size of the node group, because every frame reaches all hosts.
  */
-const least_pause_ms = 15_000;
+const min_pause_ms = 15_000;
 const pause_per_node_ms = 250;
-/** A fault that has been confirmed is looked at this often. */
+/** The pause between two exchanges while a confirmed fault lasts. */
 const while_failing_ms = 5_000;
-const most_peers = 4;
-const most_bridges = 32;
+const max_peers = 4;
+const max_bridges = 32;
 
 const no_faults: GuestNetworkFaults = { lost: [], unreached: [] };
 
 export class BridgeProbe implements Probe {
   readonly name = 'bridge checks';
-  /** Most runs only find that no exchange is due. */
+  /** The interval is short, but most runs only find that no exchange is due. */
   readonly every_ms = 2_000;
   readonly #world: ExchangeWorld;
   readonly #frames: BridgeFrames;
   readonly #exchange: FrameExchange;
-  /** The bridges that have reached another host, with their MTU; null until the record is read. */
+  /**
+   * The bridges that have reached another host at some time, each with its MTU. It is null until the stored
+   * record has been read.
+   */
   #worked: ReadonlyMap<string, number> | null = null;
   #tested: readonly string[] = [];
   #due_ms = 0;
   #was_on_secondary = false;
-  /** What the last exchange found, and the part of it that the one before had found too. */
+  /**
+   * `#found` has the faults that the last exchange found. `#confirmed` has those that the previous exchange
+   * had found too.
+   */
   #found = no_faults;
   #confirmed = no_faults;
   #problems: readonly HostProblem[] = [];
@@ -72,14 +78,13 @@ export class BridgeProbe implements Probe {
     if (!is_news && env.now_ms() < this.#due_ms) return this.#problems;
     this.#was_on_secondary = is_on_secondary;
     const names = this.#wantedBridges();
-    // A witness has no bridges, but it shows whether the other hosts still have the primary network.
-    const peers = [...new Set([...ring, ...(is_on_secondary ? others : [])])].slice(0, most_peers);
+    // While this host uses the secondary network, other nodes take part too. Even a witness, which has no
+    // bridges, shows whether the other hosts still have the primary network.
+    const peers = [...new Set([...ring, ...(is_on_secondary ? others : [])])].slice(0, max_peers);
     const is_settled = await this.#test(names, peers, is_on_secondary);
     this.#tested = names;
     const is_failing = is_on_secondary || this.#confirmed.lost.length > 0;
-    const pause_ms = is_failing
-      ? while_failing_ms
-      : Math.max(least_pause_ms, pause_per_node_ms * ring.length);
+    const pause_ms = is_failing ? while_failing_ms : Math.max(min_pause_ms, pause_per_node_ms * ring.length);
     this.#due_ms = env.now_ms() + (is_settled ? pause_ms * timeScale({ ha: haParams(state) }) : 0);
     return this.#problems;
   }
@@ -94,10 +99,12 @@ export class BridgeProbe implements Probe {
     return [...new Set(links)]
       .filter((name) => checksBridge(state, node_uuid, name))
       .sort()
-      .slice(0, most_bridges);
+      .slice(0, max_bridges);
   }
 
-  /** Resolves to false if it has found a new fault, which the next exchange has to confirm. */
+  /**
+   * Tests the bridges. Resolves to false if it has found a new fault, which the next exchange has to confirm.
+   */
   async #test(names: readonly string[], peers: readonly Node[], is_on_secondary: boolean): Promise<boolean> {
     this.#worked ??= new Map(Object.entries(await this.#frames.recall()));
     const worked = this.#worked;
@@ -108,7 +115,8 @@ export class BridgeProbe implements Probe {
       (!worked.has(name) && !exchange.bridges[name]?.uplinks.length);
     let exchange: Exchange | null = null;
     if (peers.length > 0 && (names.length > 0 || is_on_secondary)) {
-      // One peer is enough to show that all is well. It takes more to tell whose fault it is.
+      // One peer is enough to show that the bridges work. More peers are needed to tell which host has a
+      // fault.
       const is_suspect = is_on_secondary || this.#problems.length + this.#found.lost.length > 0;
       const first = await this.#exchange.run(names, is_suspect ? peers : peers.slice(0, 1));
       const is_enough = is_suspect || peers.length === 1 || names.every((name) => isQuiet(first, name));
@@ -152,7 +160,7 @@ export class BridgeProbe implements Probe {
     );
   }
 
-  /** Turning the check off for a bridge also forgets that it has worked. */
+  /** Stores which bridges have worked. A bridge whose check is turned off is dropped from the record. */
   async #record(working: readonly (readonly [string, number])[]): Promise<void> {
     const { state, node_uuid, env } = this.#world;
     const before = [...this.#worked!];

@@ -1,6 +1,6 @@
 /**
- * One exchange of frames among a few hosts (docs/internals/probes.md, "Bridges"). First all of them broadcast
- * on each bridge, and then each says whose frames it has received.
+ * Runs one exchange of test frames among a few hosts (docs/internals/probes.md, "Bridges"). First all hosts
+ * broadcast a frame on each bridge. Then each host reports whose frames it has received.
  */
 import type { Node } from '../../../../config/model.ts';
 import { checksBridge } from '../../../../config/networks/bridge-checks.ts';
@@ -15,14 +15,17 @@ export type ExchangeWorld = Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'as
 
 export interface Exchange {
   readonly bridges: Bridges;
-  /** By the name of a bridge. */
+  /** This host's results, by bridge name. */
   readonly own: ReadonlyMap<string, Participant>;
   readonly peers: ReadonlyMap<string, readonly Participant[]>;
-  /** This host reaches none of the peers over the primary network, although they reach each other there. */
+  /**
+   * True if this host reaches none of the peers over the primary network, although they reach each other over
+   * it.
+   */
   readonly lacks_primary: boolean;
 }
 
-/** Sending takes a second. */
+/** The timeout for a call to a peer. Sending the frames takes one second of it. */
 const ask_timeout_ms = 3_000;
 
 export class FrameExchange {
@@ -39,7 +42,10 @@ export class FrameExchange {
     world.mesh.handle('probe.frames-heard', (_from, params) => this.#heard(params));
   }
 
-  /** A peer that does not answer is left out, as one of an older release is. */
+  /**
+   * Runs an exchange on the named bridges. A peer that does not answer, for example because it runs an older
+   * release, is left out.
+   */
   async run(names: readonly string[], peers: readonly Node[]): Promise<Exchange> {
     const { env, ask, mesh } = this.#world;
     const began_ms = env.now_ms();
@@ -51,7 +57,8 @@ export class FrameExchange {
     ]);
     const bridges = this.#bridges;
     const addresses = [own_sent, ...sent].flatMap((macs) => Object.values(macs ?? {}).map(({ mac }) => mac));
-    // The kernel counts whole seconds, and the question takes time to arrive.
+    // Add one second to the time window, because the kernel counts in whole seconds and the request takes
+    // time to arrive.
     const question = { ...request, addresses, within_ms: env.now_ms() - began_ms + 1_000 };
     const [own_heard, ...heard] = await Promise.all([
       this.#heard(question),
@@ -82,7 +89,8 @@ export class FrameExchange {
 
   async #send({ bridges: names, members }: PeerParams<'probe.send-frames'>): Promise<Sent> {
     const { state, node_uuid, mesh } = this.#world;
-    // An idle connection may look open long after its network has failed.
+    // Test the connections actively, because an idle connection may look open long after its network has
+    // failed.
     if (members.length > 1) for (const member of this.#others(members)) mesh.testNetworks(member);
     const bridges = names.length === 0 ? {} : await this.#listBridges();
     this.#bridges = names.length === 0 ? this.#bridges : bridges;

@@ -1,18 +1,21 @@
-/** Judges this host's bridges by one exchange of frames with other hosts. Pure. */
+/**
+ * Judges this host's bridges by the results of one exchange of test frames with other hosts. This file does
+ * no I/O.
+ */
 
 import type { BridgeState } from '../../../../drivers/network/types.ts';
 import type { HostProblem, LostBridge } from '../../../../ops/host-problems.ts';
 import { uplinkKey } from '../../../../ops/planning/requirements.ts';
 
 /**
- * What one host has done with one bridge. A host takes part only if the bridge has a carrier, and has sent
- * its frame.
+ * The result of one host for one bridge. A host takes part only if its bridge has a carrier and the host has
+ * sent its frame.
  */
 export interface Participant {
   readonly node: string;
   readonly mac: string;
   readonly mtu: number;
-  /** The addresses of the participants whose frames have arrived. */
+  /** The MAC addresses of the participants whose frames this host has received. */
   readonly heard: readonly string[];
 }
 
@@ -20,15 +23,21 @@ export type Verdict =
   | { readonly state: 'works' }
   /** Nothing can be compared, for example because no other host has the bridge. */
   | { readonly state: 'unknown' }
-  /** The other hosts do not reach each other either, or there is only one. */
+  /** This host reaches no peer, but the peers do not reach each other either, or there is only one peer. */
   | { readonly state: 'all-apart'; readonly peers: readonly string[] }
-  /** Only this host has the fault. With `is_link`, it shows in the state of the host's interfaces. */
+  /**
+   * Only this host has the fault. `is_link` is true if the fault is visible in the state of the host's
+   * interfaces.
+   */
   | ({ readonly state: 'apart'; readonly is_link: boolean } & LostBridge);
 
 const reachEachOther = (a: Participant, b: Participant): boolean =>
   a !== b && a.heard.includes(b.mac) && b.heard.includes(a.mac);
 
-/** Why the bridge cannot reach anything, as a clause; null if it may. */
+/**
+ * Returns why the bridge cannot reach anything, as a clause for a message. Returns null if its link state
+ * shows no fault.
+ */
 export function linkFault(name: string, bridge: BridgeState | undefined): string | null {
   if (bridge === undefined) return `bridge "${name}" does not exist`;
   if (!bridge.is_up) return `bridge "${name}" is down`;
@@ -36,7 +45,7 @@ export function linkFault(name: string, bridge: BridgeState | undefined): string
   return bridge.has_carrier ? null : `bridge "${name}" has no carrier on ${bridge.uplinks.join(', ')}`;
 }
 
-/** @param own undefined if this host could not send its frame */
+/** @param own This host's result, or undefined if it could not send its frame. */
 export function judgeBridge(
   name: string,
   bridge: BridgeState | undefined,
@@ -65,8 +74,8 @@ export function judgeBridge(
 }
 
 /**
- * A bridge that works, but whose MTU has fallen below both its own earlier one and that of a peer, loses the
- * large frames of its guests.
+ * Detects a bridge whose MTU has fallen below both its own earlier MTU and the MTU of a peer. Such a bridge
+ * passes the test, but drops the large frames of its guests.
  */
 export function shrunkenBridge(
   name: string,
@@ -79,7 +88,10 @@ export function shrunkenBridge(
   return { bridge: name, reason, is_certain: false };
 }
 
-/** The start checks report a fault of the link, so that has no problem here. */
+/**
+ * Returns the problem to report for a verdict, or null. A fault of the link itself is not reported here,
+ * because the start checks report it.
+ */
 export function bridgeProblem(name: string, verdict: Verdict, has_worked: boolean): HostProblem | null {
   if (verdict.state === 'works' || verdict.state === 'unknown') return null;
   if (verdict.state === 'apart' && verdict.is_link) return null;

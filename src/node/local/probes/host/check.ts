@@ -1,4 +1,4 @@
-/** One comparison of what the cluster expects of this host with what the host has. */
+/** The types of a host check, which compares what the cluster expects of this host with what the host has. */
 import type { Cluster, Node } from '../../../../config/model.ts';
 import type { HostFacts } from '../../../../drivers/host/host-facts.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
@@ -11,7 +11,10 @@ export interface CheckWorld extends ProbeWorld {
 }
 
 export interface Difference extends Omit<HostProblem, 'kind'> {
-  /** The agent normally removes it by itself within seconds, so it counts only if it lasts. */
+  /**
+   * True if the agent normally corrects the difference by itself within seconds. It then counts only if it
+   * persists.
+   */
   readonly may_pass?: true;
 }
 

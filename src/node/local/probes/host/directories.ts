@@ -1,6 +1,6 @@
 /**
- * Watches the space, the inodes and the writability of Skein's own directories. Storage pools have their own
- * watch.
+ * Checks that Skein's own directories have free space and inodes, and can be written. Storage pools are
+ * monitored separately.
  */
 
 import { join } from 'node:path';
@@ -16,12 +16,18 @@ type Paths = Pick<AgentOptions, 'data_dir' | 'run_dir' | 'log_dir'>;
 interface Directory {
   readonly role: string;
   readonly path: string;
-  /** Guests cannot be started without it. The others are created when they are first used. */
+  /**
+   * True if guests cannot be started without this directory. The other directories are created when they are
+   * first used.
+   */
   readonly is_vital?: true;
   readonly may_be_shared?: true;
 }
 
-/** The most important one of a file system comes first, and names its problem. */
+/**
+ * The directories in order of importance. If several are on one file system, a problem is reported only for
+ * the first.
+ */
 const directoriesOf = ({ data_dir, run_dir, log_dir }: Paths): readonly Directory[] => [
   { role: 'data', path: data_dir, is_vital: true },
   { role: 'run', path: run_dir, is_vital: true },
@@ -33,7 +39,8 @@ const directoriesOf = ({ data_dir, run_dir, log_dir }: Paths): readonly Director
 ];
 
 /**
- * Both the share and the amount must be low, so that neither a large disk nor a small, empty one is reported.
+ * A shortage is reported only if both the free fraction and the free amount are low. That avoids false alarms
+ * for large disks, and for small disks that are empty.
  */
 const thresholds = [
   { severity: 'critical', share: 0.05, bytes: 1_024 * bytes_per_mib, inodes: 5_000 },
@@ -49,7 +56,10 @@ function weigh(
   return is_vital && severity === 'critical' ? { severity, avoid: true } : { severity: 'warning' };
 }
 
-/** Every start writes its record and its sockets to the run directory. */
+/**
+ * Marks a problem of the run directory as preventing starts, because every start of a guest writes its record
+ * and its sockets there.
+ */
 function preventsStarts(directory: Directory, why: string): Pick<HostProblem, 'unmet'> {
   return directory.role === 'run'
     ? { unmet: { key: run_directory_key, reason: `${labelOf(directory)} ${why}` } }
@@ -102,7 +112,8 @@ export async function directoryProblems(
     try {
       const usage = await facts.usage(directory.path, directory.may_be_shared === true);
       add(`space ${usage.device}`, shortage(directory, usage));
-      // The cache belongs to root, and Skein also runs without it.
+      // A cache directory that cannot be written is not reported. It belongs to root, and Skein also works
+      // without it.
       if (usage.write_error !== null && directory.role !== 'cache')
         add(`write ${usage.device}`, unusable(directory, usage.write_error));
     } catch (error) {

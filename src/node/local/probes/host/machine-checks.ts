@@ -1,4 +1,6 @@
-/** The devices, scripts and files that the cluster has recorded about this host or relies on. */
+/**
+ * Host checks for the devices, scripts and files that the cluster has recorded about this host or relies on.
+ */
 
 import { join } from 'node:path';
 import { levelHasCommand } from '../../../../config/commands.ts';
@@ -25,7 +27,7 @@ async function* records({ drivers, cluster, node }: CheckWorld): AsyncIterable<D
   const ask = cluster.enabled_hypervisors
     .map((name) => drivers.hypervisors.get(name)?.cpuSupport)
     .find(Boolean);
-  // The start checks report a QEMU that does not work.
+  // Errors are ignored here, because the start checks report a QEMU that does not work.
   const found = await ask?.().catch(() => undefined);
   if (found && !sameData(found, node.cpu_support)) yield outdated('cpus', 'CPU models');
 }
@@ -56,7 +58,8 @@ function* accelerator({ state, drivers, cluster, node, facts }: CheckWorld): Ite
 
 async function* fencing({ node, facts, options }: CheckWorld): AsyncIterable<Difference> {
   if (!node.vm_capable) return;
-  // The cluster forgets a watchdog when the host boots without it, as it may after a kernel upgrade.
+  // A local marker file remembers that the host had a watchdog. The cluster forgets the watchdog when the
+  // host boots without it, which may happen after a kernel upgrade.
   const marker = join(options.data_dir, 'had-watchdog');
   if (node.watchdog?.identity) await facts.mark(marker);
   else if (facts.exists(marker) && !facts.isWatchdogDisabled())
@@ -91,7 +94,10 @@ async function* outOfBand(world: CheckWorld): AsyncIterable<Difference> {
   };
 }
 
-/** The agent reads these only when it starts, so it would not notice their loss until then. */
+/**
+ * Checks that the node's identity files exist. The agent reads them only when it starts, so it would not
+ * notice their loss until then.
+ */
 function* identity({ options, facts }: CheckWorld): Iterable<Difference> {
   const missing = ['identity.key', 'member.json'].filter(
     (name) => !facts.exists(join(options.data_dir, name)),

@@ -1,4 +1,6 @@
-/** The addresses, interfaces and kernel settings that the configuration expects of this host. */
+/**
+ * Host checks for the addresses, interfaces and kernel settings that the configuration expects of this host.
+ */
 
 import { hypervisorHas } from '../../../../config/hypervisors/index.ts';
 import { switchOfNode } from '../../../../config/nodes/node-switch.ts';
@@ -58,7 +60,10 @@ function* hostSwitch({ state, node, facts }: CheckWorld): Iterable<Difference> {
     };
 }
 
-/** All instances of the node's group count, because a failover may bring them here. */
+/**
+ * Returns the IP versions that routed NICs use. All instances of the node's group count, because a failover
+ * may bring them here.
+ */
 function routedFamilies({ state, cluster, node }: CheckWorld): ReadonlySet<4 | 6> {
   const group = state.get('groups', node.group) ?? null;
   const families = new Set<4 | 6>();
@@ -91,7 +96,10 @@ async function* forwarding(world: CheckWorld): AsyncIterable<Difference> {
   }
 }
 
-/** Guests start without it, so nothing else would show that they lack their IPv6 addresses. */
+/**
+ * Reports a host without IPv6 that serves IPv6 networks. Guests start even without IPv6, so nothing else
+ * would show that they lack their IPv6 addresses.
+ */
 function* ipv6(world: CheckWorld): Iterable<Difference> {
   const { state, node, facts } = world;
   if (!node.vm_capable || facts.exists('/proc/sys/net/ipv6')) return;

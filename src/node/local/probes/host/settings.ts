@@ -1,4 +1,7 @@
-/** Compares what was recorded or configured about this host with what it has now. */
+/**
+ * The probe that runs the host checks, which compare what was recorded or configured about this host with its
+ * actual state.
+ */
 import type { HostProblem } from '../../../../ops/host-problems.ts';
 import { clusterOf, needNode } from '../../../../ops/opcodes/common/lookup.ts';
 import type { ProbeFactory } from '../probe.ts';

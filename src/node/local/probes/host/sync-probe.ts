@@ -9,12 +9,12 @@ import { stillSuspect } from '../../mirror/comparison/suspects.ts';
 import { type MirroredDisk, mirroredDisks, otherNode } from '../../mirror/disks.ts';
 import type { ProbeFactory, ProbeWorld } from '../probe.ts';
 
-const most_names = 8;
+const max_names = 8;
 
 function listed(names: readonly string[]): string {
   const all = [...new Set(names)].sort();
-  const more = all.length > most_names ? ` and ${all.length - most_names} more` : '';
-  return all.slice(0, most_names).join(', ') + more;
+  const more = all.length > max_names ? ` and ${all.length - max_names} more` : '';
+  return all.slice(0, max_names).join(', ') + more;
 }
 
 const instancesOf = (disks: readonly MirroredDisk[]): string =>
@@ -62,7 +62,10 @@ export const createSyncProbe: ProbeFactory = (world) => {
   if (driver === undefined) return null;
   const upgraded = new Set<string>();
 
-  /** Earlier releases do not report their QEMU, so it is taken to be like that of this host. */
+  /**
+   * Reports secondary nodes whose earlier release may skip syncs. Such a release does not report its QEMU
+   * version, so the version is assumed to be the same as on this host.
+   */
   async function secondaryProblems(driver: SkippedSyncs): Promise<readonly HostProblem[]> {
     const led = state
       .find('instances', `owner ${node_uuid}`)
@@ -73,7 +76,7 @@ export const createSyncProbe: ProbeFactory = (world) => {
     );
     const found = await Promise.all(
       unknown.map(async ([peer, disks]): Promise<readonly HostProblem[]> => {
-        // A node that does not answer is a problem of its own.
+        // A node that does not answer is skipped here, because that is reported as a separate problem.
         const status = (await ask(peer, 'agent.status', {}).catch(() => null)) as { version?: string } | null;
         if (status === null) return [];
         if (!/^0\.[12]\./.test(status.version ?? '0.1.0')) upgraded.add(peer);

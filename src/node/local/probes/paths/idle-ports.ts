@@ -1,6 +1,7 @@
 /**
- * Tries the ports of migrations and DRBD. A stray connection would break either, so a probe connects only to
- * a port that the peer's agent holds for it at that moment.
+ * Tests whether a peer's ports for migrations and DRBD can be reached. A stray connection would break a
+ * migration or a DRBD link, so the probe connects only to a port that the peer's agent is holding open for
+ * the test at that moment.
  */
 import { drbd_ports } from '../../../../config/disks/drbd.ts';
 import { default_hvparams, hypervisorHas } from '../../../../config/hypervisors/index.ts';
@@ -12,7 +13,7 @@ import type { HeldPort } from '../../../base/peer-calls.ts';
 import { ask_timeout_ms, connect_timeout_ms, type PathWorld } from './path-world.ts';
 import { isFailure, type Path, portProblem, type Verdict } from './port-problems.ts';
 
-/** The port is held until well after the prober has given up. */
+/** The peer holds the port open until well after the probing node has timed out. */
 const hold_ms = 2 * (ask_timeout_ms + connect_timeout_ms);
 const last_port = 65_535;
 
@@ -31,8 +32,8 @@ export function migrationPorts(state: TableReader): readonly Wanted[] {
 }
 
 /**
- * DRBD gives up if its port is taken, so only the last of the range is tried, and only while no disk is near
- * it.
+ * Returns the DRBD port to test. DRBD fails if its port is in use, so only the last port of the range is
+ * tested, and only while no disk has a port near it.
  */
 function drbdPorts(state: TableReader): readonly Wanted[] {
   const { first, last } = drbd_ports;
@@ -59,7 +60,8 @@ export async function tryIdlePorts({ env, ask }: PathWorld, ports: PortDriver, p
   const asked_ms = env.now_ms();
   const service = path.service === 'drbd-range' ? 'drbd-range' : 'migration';
   const held = await ask(path.peer.uuid, 'paths.hold', { service }, ask_timeout_ms).catch(() => []);
-  // If this host was frozen in between, the port may belong to a migration by now.
+  // Give up if the answer is too old, for example because this host was frozen. A migration may be using the
+  // port by now.
   if (held.length === 0 || env.now_ms() - asked_ms > ask_timeout_ms) return 'unknown';
   const results = await Promise.all(held.map((to) => ports.connect(to, connect_timeout_ms)));
   for (const [at, result] of results.entries())

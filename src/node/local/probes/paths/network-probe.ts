@@ -1,7 +1,8 @@
 /**
  * Reports the peers that this host reaches on only one of its two networks (docs/internals/mesh.md, "Two
- * networks"). The host remembers to which peers its secondary network has ever carried the mesh. Only those
- * can fail; the others may be behind a firewall on purpose.
+ * networks"). The host remembers which peers it has ever reached over the secondary network. Only for those
+ * peers does a missing connection count as a failure, because the others may be blocked by a firewall on
+ * purpose.
  */
 import * as z from 'zod';
 import type { Node } from '../../../../config/model.ts';
@@ -19,9 +20,12 @@ export interface NetworkWorld extends Pick<ProbeWorld, 'env' | 'state' | 'node_u
   readonly records: Pick<ProbeWorld['records'], 'read' | 'write'>;
 }
 
-/** A voter has standing links to all nodes. It tests only this many, because the others test it. */
-const most_tested = 16;
-/** The mesh needs this long to give up a silent connection. */
+/**
+ * The maximum number of peers to test. A voter has permanent connections to all nodes, but need not test them
+ * all, because those nodes test their connection to the voter.
+ */
+const max_tested = 16;
+/** The time that the mesh needs to detect that a connection does not respond. */
 const test_ms = 2_000;
 
 const record_schema = z.object({ own_ip: z.string(), peer_ips: z.array(z.string()) });
@@ -35,7 +39,10 @@ class CarriedPaths {
     this.#world = world;
   }
 
-  /** Adds the peers that have been connected, and returns the secondary IPs of all that ever were. */
+  /**
+   * Records the peers that have been connected over the secondary network, and returns the secondary IPs of
+   * all peers that ever were.
+   */
   async update(self: Node, connected: readonly Node[]): Promise<ReadonlySet<string>> {
     const { records, state, env } = this.#world;
     this.#known ??= record_schema.safeParse(
@@ -77,7 +84,7 @@ async function findProblems(
   );
   const isHalfUp = ({ member }: Node): boolean =>
     mesh.networksTo(member).primary !== mesh.networksTo(member).secondary;
-  const tested = [...new Set([...peers.filter(isHalfUp), ...peers])].slice(0, most_tested);
+  const tested = [...new Set([...peers.filter(isHalfUp), ...peers])].slice(0, max_tested);
   for (const { member } of tested) mesh.testNetworks(member);
   if (is_requested && tested.length > 0) await sleep(env, test_ms);
   const worked = await carried.update(

@@ -1,16 +1,16 @@
-/** The messages about a network on which the agents do not reach each other. Pure. */
+/** Builds the messages about a network on which the agents cannot reach each other. This file does no I/O. */
 import type { Node } from '../../../../config/model.ts';
 import { secondaryAddress } from '../../../../config/nodes/node-addresses.ts';
 import type { MeshNetwork } from '../../../../mesh/mesh-types.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
 
-/** They keep a lease renewal small. */
-const most_listed = 16;
-const most_named = 4;
+/** These limits keep the lease renewal, which carries the problems, small. */
+const max_listed = 16;
+const max_named = 4;
 
 function named(peers: readonly Node[]): string {
-  const names = peers.slice(0, most_named).map(({ name }) => name);
-  return `${names.join(', ')}${peers.length > most_named ? ` and ${peers.length - most_named} more` : ''}`;
+  const names = peers.slice(0, max_named).map(({ name }) => name);
+  return `${names.join(', ')}${peers.length > max_named ? ` and ${peers.length - max_named} more` : ''}`;
 }
 
 const portOf = (node: Node): string => secondaryAddress(node)?.split('/')[4] ?? '';
@@ -23,7 +23,7 @@ export function networkFailure(network: MeshNetwork, self: Node, peers: readonly
     severity: 'warning',
     text: `cannot reach ${named(peers)} over the ${network} network (from ${ip}), so the agents depend on the ${other} network`,
     remedy: `Check the switch, cables and interfaces of the ${network} network, and that no firewall blocks TCP port ${portOf(self)} there.`,
-    network: { name: network, peers: peers.slice(0, most_listed).map(({ uuid }) => uuid) },
+    network: { name: network, peers: peers.slice(0, max_listed).map(({ uuid }) => uuid) },
   };
 }
 

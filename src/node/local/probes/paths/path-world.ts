@@ -1,4 +1,4 @@
-/** What the probes of network paths need, and their common limits. */
+/** The dependencies and timeouts that the probes of network paths share. */
 import type { Node } from '../../../../config/model.ts';
 import type { Mesh } from '../../../base/typed-mesh.ts';
 import type { ProbeWorld } from '../probe.ts';
@@ -9,13 +9,16 @@ export interface PathWorld extends Pick<ProbeWorld, 'env' | 'state' | 'node_uuid
 }
 
 export const every_ms = 60_000;
-/** It allows for one lost SYN. Two runs must fit into the 6 s that `cluster verify` waits. */
+/**
+ * This timeout allows for one lost SYN packet. Two runs of a probe must fit into the 6 s that
+ * `cluster verify` waits.
+ */
 export const connect_timeout_ms = 1_500;
 export const ask_timeout_ms = 2_000;
 
 /**
- * A new mesh connection costs more than all probes together, so most turns of an unconnected peer are
- * skipped.
+ * Returns whether to probe a peer in this round. A peer without a mesh connection is skipped most of the
+ * time, because a new connection costs more than all probes together.
  */
 export const isWorthAsking = ({ mesh, env }: Pick<PathWorld, 'mesh' | 'env'>, peer: Node): boolean =>
   mesh.isUp(peer.member) || env.random() < 0.1;

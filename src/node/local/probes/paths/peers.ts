@@ -1,20 +1,25 @@
 /**
- * Chooses the few nodes that a host probes in one round, so that its cost does not grow with the cluster.
- * Pure.
+ * Chooses the few nodes that a host probes in one round, so that the cost of probing does not grow with the
+ * cluster. This file does no I/O.
  */
 import type { Node } from '../../../../config/model.ts';
 import type { TableReader } from '../../../../config/store/table-reader.ts';
 
-/** A host that reaches nobody names only so many peers. */
-const most_failing = 4;
+/**
+ * No new peers are probed once this many are failing, so a host that reaches nobody reports only a few peers.
+ */
+const max_failing = 4;
 
-/** A node that is down or shutting down is a problem of its own, and not one of the paths to it. */
+/**
+ * Returns whether a node should be probed. A node that is down or shutting down is reported separately, and
+ * its network paths are not at fault.
+ */
 export const isInService = ({ offline, health, returns }: Node): boolean =>
   !offline && health === 'member' && returns === undefined;
 
 /**
- * The other nodes in service, beginning after `self`. Neighbours in the order of member numbers are always
- * connected.
+ * Returns the other nodes that are in service, in the order of their member numbers and starting after
+ * `self`. Neighbours in that order always have a mesh connection.
  */
 export function ringAfter(self: Node, nodes: readonly Node[]): readonly Node[] {
   const ring = nodes.filter(isInService).sort((a, b) => a.member - b.member);
@@ -32,17 +37,20 @@ export function groupRing(state: TableReader, self: Node): readonly Node[] {
 
 export interface Round {
   readonly number: number;
-  /** The UUIDs of the peers that failed before. They are probed until they work. */
+  /** The UUIDs of the peers whose last probe failed. They are probed in every round until they work again. */
   readonly failing: ReadonlySet<string>;
-  /** Whether the peer may take its turn in this round. */
+  /** Returns whether the peer is cheap enough to probe in this round, if it is its turn. */
   isAffordable(peer: Node): boolean;
 }
 
-/** The first `neighbours` of the ring, those that failed, and one of the rest in turn. */
+/**
+ * Returns the peers to probe: the first `neighbours` nodes of the ring, the failing nodes, and one of the
+ * remaining nodes in rotation.
+ */
 export function choosePeers(ring: readonly Node[], neighbours: number, round: Round): readonly Node[] {
   const rest = ring.slice(neighbours);
   const failing = rest.filter(({ uuid }) => round.failing.has(uuid));
-  const next = failing.length < most_failing ? rest[round.number % rest.length] : undefined;
+  const next = failing.length < max_failing ? rest[round.number % rest.length] : undefined;
   return [
     ...new Set([
       ...ring.slice(0, neighbours),

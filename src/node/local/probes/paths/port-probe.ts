@@ -12,12 +12,19 @@ import { choosePeers, groupRing, replicaPartners, ringAfter } from './peers.ts';
 import { type Path, pathId, type Service, type Verdict } from './port-problems.ts';
 import { serveStandingPorts, tryStandingPort } from './standing-ports.ts';
 
-/** With this many, `cluster verify` tries every pair of a cluster of five. */
+/**
+ * The number of neighbours that are probed on request. With four, `cluster verify` tests every pair of nodes
+ * in a cluster of five.
+ */
 const requested_neighbours = 4;
 
 const isIdle = (service: Service): boolean => service === 'migration' || service === 'drbd-range';
 
-/** A repair may put a new replica on any node of the group, so the neighbour is probed too. */
+/**
+ * Returns the nodes whose replication ports to probe: those that share a disk with this node, and the next
+ * neighbour in the group. The neighbour is included because a repair may put a new replica on any node of the
+ * group.
+ */
 function replicaRing(
   { state }: PathWorld,
   self: Node,
@@ -43,8 +50,8 @@ function ringsOf(world: PathWorld, self: Node): readonly (readonly [Service, rea
 }
 
 /**
- * A leader cannot start guests on a node that it has no connection to, so a failover prefers nodes that reach
- * all others.
+ * Adds to a problem of the agent port whether the mesh still reaches the peer. A leader cannot start guests
+ * on a node that it has no connection to, so a failover prefers nodes that reach all others.
  */
 function withConnection({ mesh }: PathWorld, { service, peer }: Path, verdict: Verdict): Verdict {
   if (service !== 'agent' || verdict === null || verdict === 'unknown') return verdict;
@@ -97,7 +104,8 @@ export function createPortProbe(world: PathWorld): Probe | null {
       const before = last;
       last = new Map();
       for (const { id, verdict } of found) {
-        // Only a confirmed problem outlasts a run without a result: the peer may have been going down.
+        // If a test has no result, keep the previous problem only if it was confirmed. An unconfirmed problem
+        // may have come from the peer shutting down.
         const problem = verdict === 'unknown' ? confirmed.has(id) && before.get(id) : verdict;
         if (problem) last.set(id, problem);
       }

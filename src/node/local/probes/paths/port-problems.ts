@@ -1,15 +1,16 @@
-/** The messages about TCP ports that cannot be reached. Pure. */
+/** Builds the messages about TCP ports that cannot be reached. This file does no I/O. */
 import type { Node } from '../../../../config/model.ts';
 import type { Address, ConnectResult } from '../../../../drivers/paths/types.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
 
 const services = {
   agent: { use: 'traffic between agents', severity: 'critical' },
-  // Without these messages, a failover only takes longer.
+  // This is only a warning, because without fencing messages a failover just takes longer.
   keeper: { use: 'fencing messages', severity: 'warning' },
   mirror: { use: 'the replicas of mirrored disks', severity: 'critical' },
   migration: { use: 'live migration', severity: 'critical' },
-  // The port that is tried belongs to no disk, so those of the disks may still be open.
+  // This is only a warning, because the tested port belongs to no disk. The ports of the disks may still be
+  // open.
   'drbd-range': { use: 'the replicas of DRBD disks', severity: 'warning' },
 } as const;
 
@@ -27,13 +28,16 @@ export interface Path {
   readonly peer: Node;
 }
 
-/** Null: the path works. `unknown`: it could not be tried, so the last result stays. */
+/**
+ * The result of testing a path. Null means that the path works. `unknown` means that it could not be tested,
+ * so the previous result stays.
+ */
 export type Verdict = HostProblem | null | 'unknown';
 
 export const pathId = ({ service, peer }: Path): string => `${service}-port/${peer.name}`;
 export const isFailure = (result: ConnectResult): result is Failure => result in failure_texts;
 
-/** @param range all ports that the service needs */
+/** @param range The whole range of ports that the service needs. */
 export function portProblem(
   path: Path,
   { host, port }: Address,

@@ -21,7 +21,10 @@ type World = Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'ask' | 'measures'
 
 const timeout_ms = 20_000;
 
-/** Failed nodes count too, because their guests are the ones that need the share here. */
+/**
+ * Returns an instance of the node's group that has disks in the shared directory. Instances of failed nodes
+ * count too, because it is their guests that need the share on this node.
+ */
 function firstSharedInstance({ state }: World, self: Node): Instance | undefined {
   const others = state.list('nodes').filter(({ uuid, group }) => group === self.group && uuid !== self.uuid);
   const isShared = ({ disk_template, forthcoming, disks }: Instance): boolean =>
@@ -29,7 +32,10 @@ function firstSharedInstance({ state }: World, self: Node): Instance | undefined
   return [...others, self].flatMap(({ uuid }) => state.find('instances', `owner ${uuid}`)).find(isShared);
 }
 
-/** The second neighbour is asked only if the first does not see the file. */
+/**
+ * Asks up to two neighbours whether they see the marker file. The second is asked only if the first does not
+ * see it.
+ */
 async function askNeighbours(
   world: World,
   ring: readonly Node[],
@@ -58,7 +64,8 @@ async function compare(
   const { blind, is_seen } = await storage.withMarker(directory, (name) => askNeighbours(world, ring, name));
   if (blind.length === 0) return is_seen ? [] : last;
   const { exists } = await storageOf(drivers, instance.disk_template).info(diskSpecs(state, instance)[0]!);
-  // The neighbour is at fault, and reports that itself.
+  // This node sees the disks, and one neighbour sees the marker. So the other neighbour is at fault, and
+  // reports that itself.
   if (exists && is_seen) return [];
   const names = blind.map(({ name }) => name).join(' and ');
   return [
@@ -68,7 +75,8 @@ async function compare(
       severity: 'critical',
       text: `has a shared storage directory ${directory} that is not shared with ${names}${exists ? '' : ', and the shared disks are missing in it'}`,
       remedy: `Mount the same share at ${directory} on ${exists ? 'all these nodes' : 'this node'}.`,
-      // The death of one neighbour must not clear this node just when a failover chooses its target.
+      // Keep an earlier `avoid` mark. The failure of one neighbour must not clear the mark just when a
+      // failover chooses its target.
       ...((!exists || blind.length > 1 || last[0]?.avoid) && { avoid: true }),
       has_verify_check: true,
     },

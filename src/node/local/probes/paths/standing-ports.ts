@@ -1,4 +1,7 @@
-/** Tries the ports on which a node listens all the time. The node is asked only if a connection fails. */
+/**
+ * Tests the ports on which a peer listens all the time. Only if a connection fails is the peer asked whether
+ * it is listening.
+ */
 import type { Node } from '../../../../config/model.ts';
 import { gate_name } from '../../../../drivers/mirror/gate-process.ts';
 import type { Address, PortDriver } from '../../../../drivers/paths/types.ts';
@@ -8,7 +11,7 @@ import { ask_timeout_ms, connect_timeout_ms, type PathWorld } from './path-world
 import { isInService } from './peers.ts';
 import { isFailure, type Path, portProblem, type Verdict } from './port-problems.ts';
 
-/** One of them must work. */
+/** Returns the addresses of the peer's service. The path works if any of them can be reached. */
 function addressesOf({ service, peer }: Path, has_two_networks: boolean): readonly Address[] {
   if (service === 'keeper')
     return [peer.primary_ip, ...(has_two_networks ? [peer.secondary_ip] : [])].map((host) => ({
@@ -27,15 +30,17 @@ function addressesOf({ service, peer }: Path, has_two_networks: boolean): readon
 export function serveStandingPorts({ mesh, ask, node_uuid, drivers }: PathWorld, ports: PortDriver): void {
   mesh.handle('paths.listens', async (_from, asked) => {
     if (asked.node !== node_uuid) return ask(asked.node, 'paths.listens', asked, ask_timeout_ms);
-    // A host without replicas is asked in every round, and the table of sockets is expensive to read.
+    // First check whether the disk gate is running. A host without replicas gets this request in every round,
+    // and the table of sockets is expensive to read.
     if (asked.is_gate && !(await drivers.keeper.list()).some(({ name }) => name === gate_name)) return false;
     return (await ports.listening()).has(asked.port);
   });
 }
 
 /**
- * Null if the peer is down, restarting or of an older release. Others pass the question on, in case only this
- * path is cut.
+ * Asks the peer whether it listens on the port. Resolves to null if the peer is down, is restarting or runs
+ * an older release. For the agent port, other nodes also relay the request, in case only this node's path to
+ * the peer is cut.
  */
 function listens(world: PathWorld, { service, peer }: Path, port: number): Promise<boolean | null> {
   const { state, mesh, node_uuid } = world;
@@ -49,7 +54,8 @@ function listens(world: PathWorld, { service, peer }: Path, port: number): Promi
 }
 
 export async function tryStandingPort(world: PathWorld, ports: PortDriver, path: Path): Promise<Verdict> {
-  // The agents then reach each other, and the probe of the two networks reports a failed primary one.
+  // The agents reach each other over the secondary network. A failed primary network is reported by
+  // network-probe.ts.
   if (path.service === 'agent' && world.mesh.networksTo(path.peer.member).secondary) return null;
   const addresses = addressesOf(path, world.mesh.networksTo(path.peer.member).secondary !== null);
   const results = await Promise.all(addresses.map((to) => ports.connect(to, connect_timeout_ms)));
@@ -59,7 +65,8 @@ export async function tryStandingPort(world: PathWorld, ports: PortDriver, path:
   if (is_listening === null) return 'unknown';
   let result = results[0]!;
   if (result === 'refused') {
-    // The disk gate is started when it is first needed, and that may have been just now.
+    // The disk gate starts only when it is first needed, so a refused connection may be normal. If the gate
+    // is listening now, it may have just started, so try again.
     if (!is_listening) return null;
     result = await ports.connect(address, connect_timeout_ms);
   }

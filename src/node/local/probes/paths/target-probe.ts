@@ -1,7 +1,7 @@
 /**
- * Probes the backup targets that this node uses directly. It never claims a target. Using one starts a
- * program, so the nodes take turns, and in between each only watches cheap signs: its mounts, its programs
- * and the server's port.
+ * Probes the backup targets that this node accesses directly. It never claims ownership of a target. A real
+ * access starts a program and is expensive, so the nodes take turns. Between its turns, each node only checks
+ * cheap indicators: its mounts, its installed programs and the server's port.
  */
 
 import { join } from 'node:path';
@@ -23,13 +23,16 @@ type World = StoreWorld & Pick<ProbeWorld, 'env' | 'measures' | 'ask' | 'mesh'>;
 
 const timeout_s = 12;
 const connect_timeout_ms = 2_500;
-const longest_turn_min = 60;
+const max_turn_min = 60;
 
 const isScheduled = ({ state }: World, { name }: BackupTarget): boolean =>
   schedulesOf(state, name).some(({ paused }) => !paused) ||
   state.list('sites').some(({ target }) => target === name);
 
-/** A node that has just joined does not have the cluster's key yet. */
+/**
+ * Returns whether this node can decrypt the target's secrets. A node that has just joined does not have the
+ * cluster's key yet.
+ */
 function canUnseal({ unseal }: World, { s3, encryption_key }: BackupTarget): boolean {
   try {
     for (const sealed of [s3?.secret_key, encryption_key]) if (sealed !== undefined) unseal(sealed);
@@ -39,16 +42,22 @@ function canUnseal({ unseal }: World, { s3, encryption_key }: BackupTarget): boo
   }
 }
 
-/** It changes once a minute on one of the nodes that use the target. */
+/**
+ * Returns a number that changes when it is this node's turn to access the target. Each minute, the number
+ * changes on one of the nodes that use the target.
+ */
 function turnOf({ state, env, node_uuid }: World, { node }: BackupTarget): number {
   const users = state
     .list('nodes')
     .filter(({ uuid, vm_capable }) => (node === null ? vm_capable : uuid === node));
   const place = users.findIndex(({ uuid }) => uuid === node_uuid);
-  return Math.floor((env.wall_s() / 60 + place) / Math.min(users.length, longest_turn_min));
+  return Math.floor((env.wall_s() / 60 + place) / Math.min(users.length, max_turn_min));
 }
 
-/** Rejects if the server cannot be reached. */
+/**
+ * Returns the cheap indicators of the target's state, whose change triggers a real access. Rejects if the S3
+ * server cannot be reached.
+ */
 async function signsOf({ ports, targets }: PathDrivers, target: BackupTarget): Promise<readonly string[]> {
   const { s3, compress, encryption_key, location } = target;
   const programs = await targets.ofPrograms(
@@ -78,7 +87,8 @@ async function use(world: World, target: BackupTarget): Promise<void> {
 }
 
 /**
- * A copy of the target has its files too, but no other node would find the backups that are written to it.
+ * Throws if the neighbours do not see a file that this node writes to the target. A local copy of the target
+ * would pass the other checks, but no other node would find the backups that are written to it.
  */
 async function checkShared({ state, node_uuid, measures, ask }: World, target: BackupTarget): Promise<void> {
   const peers = groupRing(state, state.get('nodes', node_uuid)!).slice(0, 2);
@@ -89,7 +99,8 @@ async function checkShared({ state, node_uuid, measures, ask }: World, target: B
         ask(uuid, 'probe.target-marker', { target: target.name, name }, ask_timeout_ms).catch(() => null),
       ),
     );
-  // A full target takes no marker, which says nothing about who shares it.
+  // The marker cannot be written to a full target. That error is ignored, because it says nothing about
+  // whether the target is shared.
   const answers = await measures.storage?.withMarker(target.location, askAll).catch(() => undefined);
   if (answers?.every((is_seen) => is_seen === false))
     throw new Error(`${target.location} is not shared with ${peers.map(({ name }) => name).join(' and ')}`);
@@ -118,7 +129,10 @@ export function createTargetProbe(world: World): Probe | null {
     if (found === undefined || found.s3) return null;
     return (await world.measures.storage?.hasMarker(found.location, name)) ?? null;
   });
-  /** The signs at the last successful use. A target whose settings have changed is another object. */
+  /**
+   * The indicators of each target at its last successful access. A target whose settings have changed is a
+   * new object, so it has no entry.
+   */
   const worked = new WeakMap<BackupTarget, string>();
 
   const check = async (target: BackupTarget, is_requested: boolean): Promise<readonly HostProblem[]> => {
@@ -143,7 +157,8 @@ export function createTargetProbe(world: World): Probe | null {
     async run(is_requested) {
       const targets = state
         .list('backup_targets')
-        // A burn-in reports its own failures, and deletes the directory before it removes the target.
+        // Skip the targets of a burn-in. A burn-in reports its own failures, and deletes the directory before
+        // it removes the target.
         .filter(({ name }) => runOfName(name) === null)
         .filter(({ node }) =>
           node === null ? state.get('nodes', node_uuid)?.vm_capable : node === node_uuid,

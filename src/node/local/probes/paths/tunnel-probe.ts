@@ -1,6 +1,7 @@
 /**
- * Probes the tunnels of private networks. A host asks its peers for packets and watches them arrive, so a
- * firewall is reported by the host that has it. It asks one peer at a time, because it only has a counter.
+ * Probes the tunnels of private networks. A host asks its peers to send test packets and checks that they
+ * arrive, so a blocking firewall is reported by the host that has it. It asks one peer at a time, because it
+ * can only count the received packets and cannot tell their senders apart.
  */
 import { isIP } from 'node:net';
 import type { Network, Node } from '../../../../config/model.ts';
@@ -24,14 +25,15 @@ import {
 /** How much later than the peer's answer its packets may arrive. */
 const late_ms = 200;
 const largest_mtu = 65_000;
-/** It takes two to tell this host's fault from a peer's. */
+/** Two peers are needed to tell whether this host or a peer is at fault. */
 const neighbours = 2;
 
 const endpointOf = ({ secondary_ip }: Node): string => canonical(secondary_ip);
 
 /**
- * Rejects if there is no result, because the peer is down, is of an older release, or cannot send.
- * @param mtus in ascending order
+ * Tests which packet sizes arrive from the peer. Rejects if there is no result, because the peer is down,
+ * runs an older release, or cannot send.
+ * @param mtus The MTUs to test, in ascending order.
  */
 async function receiveFrom(
   { ask, env }: PathWorld,
@@ -86,7 +88,10 @@ class TunnelProbe implements Probe {
     return problems;
   }
 
-  /** A node without guests needs the tunnels only to forward ports as the leader. */
+  /**
+   * Returns whether a node needs the tunnels. A node without guests needs them only to forward ports when it
+   * is the leader.
+   */
   #takesPart(node: Node, networks: readonly Network[]): boolean {
     const mayForward = (): boolean =>
       node.master_capable && networks.some(({ forwards = [] }) => forwards.length > 0);

@@ -1,4 +1,6 @@
-/** Turns lost tunnel packets into problems, and decides which node is at fault. Pure. */
+/**
+ * Turns lost tunnel packets into problem reports, and decides which node is at fault. This file does no I/O.
+ */
 import { isIPv4 } from 'node:net';
 import type { Network, Node } from '../../../../config/model.ts';
 import { default_overlay_mtu } from '../../../../config/networks/network-schemas.ts';
@@ -13,7 +15,7 @@ export interface Reception {
   readonly peer: Node;
   /** The smallest MTU whose packets were lost; null if all arrived. */
   readonly lost_mtu: number | null;
-  /** The peer reports a fault of its own. */
+  /** True if the peer reports that it has a tunnel fault itself. */
   readonly is_at_fault: boolean;
 }
 

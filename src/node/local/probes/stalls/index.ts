@@ -1,4 +1,7 @@
-/** The probes for stalled work. Simulations, which have no drivers for paths, run none. */
+/**
+ * The probes that detect stalled work. They do not run in simulations, which are recognized by having no
+ * `paths` driver.
+ */
 import type { ProbeFactory } from '../probe.ts';
 import { createScheduleProbe } from './schedule-probe.ts';
 import { createTransferProbe } from './transfer-probe.ts';

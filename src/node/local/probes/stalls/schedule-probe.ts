@@ -1,6 +1,6 @@
 /**
- * Reports scheduled backups and replication that are due but cannot begin. Only the leader knows why, so only
- * it reports.
+ * Reports scheduled backups and replication that are due but cannot begin. Only the leader knows why a job
+ * waits, so only the leader reports.
  */
 
 import type { Job } from '../../../../config/model.ts';
@@ -19,14 +19,14 @@ const stalled_after_ms = 40_000;
 interface Wait {
   readonly id: string;
   readonly what: string;
-  /** The next job to run. It is undefined if none could be submitted. */
+  /** The ID of the next job to run, or undefined if no job could be submitted. */
   readonly job: number | undefined;
 }
 
 const opOf = ({ ops }: Job): string => ops[0]?.input.OP_ID ?? '';
 const isWaiting = ({ status }: Job): boolean => status === 'queued' || status === 'waiting';
 
-/** The first of some jobs, unless one of them is at work. */
+/** Returns the ID of the first job if all of the jobs are waiting, and otherwise undefined. */
 const firstIfAllWait = (jobs: readonly Job[]): number | undefined =>
   jobs.every(isWaiting) ? jobs[0]?.id : undefined;
 
@@ -35,7 +35,7 @@ function waits(state: TableReader, wall_s: number): readonly Wait[] {
   const found: Wait[] = [];
   for (const { name, due, paused } of state.list('backup_schedules')) {
     const own = open.filter(({ reason }) => reason.some(([, text]) => text === `backup schedule ${name}`));
-    // A run only waits for the jobs that it has submitted.
+    // Ignore a running `OP_BACKUP_SCHEDULE_RUN` job, which only waits for the jobs that it has submitted.
     const job = firstIfAllWait(own.filter((one) => isWaiting(one) || opOf(one) !== 'OP_BACKUP_SCHEDULE_RUN'));
     if (job !== undefined || (own.length === 0 && !paused && due <= wall_s))
       found.push({ id: `schedule/${name}`, what: `the backup schedule ${name}`, job });
@@ -48,7 +48,10 @@ function waits(state: TableReader, wall_s: number): readonly Wait[] {
     : [...found, { id: 'replication', what: 'the replication between sites', job }];
 }
 
-/** Waiting for a migration or another backup is normal, and those are reported themselves if they stall. */
+/**
+ * Returns whether the job is waiting for a data transfer, such as a migration or another backup. That is
+ * normal, and a transfer that stalls is reported separately.
+ */
 function waitsForTransfer(state: TableReader, { blockers, is_queued }: JobWait): boolean {
   const transfers = state
     .list('steps')

@@ -1,4 +1,7 @@
-/** The verbs that move the data of disks, and what each of them depends on. Pure. */
+/**
+ * Lists the node actions (verbs) that transfer disk data, and describes the other end of each transfer. This
+ * file does no I/O.
+ */
 import type { TableReader } from '../../../../config/store/table-reader.ts';
 import type { VerbName } from '../../../../ops/verbs/node-verbs.ts';
 
@@ -22,7 +25,7 @@ export const transfer_names: Readonly<Partial<Record<string, string>>> = {
   'replica.load': 'an update of a standby',
 } satisfies Partial<Record<VerbName, string>>;
 
-/** The other end of a transfer, by the arguments of its step. */
+/** Returns a description of the other end of a transfer, derived from the arguments of its job step. */
 export function otherEnd(state: TableReader, node_uuid: string, verb: VerbName, args: unknown): string {
   const { target, from, to, instance = '' } = (args ?? {}) as Readonly<Partial<Record<string, string>>>;
   if (verb.startsWith('transfer.')) return 'the other cluster';

@@ -8,15 +8,21 @@ import { otherEnd, transfer_names } from './transfer-kinds.ts';
 
 type World = Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'runningSteps'>;
 
-/** Noticing the last progress, noticing the stall and confirming it take one round each. */
+/**
+ * The interval is short, because it takes one round each to notice the last progress, to notice the stall and
+ * to confirm it.
+ */
 const every_ms = 5_000;
 const stalled_after_ms = 45_000;
-/** After the last byte, gigabytes may have to be flushed without any sign of progress. */
+/**
+ * The stall timeout after the last byte has been transferred. Gigabytes may then have to be flushed without
+ * any sign of progress.
+ */
 const flush_ms = 300_000;
 
 /**
- * These verbs poll the hypervisor, and report even if nothing has moved. For the others, each note is a sign
- * of work.
+ * These verbs poll the hypervisor, and send a progress note even if nothing was transferred. For the other
+ * verbs, each note shows that work was done.
  */
 const polling_verbs: readonly string[] = ['instance.send', 'disk.mirror'];
 
@@ -24,10 +30,10 @@ const polling_verbs: readonly string[] = ['instance.send', 'disk.mirror'];
 const markOf = ({ verb, note, note_count }: ActProgress): number =>
   polling_verbs.includes(verb) ? (note?.done ?? 0) : note_count;
 
-function patienceMs({ note, verb }: ActProgress): number {
-  // The other cluster may begin to send at any time.
+function stallTimeoutMs({ note, verb }: ActProgress): number {
+  // An import that has not begun is never stalled, because the other cluster may start sending at any time.
   if (note === null) return verb === 'transfer.receive' ? Number.POSITIVE_INFINITY : stalled_after_ms;
-  // Any other note announces a wait that has a timeout of its own.
+  // A progress note that does not count bytes announces a wait that has its own timeout.
   if (note.unit !== 'bytes') return Number.POSITIVE_INFINITY;
   return note.total !== null && note.done === note.total ? flush_ms : stalled_after_ms;
 }
@@ -50,7 +56,7 @@ export function createTransferProbe(world: World): Probe {
   function isStalled(act: ActProgress): boolean {
     const now_ms = world.env.now_ms();
     if (seen.get(act)?.mark !== markOf(act)) seen.set(act, { mark: markOf(act), since_ms: now_ms });
-    return now_ms - seen.get(act)!.since_ms >= patienceMs(act);
+    return now_ms - seen.get(act)!.since_ms >= stallTimeoutMs(act);
   }
   return {
     name: 'transfers',

@@ -1,6 +1,6 @@
 /**
- * Finds bridges on which a guest would start, but reach nothing. An isolated bridge may be intended, so other
- * nodes are compared.
+ * Finds bridges on which a guest would start, but could not reach anything. An isolated bridge may be
+ * intended, so the bridges are compared with those of other nodes.
  */
 import type { BridgeState, Bridges } from '../../../../drivers/network/types.ts';
 import { DriverError } from '../../../../drivers/types.ts';
@@ -18,7 +18,10 @@ const peer_timeout_ms = 2_000;
 
 type World = Pick<ProbeWorld, 'state' | 'mesh' | 'drivers' | 'node_uuid' | 'ask'>;
 
-/** Without `ip` the check of each link fails, and says so. */
+/**
+ * Lists this host's bridges. Errors are ignored: if the program `ip` is missing, the check of each link fails
+ * and reports that.
+ */
 async function ownBridges({ drivers }: World): Promise<Bridges> {
   return (
     (await drivers.network
@@ -28,7 +31,10 @@ async function ownBridges({ drivers }: World): Promise<Bridges> {
   );
 }
 
-/** Neighbours are asked, because the voters, to which all nodes are connected, would get every question. */
+/**
+ * Asks a few neighbours for their bridges. Neighbours are used because otherwise the voters, to which all
+ * nodes are connected, would get every request.
+ */
 function askNeighbours(
   { state, mesh, node_uuid, ask }: World,
   fresh: boolean,
@@ -44,7 +50,8 @@ function askNeighbours(
 }
 
 /**
- * Returns a function that looks at this host's bridges, and asks other nodes what they last saw of theirs.
+ * Returns a function that lists this host's bridges, and asks other nodes for the last known state of their
+ * bridges.
  */
 export function createBridgeSurvey(world: ProbeWorld): () => Promise<BridgeSurvey> {
   let own: Bridges = {};
@@ -55,7 +62,10 @@ export function createBridgeSurvey(world: ProbeWorld): () => Promise<BridgeSurve
   };
 }
 
-/** Nodes that have only standbys never look at their bridges by themselves. */
+/**
+ * Like {@link createBridgeSurvey}, but makes the other nodes list their bridges now. A node that has only
+ * standby instances never lists its bridges by itself.
+ */
 export async function surveyBridgesNow(world: World): Promise<BridgeSurvey> {
   return { own: await ownBridges(world), others: await askNeighbours(world, true) };
 }
@@ -91,7 +101,8 @@ export function checkUplink({ own, others }: BridgeSurvey, name: string): void {
 }
 
 /**
- * The script cannot be tried without a guest, but a host that alone has it or lacks it is most likely wrong.
+ * Reports a host that is the only one to have, or to lack, the script kvm-vif-bridge. The script cannot be
+ * tested without a guest, but such a host is most likely misconfigured.
  */
 export function scriptProblems({ own, others }: BridgeSurvey): readonly HostProblem[] {
   const hasScript = (bridges: Bridges): boolean | undefined => Object.values(bridges)[0]?.has_script;

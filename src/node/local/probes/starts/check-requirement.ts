@@ -1,4 +1,7 @@
-/** Checks one requirement on this host, with the functions that a failover uses. It changes nothing. */
+/**
+ * Checks whether this host meets one requirement for starting a guest, with the same functions that a
+ * failover uses. It changes nothing.
+ */
 import { isReplicated, usesProviders } from '../../../../config/disk-templates.ts';
 import { fillHvParams } from '../../../../config/params.ts';
 import { DriverError } from '../../../../drivers/types.ts';
@@ -11,7 +14,7 @@ import { diskSpecs } from '../../guests/guest-spec.ts';
 import { type BridgeSurvey, checkUplink } from './bridges.ts';
 import type { Wanted } from './wanted.ts';
 
-/** Rejects with the reason if the host does not meet it. */
+/** Rejects with the reason if the host does not meet the requirement. */
 export async function checkRequirement(
   world: ActionWorld,
   { requirement, instances }: Wanted,

@@ -1,6 +1,7 @@
 /**
- * Repeats the checks of a failover for every guest that may have to start on this host. Cheap checks are made
- * in every run. Those that start a program, and those of single disks, take turns (docs/internals/probes.md).
+ * Regularly runs the checks of a failover for every guest that may have to start on this host. Cheap checks
+ * are done in every run. Checks that start a program, and checks of individual disks, are spread over several
+ * runs (docs/internals/probes.md).
  */
 import { isShared, runsOnAnyNode, templateOf, volumeTemplate } from '../../../../config/disk-templates.ts';
 import { DriverError } from '../../../../drivers/types.ts';
@@ -14,20 +15,27 @@ import { type Wanted, wantedOn } from './wanted.ts';
 
 interface Result {
   readonly run: number;
-  /** What the check depended on. It is repeated at once when that changes. */
+  /** The inputs that the check depended on. The check is repeated at once when they change. */
   readonly basis: unknown;
   readonly error: Error | null;
 }
 
 type Results = Map<string, Result>;
 
-/** How many checks of a type that has passed are repeated in one run. */
+/**
+ * For each expensive type of check, how many of the checks that have already passed are repeated in one run.
+ */
 const turns: Partial<Record<Requirement['type'], number>> = { parameters: 50, link: 2 };
 const files_per_run = 25;
-/** If so many disks are missing and none was found, the storage as a whole is taken for missing. */
+/**
+ * If at least this many disks were checked and all are missing, the storage as a whole is considered missing.
+ */
 const disks_for_verdict = 3;
 
-/** The disks of one template that are due: some that were missing, and those that have waited longest. */
+/**
+ * Returns the disks of one template to check in this run: some that were missing, and those whose last check
+ * is oldest.
+ */
 function dueDisks(
   { state }: ProbeWorld,
   oldest_first: readonly Wanted[],
@@ -106,7 +114,10 @@ export const startProbe: ProbeFactory = (world) => {
     }
   }
 
-  /** Storage that is not mounted is one problem, and not one for each of its disks. */
+  /**
+   * Checks the disks on one storage. Storage that is not mounted is reported as one problem, and not as one
+   * for each of its disks.
+   */
   async function checkDisks(storage: Wanted, disks: readonly Wanted[]): Promise<void> {
     if (errorOf(storage) === null) {
       const due = dueDisks(world, disks, results);
@@ -114,7 +125,7 @@ export const startProbe: ProbeFactory = (world) => {
       if (due.length < disks_for_verdict || !due.every(errorOf)) return;
       results.set(storage.requirement.key, results.get(due[0]!.requirement.key)!);
     }
-    // These keep their results, so that the next run comes to the same verdict.
+    // Keep the failed results of the first few disks, so that the next run reaches the same conclusion.
     for (const { requirement } of disks.filter(errorOf).slice(disks_for_verdict))
       results.delete(requirement.key);
   }

@@ -1,6 +1,6 @@
 /**
- * The requirements that a node has to meet: those of its own guests, and of the guests that may fail over to
- * it. Pure.
+ * Computes the requirements that a node has to meet: those of its own guests, and those of the guests that
+ * may fail over to it. This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -25,7 +25,7 @@ function mayStartOn(state: StateView, instance: Instance, node: Node): boolean {
 const known = new WeakMap<StateView, Kept<ReadonlyMap<string, Wanted>>>();
 const tables = ['cluster', 'groups', 'nodes', 'networks', 'instances', 'disks'] as const;
 
-/** By the key of the requirement. */
+/** Returns the node's requirements, each with the instances that need it, by the requirement's key. */
 export function wantedOn(state: StateView, node_uuid: string): ReadonlyMap<string, Wanted> {
   const made_of = [node_uuid, ...tables.map((table) => state.list(table))];
   const kept = keep(known.get(state), made_of, () => collect(state, node_uuid));

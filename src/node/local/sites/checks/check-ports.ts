@@ -1,5 +1,6 @@
 /**
- * How jobs ask about standbys. One call has only seconds, so it is repeated until the nodes have finished.
+ * The functions with which jobs check standby instances, at this site or the other. One call may take only a
+ * few seconds, so it is repeated until the nodes have finished their checks.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -14,15 +15,18 @@ import type { AskSite } from '../protocol.ts';
 export interface CheckDeps extends Pick<Env, 'now_ms' | 'after'> {
   readonly state: StateView;
   readonly ask: AskSite;
-  /** Absent in tests. */
+  /** Undefined in tests. */
   readonly checkStandbys?:
     | ((questions: readonly StandbyQuestion[], max_age_ms: number) => Promise<StandbyCheck[]>)
     | undefined;
 }
 
-const switch_patience_ms = 180_000;
-/** Somebody may be waiting for the dry run of a promotion. */
-const local_patience_ms = 20_000;
+const switch_timeout_ms = 180_000;
+/**
+ * The timeout for checks at this site. It is short because a user may be waiting for the dry run of a
+ * promotion.
+ */
+const local_timeout_ms = 20_000;
 const pause_ms = 500;
 
 export function checkPorts(
@@ -30,13 +34,13 @@ export function checkPorts(
   signal: AbortSignal,
 ): Pick<SitePorts, 'checkHere' | 'checkThere' | 'warnings'> {
   async function repeat(
-    patience_ms: number,
+    timeout_ms: number,
     once: (max_age_ms: number) => Promise<StandbyCheck[]>,
   ): Promise<StandbyCheck[]> {
     const began_ms = deps.now_ms();
     const elapsed = (): number => Math.ceil(deps.now_ms() - began_ms);
     let checks = await once(0);
-    while (checks.some(({ is_pending }) => is_pending) && elapsed() < patience_ms && !signal.aborted) {
+    while (checks.some(({ is_pending }) => is_pending) && elapsed() < timeout_ms && !signal.aborted) {
       await sleep(deps, pause_ms);
       checks = await once(elapsed());
     }
@@ -45,12 +49,12 @@ export function checkPorts(
   return {
     checkHere: (questions) =>
       repeat(
-        local_patience_ms,
+        local_timeout_ms,
         async (max_age_ms) => (await deps.checkStandbys?.(questions, max_age_ms)) ?? [],
       ),
     checkThere: (site, instances) =>
       repeat(
-        switch_patience_ms,
+        switch_timeout_ms,
         async (max_age_ms) =>
           (await deps.ask(site, 'check', { instances, max_age_ms, verifies: mayCompare(deps.state) }, signal))
             .checks,

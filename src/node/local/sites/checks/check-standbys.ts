@@ -1,6 +1,6 @@
 /**
- * The one answer to whether the standbys of this site would work, for the status, a switch, a promotion and a
- * rehearsal.
+ * Checks whether the standby instances of this site could start and would work. The site status, a switch, a
+ * promotion and a rehearsal all use this same check.
  */
 
 import { startGroups } from '../../../../config/ha/start-order.ts';
@@ -42,7 +42,8 @@ async function inspect(
       warnings: (point !== null && state.get('site_replicas', instance)?.warnings) || [],
       beparams: null,
       is_unknown,
-      // A node of an earlier release would never answer.
+      // Below this feature level the check is not retried, because a node with an earlier release would never
+      // answer.
       is_pending: is_unknown && levelHas(clusterOf(state).feature_level, 'the start checks of standbys'),
     }));
   if (inspectStandbys === undefined || (node !== null && isHostDown(state, node))) return stored(false);
@@ -68,7 +69,7 @@ function withProbed(
   };
 }
 
-/** Adds what no node's inspection shows. */
+/** Adds the warnings that follow from the replicated state, and that no node's inspection shows. */
 function withRecordWarnings({ state }: CheckWorld, uuid: string, found: Inspection): Inspection {
   const replica = state.get('site_replicas', uuid);
   if (replica?.role !== 'standby') return found;
@@ -110,8 +111,9 @@ function toCheck({ warnings, is_unknown, is_pending }: Inspection, obstacle: str
 }
 
 /**
- * Answers in the order of the questions, within seconds. It needs a leader.
- * @param max_age_ms a check that has passed within this time is not repeated
+ * Returns one result for each question, in the same order, within a few seconds. The cluster must have a
+ * leader.
+ * @param max_age_ms A check that has passed within this time is not repeated.
  */
 export async function checkStandbys(
   world: CheckWorld,
@@ -142,7 +144,8 @@ export async function checkStandbys(
   for (const [node, instances] of Map.groupBy(startGroups(starting).flat(), ({ owner }) => owner.node)) {
     const fits = roomOn(state, live, node);
     for (const instance of instances) {
-      // Many standbys must not hold up leases and elections.
+      // Yield to the event loop regularly, so that checking many standbys does not delay leases and
+      // elections.
       if (++count % instances_per_turn === 0) await sleep(env, 0);
       const all = withProbed(world, unmet, instance, found.get(instance.uuid)!);
       checks.set(instance.uuid, toCheck(all, startObstacle(world, instance, all, fits)));

@@ -1,4 +1,7 @@
-/** What a standby would be with the settings of a recovery point, by the code that applies them. */
+/**
+ * Predicts what a standby instance would look like with the settings of a recovery point. It uses the same
+ * code that applies those settings.
+ */
 
 import type { Instance } from '../../../../config/model.ts';
 import { remembersRemovals } from '../../../../config/sites/removals.ts';
@@ -13,7 +16,10 @@ import type { ActionWorld } from '../../../base/steps/types.ts';
 type World = Pick<ActionWorld, 'state' | 'env'>;
 
 export interface Foreseen {
-  /** Undefined if it has yet to be created, or cannot take the point. */
+  /**
+   * The predicted instance. Undefined if the standby has yet to be created, or if the recovery point cannot
+   * be applied to it.
+   */
   readonly instance: Instance | undefined;
   readonly warnings: readonly string[];
   readonly obstacle?: string;
@@ -38,8 +44,8 @@ function withPoint(
 }
 
 /**
- * The warnings are worked out again, because the administrator may have corrected the standby since it took
- * the point.
+ * The warnings are computed again, because the administrator may have corrected the standby since the
+ * recovery point was applied to it.
  */
 export function foresee(world: World, question: StandbyQuestion, point: Point | Error | undefined): Foreseen {
   const replica = world.state.get('site_replicas', question.instance);
@@ -56,13 +62,15 @@ export function foresee(world: World, question: StandbyQuestion, point: Point | 
     const claims_again =
       replica.role === 'standby' && remembersRemovals(world.state) && hasOpenClaims(replica);
     if (!stays || claims_again) return next;
-    // Other corrections of its NICs reach the standby only with the next point.
+    // If the standby's name or NICs are out of date, keep the stored warnings about them. Such corrections
+    // reach the standby only with the next recovery point.
     const remaining = next.is_outdated ? stored.warnings.filter((text) => !isAboutHostParam(text)) : [];
     return { instance, warnings: [...new Set([...next.warnings, ...remaining])] };
   } catch (error) {
     if (stays) return stored;
     const { message } = error as Error;
-    // The original may have been corrected since. If it has not, the first transfer of the switch fails.
+    // For a switch this is only a warning, because the primary instance may have been corrected since. If it
+    // has not, the first transfer of the switch fails.
     if (question.is_switch) return { instance: undefined, warnings: [message] };
     return { instance: undefined, warnings: [], obstacle: message };
   }

@@ -1,5 +1,5 @@
 /**
- * A node's part in checking its standbys: the start checks of a failover, and a dry start. It changes
+ * Checks the standby instances on this node, with the start checks of a failover and a dry start. It changes
  * nothing.
  */
 
@@ -24,13 +24,13 @@ import type { Inspection, InspectNode } from './types.ts';
 type World = ActionWorld & { readonly mesh: Mesh };
 
 interface HostCheck {
-  /** Standbys that need the same thing share it. */
+  /** Identifies the check. Standbys with the same requirement have the same key, and share one result. */
   readonly key: string;
   readonly is_for_traffic?: true | undefined;
   run(): Promise<void>;
 }
 
-/** Together they stay below the time for which the other site waits for a status. */
+/** Together, these time limits stay below the time that the other site waits for a status. */
 const read_budget_ms = 1_500;
 const check_budget_ms = 4_000;
 const answer_timeout_ms = 7_500;
@@ -55,7 +55,8 @@ function hostChecks(
   const { state } = world;
   const hvparams = fillHvParams(clusterOf(state), instance);
   const replica = state.get('site_replicas', instance.uuid);
-  // The job that writes a point may be creating the disks.
+  // Skip the disk checks before the first recovery point is applied, because the job that applies it may
+  // still be creating the disks.
   const is_loading = replica?.role === 'standby' && replica.applied === null && replica.error === null;
   const checks = requirementsOf(state, instance)
     .filter(({ type }) => type !== 'disk' || !is_loading)
@@ -93,7 +94,8 @@ function findings(
     return [error instanceof DriverError && error.hint ? `${error.message} (${error.hint})` : error.message];
   };
   const needed = checks.filter(({ is_for_traffic }) => !is_for_traffic);
-  // The dry start comes last, and would only repeat a missing file or program.
+  // The last check is the dry start. Its error is shown only if no other check has failed, because it would
+  // just repeat that a file or program is missing.
   const lacks = needed.slice(0, -1).flatMap(reasonOf);
   const cut_off = checks.filter(({ is_for_traffic }) => is_for_traffic).flatMap(reasonOf);
   return {
@@ -103,7 +105,10 @@ function findings(
   };
 }
 
-/** Answers the other nodes, and returns the way to ask them. A simulated host has nothing to check with. */
+/**
+ * Serves inspection requests from other nodes, and returns a function that sends such a request. Returns
+ * undefined on a simulated host, which cannot run the checks.
+ */
 export function serveInspections(
   world: World,
   waitApplied: (index: number, timeout_ms: number) => Promise<unknown>,

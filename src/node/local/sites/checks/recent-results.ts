@@ -1,4 +1,7 @@
-/** Keeps the results of slow checks. A host may have more standbys than it can check during one call. */
+/**
+ * Caches the results of slow checks across calls, because a host may have more standby instances than it can
+ * check during one call.
+ */
 
 import type { Env } from '../../../../runtime/env.ts';
 import { within } from '../../../../runtime/within.ts';
@@ -11,7 +14,7 @@ interface Result<T> {
 export type Tasks<T> = ReadonlyMap<string, () => Promise<T>>;
 
 const forget_after_ms = 900_000;
-/** Tasks that hang stay open. */
+/** The limit on concurrent tasks. It is needed because a task that hangs is never canceled. */
 const max_running = 16;
 
 export class RecentResults<T> {
@@ -31,7 +34,7 @@ export class RecentResults<T> {
     return this.#results.get(key)?.value;
   }
 
-  /** When the task of the present result began. */
+  /** Returns when the task that produced the current result began. */
   timeOf(key: string): number {
     return this.#results.get(key)?.began_ms ?? Number.MIN_SAFE_INTEGER;
   }
@@ -45,11 +48,12 @@ export class RecentResults<T> {
     const deadline_ms = now_ms() + budget_ms;
     for (const [key, { began_ms }] of this.#results)
       if (now_ms() - began_ms > forget_after_ms) this.#results.delete(key);
-    // One that hangs must not use up the time of the others in every call.
+    // Tasks that are still running come last, so that a hanging task does not use up the time of the others
+    // in every call.
     const turnOf = (key: string): number => (this.#running.has(key) ? deadline_ms : this.timeOf(key));
     for (const [key, task] of [...tasks].sort(([a], [b]) => turnOf(a) - turnOf(b))) {
       let has_failed = this.get(key) instanceof Error;
-      // A run that was already under way may have begun too early.
+      // Loop, because a run that was already in progress may have begun before `since_ms`.
       while (has_failed || this.timeOf(key) < since_ms) {
         const left_ms = deadline_ms - now_ms();
         if (left_ms <= 0 || this.#running.size >= max_running) return;

@@ -1,4 +1,7 @@
-/** Whether standbys have memory on their nodes when they start one after the other. Pure. */
+/**
+ * Checks whether the nodes have enough memory for their standby instances if these start one after the other.
+ * This file does no I/O.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Instance } from '../../../../config/model.ts';
@@ -22,15 +25,16 @@ function withoutGuests(report: LiveNode, ended: readonly Instance[]): LiveNode {
 }
 
 /**
- * Returns the check of `instance startup` for one node. An instance that fits takes its memory from the later
- * ones.
+ * Returns a function that applies the memory check of `instance startup` on one node. Each instance that fits
+ * reduces the memory that is left for the following ones.
  */
 export function roomOn(
   present: StateView,
   live: ReadonlyMap<string, LiveNode>,
   node: string,
 ): (instance: Instance) => boolean {
-  // A promotion, a switch and the next rehearsal all remove these first.
+  // The copies that a rehearsal has created are not counted, because a promotion, a switch and the next
+  // rehearsal all remove them first.
   const copies = present.find('instances', `owner ${node}`).filter(isRehearsalCopy);
   let state = present;
   for (const copy of copies) state = stateWithChanged(state, 'instances', { ...copy, admin_state: 'down' });

@@ -1,4 +1,4 @@
-/** What the nodes of one site tell each other about their standbys. */
+/** The messages with which the nodes of one site ask each other to check their standby instances. */
 
 import type { Params } from '../../../../config/model.ts';
 import type { StandbyQuestion } from '../../../../config/sites/standby-check.ts';
@@ -13,15 +13,15 @@ export interface InspectionRequest {
 export interface Inspection {
   readonly obstacles: readonly string[];
   readonly warnings: readonly string[];
-  /** Those that the standby will have. */
+  /** The backend parameters that the standby will have, or null if they are unknown. */
   readonly beparams: Params | null;
-  /** Some results are older than the request allows. */
+  /** True if some results are older than the request allows. */
   readonly is_pending: boolean;
-  /** Some checks have no result at all. */
+  /** True if some checks have no result at all. */
   readonly is_unknown: boolean;
 }
 
-/** @param node null for this one */
+/** @param node The UUID of the node to ask, or null for this node. */
 export type InspectNode = (
   node: string | null,
   questions: readonly StandbyQuestion[],

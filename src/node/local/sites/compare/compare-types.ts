@@ -1,4 +1,4 @@
-/** What the sites tell each other for `skein site compare`, and what it shows. */
+/** The messages that two sites exchange for `skein site compare`, and the types of its result. */
 
 import * as z from 'zod';
 import { backupSchedule } from '../../../../config/backups/backup-schedule.ts';
@@ -18,7 +18,8 @@ const rules = z.array(is.text).max(max_rules);
 const { name, network, gateway, network6, gateway6 } = network_fields;
 
 /**
- * Parsing drops every other field, so nothing else can reach an opcode. Objects refer to each other by name.
+ * The objects that one site's replicated instances need at the other site. Parsing drops all unknown fields,
+ * so that they cannot reach an opcode. The objects refer to each other by name.
  */
 const needs = z.object({
   networks: z
@@ -29,7 +30,7 @@ const needs = z.object({
         gateway,
         network6,
         gateway6,
-        /** A site of an earlier release leaves it out. */
+        /** A site that runs an earlier release omits this field. */
         no_route,
         overlay: z.boolean(),
         reserved: ranges,
@@ -58,7 +59,7 @@ export type Needs = z.infer<typeof needs>;
 /** The sending site learns which settings differ, but not their values. */
 const difference = z.object({
   kind: z.enum(['network', 'security group', 'project', 'backup schedule']),
-  /** At the sending site. */
+  /** The object's name at the sending site. */
   name,
   state: z.enum(['missing', 'different']),
   fields: z.array(name).max(32),
@@ -71,7 +72,10 @@ export const compare_call = {
   result: z.object({ needs, differences: z.array(difference).max(4 * max_objects) }),
 };
 
-/** Each stage refers only to what the earlier ones have made. */
+/**
+ * The order in which objects are copied. The objects of each stage refer only to objects that earlier stages
+ * have created.
+ */
 export const stages = {
   project: 0,
   shared_group: 1,
@@ -88,19 +92,19 @@ export interface CopyStep {
 }
 
 export interface LocalDifference extends Difference {
-  /** The values of `fields`. A missing object has none here. */
+  /** The values of `fields` at both sites. `here` is null if the object is missing at this site. */
   readonly values: readonly { readonly field: string; readonly here: unknown; readonly there: unknown }[];
-  /** What `--copy` submits. */
+  /** The opcodes that `--copy` submits to remove the difference. */
   readonly copy: readonly CopyStep[];
-  /** What the administrator has to do, because no copy does it. */
+  /** What the administrator has to do by hand because `--copy` cannot do it, or null. */
   readonly note: string | null;
 }
 
 export interface SiteComparison {
   readonly name: string;
-  /** Why nothing could be compared. */
+  /** Why the sites could not be compared, or null if they were. */
   readonly error: string | null;
-  /** For the standbys at this site. */
+  /** The differences that affect the standbys at this site. */
   readonly here: readonly LocalDifference[];
   readonly there: readonly Difference[];
 }

@@ -1,6 +1,6 @@
 /**
- * Compares what another site's instances need with what this site has, and words the opcodes that would copy
- * it. Pure.
+ * Compares the objects that another site's instances need with those that this site has, and builds the
+ * opcodes that would copy them. This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -29,7 +29,7 @@ const step = (stage: keyof typeof stages, op: OpInput): CopyStep => ({ stage: st
 const prefixed = (prefix: string, settings: Settings): Settings =>
   Object.fromEntries(Object.entries(settings).map(([key, value]) => [`${prefix}${key}`, value]));
 
-/** Only the fields of `theirs` count. */
+/** Compares an object's settings at both sites. Only the fields that `theirs` has are compared. */
 function compared(
   kind: LocalDifference['kind'],
   name: string,
@@ -50,7 +50,10 @@ function compared(
   };
 }
 
-/** Removes and restores the default routes of a private network that now lacks those of `removed`. */
+/**
+ * Returns the steps that make the default routes of a private network match those at the other site.
+ * `removed` lists the gateways whose route is currently turned off here.
+ */
 function routeSteps(theirs: Needs['networks'][number], removed: readonly GatewayKey[]): readonly CopyStep[] {
   const { name, overlay, no_route } = theirs;
   if (!overlay || no_route === undefined) return [];
@@ -61,7 +64,10 @@ function routeSteps(theirs: Needs['networks'][number], removed: readonly Gateway
   return changes.length > 0 ? [step('rest', op)] : [];
 }
 
-/** Reserved addresses include those of each site's own hosts, so only a new network gets them. */
+/**
+ * Compares a network. Reserved addresses are copied only to a new network, because they include the addresses
+ * of each site's own hosts.
+ */
 function ofNetwork({ state, site, needs }: Scene, theirs: Needs['networks'][number]): LocalDifference | [] {
   const { name, overlay, reserved, services, no_route, ...addresses } = theirs;
   const stored = mappedNetwork(state, site, name);
@@ -104,7 +110,7 @@ function ofNetwork({ state, site, needs }: Scene, theirs: Needs['networks'][numb
     .filter(({ field }) => field !== 'connected' && field !== 'no_route')
     .map(({ field, there }) => [field in services ? `skein_${field}` : field, there ?? 'none']);
   const op = { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: name, ...Object.fromEntries(changes) };
-  // A change of a gateway brings its route back.
+  // Changing a gateway turns its default route back on, so that route no longer counts as removed.
   const routes = routeSteps(theirs, ours.no_route?.filter((key) => !found.fields.includes(key)) ?? []);
   return { ...found, note, copy: [...(changes.length > 0 ? [step('network', op)] : []), ...routes] };
 }
@@ -129,8 +135,8 @@ function ofGroup({ state }: Scene, { name, ...theirs }: Needs['groups'][number])
       project,
       ...rules,
     });
-  // Groups may name each other. A waiting NIC gets the group at once, so it allows nothing until it has its
-  // rules.
+  // Security groups may refer to each other, so such a group is created first and gets its rules later. A NIC
+  // that waits for the group gets it at once, so the group drops all traffic until then.
   const names_groups = [...allow, ...drop].some((rule) => rule.includes('group:'));
   return {
     ...found,
@@ -138,7 +144,10 @@ function ofGroup({ state }: Scene, { name, ...theirs }: Needs['groups'][number])
   };
 }
 
-/** A project keeps the networks that it has here. */
+/**
+ * Compares a project. A copy only adds networks to a project, and keeps those that the project already has
+ * here.
+ */
 function ofProject(
   { state, site }: Scene,
   { name, quota, networks: needed }: Needs['projects'][number],
@@ -163,7 +172,9 @@ function ofProject(
   };
 }
 
-/** Whether it would make and prune backups of this site's own instances or configuration. */
+/**
+ * Returns whether the schedule would create and prune backups of this site's own instances or configuration.
+ */
 function affectsThisSite(state: StateView, schedule: Needs['schedules'][number]): boolean {
   const groups = schedule.groups.map((name) => findGroup(state, name)?.uuid ?? name);
   return (
@@ -175,8 +186,8 @@ function affectsThisSite(state: StateView, schedule: Needs['schedules'][number])
 }
 
 /**
- * An existing schedule keeps its target. The other site's retention never reaches the backups of what runs
- * here.
+ * Compares a backup schedule. An existing schedule keeps its target. A copy never applies the other site's
+ * retention rules to the backups of instances that run here.
  */
 function ofSchedule({ state }: Scene, theirs: Needs['schedules'][number]): LocalDifference {
   const { name, target: their_target, ...settings } = theirs;

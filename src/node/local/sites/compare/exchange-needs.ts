@@ -1,4 +1,4 @@
-/** Both ends of the call `compare`. Neither changes anything. */
+/** Implements both ends of the `compare` call between sites. Neither end changes anything. */
 
 import type { Site } from '../../../../config/sites/site.ts';
 import { hasReason } from '../../../../errors/error-info.ts';

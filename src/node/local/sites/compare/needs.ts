@@ -1,4 +1,7 @@
-/** Describes the objects that the instances replicated to a site use, and no others. Pure. */
+/**
+ * Describes the networks, security groups, projects and backup schedules that are used by the instances that
+ * are replicated to a site. Other objects are left out. This file does no I/O.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { covers } from '../../../../config/backups/backup-coverage.ts';
@@ -58,7 +61,7 @@ function networksOf(state: StateView, instances: readonly Instance[]): readonly 
   return [...new Set(instances.flatMap(({ nics }) => nics).flatMap((nic) => networkOfNic(state, nic) ?? []))];
 }
 
-/** It includes the groups that their rules name. */
+/** Returns the security groups that the instances use, including the groups that their rules refer to. */
 function groupsOf(state: StateView, instances: readonly Instance[]): readonly SecurityGroup[] {
   const names = new Set(
     instances.flatMap(({ nics }) => nics).flatMap((nic) => nicFilter(nic, networkOfNic(state, nic)).groups),
@@ -85,7 +88,8 @@ export function needsOf(state: StateView, site: string): Needs {
     }),
     schedules: state
       .list('backup_schedules')
-      // The other site would take a project's schedule for one that covers all of its instances.
+      // Leave out the schedules of projects. The other site would mistake such a schedule for one that covers
+      // all of its instances.
       .filter(({ project }) => project === undefined)
       .filter((schedule) => instances.some((instance) => covers(state, schedule, instance)))
       .map((schedule) => describeSchedule(state, schedule)),

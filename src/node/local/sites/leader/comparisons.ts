@@ -1,4 +1,7 @@
-/** When standbys are compared in the background, and when a comparison must end. Pure. */
+/**
+ * Decides when standby instances are compared in the background, and when a comparison must be canceled. This
+ * file does no I/O.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Job } from '../../../../config/model.ts';
@@ -16,7 +19,10 @@ function subjectOf({ ops: [op] }: Job, id: string): string | undefined {
 /** The UUID of the standby, if the job is a comparison. */
 export const comparedBy = (job: Job): string | undefined => subjectOf(job, 'OP_REPLICA_VERIFY');
 
-/** A date far in the future counts as old, so a clock that was wrong cannot end the comparisons. */
+/**
+ * Returns whether a standby's comparison is due. A time far in the future counts as old, so that a clock that
+ * was once wrong cannot stop the comparisons.
+ */
 function isDue(state: StateView, replica: SiteReplica, wall_s: number): boolean {
   if (!isComparable(state, replica.instance) || replica.applied === null || replica.incoming?.complete)
     return false;
@@ -28,7 +34,8 @@ function isDue(state: StateView, replica: SiteReplica, wall_s: number): boolean 
 }
 
 /**
- * Those that have waited longest come first. None is due while another comparison or a promotion is running.
+ * Returns the standbys whose comparison is due, those that have waited longest first. None is due while
+ * another comparison or a promotion is running.
  */
 export function dueComparisons(state: StateView, wall_s: number): readonly SiteReplica[] {
   const is_busy = state
@@ -43,8 +50,8 @@ export function dueComparisons(state: StateView, wall_s: number): readonly SiteR
 }
 
 /**
- * The jobs that hold up a promotion or a handover. A repair continues, because a promotion would only begin
- * it again.
+ * Returns the IDs of the comparison jobs that delay a promotion or a handover. A job that repairs a damaged
+ * standby is not included, because a promotion would only start the repair again.
  */
 export function comparisonsInTheWay(state: StateView): readonly number[] {
   const open = state.find('jobs', 'open');

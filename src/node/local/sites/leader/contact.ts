@@ -1,6 +1,6 @@
 /**
- * The leader's exchanges with one site. A job's exchange may overtake a periodic one, which the transitions
- * allow.
+ * Runs the leader's `exchange` calls with one other site. A job's exchange may overtake a periodic one. The
+ * state transitions are designed to tolerate that.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -15,13 +15,13 @@ export interface ContactDeps extends Pick<OpsPorts, 'state' | 'propose' | 'now_m
 }
 
 export interface Contact {
-  /** When an answer was last applied, by the wall clock; null if this leader has had none. */
+  /** The wall-clock time at which an answer was last applied, or null if this leader has not received any. */
   answered_at: number | null;
-  /** Why the last exchange has failed. */
+  /** Why the last exchange failed, or null if it succeeded. */
   problem: string | null;
   /** Begins an exchange if the interval has passed or this site's reports have changed. */
   exchangeIfDue(): void;
-  /** Resolves with the problem of an exchange that begins after this call, or with null. */
+  /** Starts a new exchange. Resolves to its error message, or to null if it succeeds. */
   exchange(): Promise<string | null>;
 }
 
@@ -34,12 +34,12 @@ export function createContact(
   ended: () => void,
 ): Contact {
   let running = 0;
-  let told: readonly ReplicaReport[] = [];
+  let last_sent: readonly ReplicaReport[] = [];
   let due_ms = deps.now_ms();
 
   async function once(): Promise<null> {
     const replicas = reportsFor(deps.state, site);
-    told = replicas;
+    last_sent = replicas;
     const answer = await deps.ask(
       site,
       'exchange',
@@ -75,7 +75,8 @@ export function createContact(
     problem: null,
     exchangeIfDue() {
       if (running > 0) return;
-      if (deps.now_ms() >= due_ms || !isDeepStrictEqual(told, reportsFor(deps.state, site))) void begin();
+      if (deps.now_ms() >= due_ms || !isDeepStrictEqual(last_sent, reportsFor(deps.state, site)))
+        void begin();
     },
     exchange: begin,
   };

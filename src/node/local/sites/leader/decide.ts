@@ -1,4 +1,7 @@
-/** Which jobs the leader submits for replicated instances. Pure. */
+/**
+ * Decides which jobs the leader submits for instances that are replicated between sites. This file does no
+ * I/O.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { meta_key } from '../../../../config/keys.ts';
@@ -17,7 +20,7 @@ export interface Attempt {
   readonly job: number;
   readonly began_ms: number;
   readonly ended_ms: number | null;
-  /** How many in a row have failed. */
+  /** The number of consecutive failed attempts. */
   readonly failures: number;
 }
 
@@ -27,7 +30,7 @@ export interface SitesView {
   readonly wall_s: number;
   /** The sites that have answered the last exchange. */
   readonly reachable: ReadonlySet<string>;
-  /** By the key of their task. */
+  /** The last attempt for each task, by the task's key. */
   readonly attempts: ReadonlyMap<string, Attempt>;
 }
 
@@ -44,11 +47,16 @@ export const longest_retry_ms = 300_000;
 
 export const opOf = (job: Job): OpInput => job.ops[0]!.input;
 
-/** A transfer without a result has found the other site busy. */
+/**
+ * Returns whether a job has failed. A transfer that succeeded without a result counts as failed, because it
+ * found the other site busy.
+ */
 export const hasFailed = (job: Job): boolean =>
   job.status !== 'success' || (opOf(job).OP_ID === 'OP_REPLICA_SEND' && job.ops[0]!.result === null);
 
-/** A new epoch starts without the failures of the former one. */
+/**
+ * The key includes the epoch, so that the failures of an earlier epoch do not delay the tasks of a new one.
+ */
 const keyOf = (kind: string, { instance, epoch }: SiteReplica): string => `${kind} ${instance} ${epoch}`;
 
 function openOps(state: StateView, ...ids: readonly string[]): readonly OpInput[] {
@@ -77,13 +85,16 @@ function isSending(
 /** For how many seconds a transfer has been due; it is negative before that. */
 function overdueBy(view: SitesView, replica: SiteReplica, every_s: number): number {
   const last = view.attempts.get(keyOf('send', replica));
-  // The leader's own clock is preferred, because a wall clock may step. An instance that fails goes behind
-  // the others.
+  // Prefer the leader's monotonic clock, because a wall clock may jump. After a failure the transfer is due
+  // again at once, but is queued behind those that have been due for longer.
   if (last !== undefined) return (view.now_ms - last.began_ms) / 1000 - (last.failures > 0 ? 0 : every_s);
   return Math.abs(view.wall_s - ((replica.delivered ?? replica.sent)?.time ?? 0)) - every_s;
 }
 
-/** A job that could only wait for a lock or a node would take the place of one that can run. */
+/**
+ * Returns the instances whose transfer is due, the most overdue first. An instance that is locked or whose
+ * node is down is skipped, because its job would only wait and occupy a transfer slot.
+ */
 function dueTransfers(view: SitesView, busy: ReadonlySet<unknown>): readonly SiteReplica[] {
   const { state } = view;
   const due = state.list('site_replicas').flatMap((replica) => {
@@ -107,7 +118,7 @@ function sends(view: SitesView, locked: ReadonlySet<string>): readonly Task[] {
     openOps(state, 'OP_REPLICA_SEND', 'OP_REPLICA_HANDOVER').map((op) => op['instance_name']),
   );
   const slots = transferSlots(state);
-  // A first transfer may take hours, so one place is kept for the others.
+  // A first transfer may take hours, so one slot is kept free for incremental transfers.
   const first = state.list('site_replicas').filter((one) => one.sent === null && sending.has(nameOf(one)));
   let first_slots = Math.max(1, slots - 1) - first.length;
   return dueTransfers(view, new Set([...locked, ...sending]))
@@ -136,7 +147,10 @@ function receives(view: SitesView, locked: ReadonlySet<string>): readonly Task[]
     }));
 }
 
-/** One part of one standby at a time. The storage then rests for as long as that has taken. */
+/**
+ * Returns the next background comparison, which covers one part of one standby. After each part, the storage
+ * gets a pause as long as that part took.
+ */
 function comparisons(view: SitesView, locked: ReadonlySet<string>): readonly Task[] {
   const { state, attempts, now_ms } = view;
   const key = 'compare';
@@ -150,7 +164,10 @@ function comparisons(view: SitesView, locked: ReadonlySet<string>): readonly Tas
   return [{ key, op: { ...op, background: true }, priority: low_priority }];
 }
 
-/** A promotion starts its guests itself, unless it fails before that. */
+/**
+ * Returns the task that starts promoted guests. A promotion normally starts them itself, so this is needed
+ * only if it failed before that.
+ */
 function starts(view: SitesView): readonly Task[] {
   const { state } = view;
   if (!state.list('site_replicas').some(({ starting }) => starting) || !mayTry(view, 'start')) return [];

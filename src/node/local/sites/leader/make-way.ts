@@ -1,6 +1,6 @@
 /**
- * Keeps the periodic jobs of replication out of the administrator's way, and the jobs of members out of that
- * of the sites. Pure.
+ * Finds the jobs that must give way to others. Periodic replication jobs give way to the administrator's
+ * jobs, and the jobs of project members give way to the jobs of site replication. This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -14,7 +14,7 @@ import { opOf } from './decide.ts';
 /** The source in the reason trail of the jobs that the leader submits by itself. */
 export const periodic_source = 'skein:replication';
 
-const patience_s = 60;
+const max_wait_s = 60;
 
 const isPeriodicSend = (job: Job): boolean =>
   opOf(job).OP_ID === 'OP_REPLICA_SEND' && job.reason[0]?.[0] === periodic_source;
@@ -23,7 +23,8 @@ const isPeriodicComparison = (job: Job): boolean =>
   opOf(job).OP_ID === 'OP_REPLICA_VERIFY' && opOf(job)['background'] === true;
 
 function holdsUp(state: StateView, transfer: Job, waiting: Job): boolean {
-  // A backup can wait. If it could not, a nightly one would keep a long first transfer from ever ending.
+  // A waiting backup does not interrupt a transfer. Otherwise a nightly backup would keep a long first
+  // transfer from ever finishing.
   if (leavesGuestAlone(opcodes, waiting, String(opOf(transfer)['instance_name']))) return false;
   return jobLocks(opcodes, waiting, state).some(
     ({ name, exclusive, if_free }) =>
@@ -31,13 +32,16 @@ function holdsUp(state: StateView, transfer: Job, waiting: Job): boolean {
   );
 }
 
-/** The periodic transfers whose locks another job has been waiting for too long, each with that job. */
+/**
+ * Returns the periodic transfers whose locks another job has been waiting for too long, each with the ID of
+ * the waiting job.
+ */
 export function transfersInTheWay(
   state: StateView,
   wall_s: number,
 ): readonly { job: number; waiting: number }[] {
   const open = state.find('jobs', 'open');
-  const isOld = (time: number | null): boolean => time !== null && wall_s - time >= patience_s;
+  const isOld = (time: number | null): boolean => time !== null && wall_s - time >= max_wait_s;
   const impatient = open.filter((job) => job.status === 'waiting' && isOld(job.received_timestamp));
   return open
     .filter((job) => isPeriodicSend(job) && !job.cancel_requested && isOld(job.start_timestamp))
@@ -47,24 +51,30 @@ export function transfersInTheWay(
     });
 }
 
-/** The update of a standby, or a part of a promotion, a switch or a rehearsal. */
+/**
+ * Returns whether a job takes precedence over the jobs of project members. That is true for the update of a
+ * standby, and for a part of a promotion, a switch or a rehearsal.
+ */
 const outranksMembers = (job: Job): boolean =>
   job.project === undefined &&
   (opOf(job).OP_ID === 'OP_REPLICA_RECEIVE' || /^gnt:opcode:site_/.test(parentSource(job.reason) ?? ''));
 
-/** The running jobs of members whose locks such a job has been waiting for too long. */
+/**
+ * Returns the running jobs of project members whose locks a job of site replication has been waiting for too
+ * long.
+ */
 export function memberJobsInTheWay(state: StateView, wall_s: number): readonly Job[] {
   const open = state.find('jobs', 'open');
   const running = open.filter(({ project, status }) => project !== undefined && status === 'running');
   if (running.length === 0) return [];
-  const wishes = open
+  const wanted_locks = open
     .filter(
       (job) =>
-        job.status === 'waiting' && wall_s - job.received_timestamp >= patience_s && outranksMembers(job),
+        job.status === 'waiting' && wall_s - job.received_timestamp >= max_wait_s && outranksMembers(job),
     )
     .flatMap((job) => jobLocks(opcodes, job, state));
   return running.filter(({ locks }) =>
-    wishes.some(
+    wanted_locks.some(
       ({ name, exclusive, if_free }) =>
         !if_free && locks.some((held) => held.name === name && (exclusive || held.exclusive)),
     ),
@@ -74,7 +84,8 @@ export function memberJobsInTheWay(state: StateView, wall_s: number): readonly J
 const kept_per_status = 10;
 
 /**
- * The finished periodic jobs except the newest few. They would soon push all other jobs out of the job list.
+ * Returns the finished periodic jobs except the newest few. If they were not archived, they would soon push
+ * all other jobs out of the job list.
  */
 export function jobsToArchive(state: StateView): readonly number[] {
   const needed = new Set(state.find('jobs', 'open').flatMap(({ depends }) => depends.map(({ job }) => job)));
@@ -87,6 +98,6 @@ export function jobsToArchive(state: StateView): readonly number[] {
   const surplus = [...Map.groupBy(ended, ({ status }) => status).values()].flatMap((jobs) =>
     jobs.slice(0, -kept_per_status).map(({ id }) => id),
   );
-  // One entry of the log serves many jobs.
+  // Archive only in batches, so that one Raft log entry covers many jobs.
   return surplus.length < kept_per_status ? [] : surplus;
 }

@@ -1,6 +1,6 @@
 /**
- * Counts for how long the points of removed instances have been kept. A change of leader only makes them last
- * longer.
+ * Counts for how long the recovery points of removed instances have been kept, so that they can expire. A
+ * change of leader loses some of the counted time, which only makes the points last longer.
  */
 
 import type { StateView } from '../../../../config/api.ts';

@@ -1,4 +1,7 @@
-/** The leader's duties toward other sites. Without a site it sets no timer. */
+/**
+ * Runs the leader's periodic work for site replication: it exchanges reports with other sites, and submits
+ * and cancels replication jobs. If the cluster has no other site, it sets no timer.
+ */
 
 import type { Command } from '../../../../config/commands.ts';
 import { isFinal } from '../../../../config/jobs/job-status.ts';
@@ -17,17 +20,20 @@ import { countRemovedAges } from './removed-ages.ts';
 export type SiteLoopDeps = ContactDeps & CheckDeps & Pick<TaskEnv, 'tasks'>;
 
 export interface SiteLoop extends SitePorts {
-  /** Whether an answer to this leader's own exchange has been applied. */
+  /** Returns whether the site has answered an exchange of this leader, and the answer has been applied. */
   answered(site: string): boolean;
   /** The outcome of this leader's exchanges so far. */
   standing(site: string): Pick<Contact, 'answered_at' | 'problem'>;
-  /** Entries were applied. */
+  /** Call it whenever Raft log entries were applied. */
   wake(): void;
   stop(): void;
 }
 
 const tick_ms = 1_000;
-/** One look serves the entries of this time. */
+/**
+ * After a wake-up, the loop waits this long, so that one pass handles all entries that are applied in that
+ * time.
+ */
 const gather_ms = 50;
 
 export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
@@ -42,7 +48,7 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
   const looking = startTask(deps, null, {
     first_ms: null,
     every_ms: () => (hasSites() ? tick_ms : null),
-    run: look,
+    run: runPass,
   });
   const acting = startTask(deps, 'site-replication', {
     retry_ms: 5 * tick_ms,
@@ -118,7 +124,7 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
     for (const command of upkeep()) await deps.propose(command);
   }
 
-  function look(): void {
+  function runPass(): void {
     for (const site of contacts.keys()) if (!state.get('sites', site)) contacts.delete(site);
     for (const { name, cluster_uuid } of state.list('sites'))
       if (cluster_uuid !== null) contactOf(name).exchangeIfDue();

@@ -1,11 +1,11 @@
-/** Where the nodes of a site listen. */
+/** Validates and computes the addresses at which the nodes of a site listen for other sites. */
 
 import * as z from 'zod';
 import type { StateView } from '../../../../config/api.ts';
 import { formatHostPort, parseHostPort } from '../../../../text/host-port.ts';
 
 const default_port = 1823;
-/** Above the mesh's port, so that `skeind --listen` moves it too. */
+/** The site port is this much above the mesh's port, so that `skeind --listen` moves both. */
 const port_offset = 3;
 const max_own_addresses = 8;
 

@@ -3,7 +3,7 @@
 import type { StateView } from '../../../../config/api.ts';
 import type { Site } from '../../../../config/sites/site.ts';
 
-/** A sender that was late may catch up by this much. */
+/** A sender that has fallen behind its rate may catch up by at most this much time. */
 const credit_ms = 200;
 
 function countSenders(state: StateView, site: string): number {
@@ -15,7 +15,9 @@ function countSenders(state: StateView, site: string): number {
   return Math.max(1, nodes.size);
 }
 
-/** Reserves time for so many bytes, and returns how many milliseconds they must wait. */
+/**
+ * Reserves bandwidth for `bytes`, and returns how many milliseconds the caller must wait before sending them.
+ */
 export type Pacer = (site: Site, bytes: number, now_ms: number) => number;
 
 export function createPacer(state: StateView): Pacer {

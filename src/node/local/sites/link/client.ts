@@ -13,12 +13,15 @@ import { createPacer, type Pacer } from './bandwidth.ts';
 import { Route } from './route.ts';
 
 export const call_timeout_ms = 20_000;
-/** Such a call may wait behind many others on a slow link. A broken link is noticed much sooner. */
+/**
+ * The timeout for calls that transfer files. Such a call may be queued behind many others on a slow link. A
+ * broken link is detected much sooner by other means.
+ */
 const bulk_timeout_ms = 300_000;
 
 export interface SiteClient {
   readonly ask: AskSite;
-  /** Call when entries were applied. */
+  /** Call it whenever Raft log entries were applied. */
   wake(): void;
   stop(): void;
 }
@@ -30,7 +33,10 @@ export interface SiteClientDeps {
   unseal(sealed: string): string;
 }
 
-/** Files have a connection of their own, so that they do not delay the other calls. */
+/**
+ * The connections to one site. File transfers have their own connection (`bulk`), so that they do not delay
+ * the other calls.
+ */
 interface Link {
   readonly site: Site;
   readonly control: Route;
@@ -54,7 +60,10 @@ function usableSite(state: StateView, name: string): Site {
   return site;
 }
 
-/** The message may come from the other site. */
+/**
+ * Wraps an error of a call to another site. The message is sanitized and shortened, because it may come from
+ * that site.
+ */
 export function linkError(site: string, error: Error): Error {
   const text = oneLine(error.message).slice(0, 800);
   if (!(error instanceof CallRefused)) return new Error(`cannot reach site ${site}: ${text}`);

@@ -10,7 +10,7 @@ import { type ErrorInfo, hasReason, infoOf, withInfo } from '../../../../errors/
 import type { Env } from '../../../../runtime/env.ts';
 import { within } from '../../../../runtime/within.ts';
 
-/** The next address is tried after this long, while the earlier attempts go on. */
+/** The next address is tried after this delay, while the earlier connection attempts continue. */
 const stagger_ms = 300;
 const max_attempts = 3;
 
@@ -66,7 +66,7 @@ function dial({ env, driver, key, addresses }: RouteDeps): Promise<Dialed> {
 
 export class Route {
   readonly #deps: RouteDeps;
-  /** The address that has failed last is at the end. */
+  /** The addresses in the order in which they are tried. An address that fails is moved to the end. */
   #addresses: readonly string[];
   #current: Dialed | null = null;
   #dialing: Promise<Dialed> | null = null;
@@ -77,7 +77,7 @@ export class Route {
     this.#addresses = deps.addresses;
   }
 
-  /** @param timeout_ms for each attempt */
+  /** @param timeout_ms The timeout for each attempt. */
   async call(name: string, params: unknown, timeout_ms: number, signal?: AbortSignal): Promise<unknown> {
     for (let attempt = 1; ; attempt++) {
       const { address, connection } = await this.#connect();

@@ -1,4 +1,4 @@
-/** Listens for other sites, but only while the cluster has one. */
+/** Listens for connections from other sites, but only while the cluster has at least one site configured. */
 
 import type { LinkListener } from '../../../../drivers/site-link/types.ts';
 import { startTask, type Task } from '../../../../runtime/task.ts';
@@ -9,7 +9,7 @@ import { createLinkService } from './service.ts';
 const retry_ms = 10_000;
 
 export interface SiteServer {
-  /** Call when entries were applied. */
+  /** Call it whenever Raft log entries were applied. */
   wake(): void;
   stop(): void;
 }

@@ -13,8 +13,8 @@ import { isBulk } from './client.ts';
 import type { Unavailable } from './route.ts';
 
 /**
- * For each site. Files are counted apart, so that a hung target does not keep the sites from exchanging their
- * roles.
+ * The limit on concurrent calls from each site. File transfers are counted separately, so that a hanging
+ * backup target does not keep the sites from exchanging their roles.
  */
 const max_running_calls = 64;
 
@@ -38,7 +38,7 @@ export function createLinkService(world: SiteWorld, handlers: Partial<SiteHandle
     try {
       if (!secrets.has(site)) secrets.set(site, world.unseal(site.key));
     } catch (error) {
-      // A node that has just joined gets the cluster's key a moment later.
+      // This error is expected on a node that has just joined, which gets the cluster's key a moment later.
       env.log('debug', 'cannot read the key of a site', { site: site.name, error: (error as Error).message });
     }
     return secrets.get(site);
@@ -70,8 +70,8 @@ export function createLinkService(world: SiteWorld, handlers: Partial<SiteHandle
     );
 
   /**
-   * The call then runs in a slice of the scheduler. A site counts as an administrator, so that readers cannot
-   * hold it up.
+   * Waits until the request scheduler gives the call its turn. A site has the priority of an administrator,
+   * so that read-only users cannot delay it.
    */
   function awaitTurn(key: LinkKey): Promise<Unavailable | null> {
     const caller = { key: `site ${callerOf(key).name}`, is_admin: true };

@@ -1,4 +1,7 @@
-/** The call `pair`, which replaces a token's key with one that no person has seen. */
+/**
+ * Handles the `pair` call between two sites. It replaces the key from the pairing token with a key that no
+ * person has seen.
+ */
 
 import * as z from 'zod';
 import * as is from '../../../../config/field-schemas.ts';

@@ -1,7 +1,7 @@
 /**
- * Pairs this cluster with the one that made a token. The new key is computed from the token and this
- * cluster's own secret key, so the same command can finish a pairing that was interrupted after the other
- * cluster had recorded it.
+ * Pairs this cluster with the cluster that created a token. The new key is derived from the token and this
+ * cluster's own secret key. Repeating the command can therefore finish a pairing that was interrupted after
+ * the other cluster had recorded it.
  */
 
 import type { Command } from '../../../../config/commands.ts';
@@ -104,14 +104,18 @@ export async function joinSite(
   const secret = secretText(await member.deriveSecret(`site link ${cluster_uuid} ${token.secret}`));
   const key = await member.seal(secret);
 
-  /** A failure does not count if the other cluster already has the new key. */
+  /**
+   * Calls the other cluster with the token's key. A failure is ignored if that cluster already accepts the
+   * new key.
+   */
   async function callWithToken(call: 'hello' | 'pair', params: PairParams | null): Promise<void> {
     const error = await tryCall(member, { ...token, addresses }, call, params);
     if (error && (await tryCall(member, { secret, cluster_uuid, addresses }, 'hello', null)))
       throw failureOf(name, error);
   }
 
-  // A bad token leaves no target behind, and a bad target does not use up the token.
+  // Test the token, then set up the backup target, and only then pair. In this order a bad token leaves no
+  // target behind, and a bad target does not use up the token.
   await callWithToken('hello', null);
   const settings = await completeSettings(member, wanted, signal);
   await callWithToken('pair', {

@@ -19,10 +19,10 @@ export const givenSettings = siteSettings.extend({ addresses: siteAddresses }).p
 
 export const newSite = z.object({
   name: z.string(),
-  /** Replaces the key of a site that is already paired. */
+  /** If true, the key of a site that is already paired is replaced. */
   new_key: z.boolean().default(false),
   settings: givenSettings.default({}),
-  /** Where the other site reaches this one, if not at the nodes' own addresses. */
+  /** The addresses at which the other site reaches this one, if they differ from the nodes' own addresses. */
   advertise: siteAddresses.optional(),
 });
 
@@ -46,7 +46,7 @@ export function checkSettings(
 export function checkNewSite(state: StateView, { name, settings, new_key }: NewSite): void {
   if (!levelHasCommand(clusterOf(state).feature_level, 'site-add'))
     throw new ApiFailure('refused', 'sites need feature level 4', 'skein cluster upgrade');
-  // The name is not repeated, because a token may have been typed in its place.
+  // The message does not quote the name, because the user may have typed a secret token in its place.
   if (!siteName.safeParse(name).success)
     throw new ApiFailure(
       'invalid',
@@ -64,7 +64,10 @@ export function checkNewSite(state: StateView, { name, settings, new_key }: NewS
   checkSettings(state, name, settings);
 }
 
-/** A directory on this node, which is the only place that every cluster has. */
+/**
+ * Creates the site's default backup target if necessary, and returns its name. The target is a directory on
+ * this node, because that is the only storage that every cluster has.
+ */
 async function ensureDefaultTarget(member: Member, site: string, signal: AbortSignal): Promise<string> {
   const { state, env, leader, options, node_uuid } = member;
   const target = `site-${site}`.slice(0, 63);
@@ -86,7 +89,10 @@ async function ensureDefaultTarget(member: Member, site: string, signal: AbortSi
   );
 }
 
-/** A site that exists keeps the settings that are not given again. */
+/**
+ * Fills in the settings that were not given. An existing site keeps its current values, and a new site gets
+ * the defaults.
+ */
 export async function completeSettings(
   member: Member,
   { name, settings }: NewSite,
@@ -106,7 +112,7 @@ interface AwaitedPairing {
   readonly token_expires: number;
 }
 
-/** The commands after which the site, whether it is new or not, waits for `site-pair`. */
+/** Returns the commands that make a new or existing site wait for its pairing (`site-pair`). */
 export function awaitPairing(state: StateView, { settings, ...given }: AwaitedPairing): readonly Command[] {
   const { name, time } = given;
   if (!state.get('sites', name)?.cluster_uuid) return [{ type: 'site-add', ...given, settings }];

@@ -1,4 +1,4 @@
-/** The token that `skein site add` prints for the other cluster. */
+/** Formats and parses the pairing token that `skein site add` prints for the other cluster. */
 
 import * as z from 'zod';
 import * as is from '../../../../config/field-schemas.ts';
@@ -12,7 +12,7 @@ export const secretText = (bytes: Uint8Array): string => Buffer.from(bytes).toSt
 const siteToken = z.object({ secret: linkSecret, cluster_uuid: is.id, addresses: siteAddresses });
 export type SiteToken = z.infer<typeof siteToken>;
 
-/** The last word shows that the token is complete. */
+/** The final word `end` lets the parser detect a truncated token. */
 export const formatToken = ({ secret, cluster_uuid, addresses }: SiteToken): string =>
   prefix + Buffer.from([secret, cluster_uuid, ...addresses, 'end'].join(' ')).toString('base64url');
 

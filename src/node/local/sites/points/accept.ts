@@ -34,7 +34,10 @@ const offer = lineage.extend({
   manifest: z.looseObject({}),
 });
 
-/** What the sender uploads after the disks. With `blocks`, its qcow2 files have only their metadata. */
+/**
+ * The description of a recovery point that the sender uploads after the disks. If `blocks` is true, the data
+ * was sent as separate blocks, and the qcow2 files contain only their metadata.
+ */
 export type Offer = Increment & { readonly urgent: boolean; readonly blocks?: boolean };
 
 const invalid = (why: string): Error => new Error(`the transfer is not valid: ${why}`);
@@ -69,7 +72,8 @@ async function readOffer({ store, folder }: OpenSeries, { instance, id }: PointR
 }
 
 /**
- * The sender can write only the provisional names, so a late write cannot reach a file that has been checked.
+ * Renames the uploaded files from their provisional names to their final names. The sender can write only the
+ * provisional names, so a late write cannot change a file that has been checked.
  */
 async function takeFiles(
   world: ActionWorld,
@@ -97,7 +101,8 @@ export const acceptPoint: Actions['replica.accept'] = async (world, args, ctx) =
     ...joinChains(base, offered),
     instance: settings,
     time: replica.incoming!.time,
-    // A restore trusts the settings in the backups of its own cluster.
+    // Always record the sending cluster's UUID. A restore trusts the settings in backups that carry its own
+    // cluster's UUID, so the sender must not choose this value.
     cluster_uuid: world.state.get('sites', replica.site)!.cluster_uuid!,
   };
   const held = { directory: openDirectory(world, series.target), key: heldKey(world.state, replica) };
@@ -113,7 +118,7 @@ export const acceptPoint: Actions['replica.accept'] = async (world, args, ctx) =
     );
   needComplete(world.state, args);
   await publishPoint(world, series, manifest);
-  // If this fails, the next point or their expiry removes them.
+  // If this fails, the held blocks are removed with the next recovery point, or when they expire.
   await dropHeld(held).catch(() => undefined);
   const longest = offered.urgent ? 2 * max_incrementals : max_incrementals;
   return {

@@ -1,6 +1,6 @@
 /**
- * Makes the files of a point whose data has arrived as blocks. It runs on a node that has the target's
- * directory.
+ * Assembles the qcow2 files of a recovery point whose data has arrived as separate blocks. It must run on a
+ * node that has direct access to the target's directory.
  */
 
 import { join } from 'node:path';
@@ -16,8 +16,8 @@ import { held_folder, heldName } from '../transfer/held-files.ts';
 import { abandonedParts, partName } from '../transfer/part-files.ts';
 
 /**
- * The blocks are copied, so a late write cannot reach the point, and a failure leaves them for the next
- * attempt.
+ * The held blocks are copied into the files. A late write of the sender therefore cannot change the recovery
+ * point, and after a failure the blocks are still there for the next attempt.
  */
 export async function assembleFiles(
   { env, drivers, state }: ActionWorld,
@@ -27,8 +27,8 @@ export async function assembleFiles(
 ): Promise<void> {
   const pathOf = (...names: readonly string[]): string => join(target.location, ...pathParts(...names));
   const present = sizesByName(await directory.files(folder));
-  // The sender cannot write the provisional files of another id. Those that a crash has left count as
-  // abandoned.
+  // The files are assembled under a new ID, because the sender cannot write the provisional files of another
+  // ID. Such files that a crash has left behind count as abandoned, and are removed first.
   task('').signal.throwIfAborted();
   await directory.remove(folder, abandonedParts(state, [...present.keys()]));
   const draft_id = newBackupId(env.wall_s(), env.uuid());
@@ -39,7 +39,8 @@ export async function assembleFiles(
       if (present.has(layer.name)) continue;
       const draft = diskFileName(draft_id, at);
       const [file, checksums] = [partName(draft), partName(checksumsName(draft))];
-      // The qcow2 file is renamed last, because it shows a repetition that the disk is done.
+      // The qcow2 file is renamed last, because a repeated attempt takes its presence to mean that the disk
+      // is done.
       drafts.set(checksums, checksumsName(layer.name)).set(file, layer.name);
       const paths = {
         metadata: pathOf(folder, partName(layer.name)),

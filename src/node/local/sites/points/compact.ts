@@ -1,6 +1,7 @@
 /**
- * Shortens the chains of the newest point with the data on the standby's disks, so that the link never
- * carries a second full copy. The point keeps its id, after which the sender's bitmaps are named.
+ * Shortens the file chains of the newest recovery point, using the data on the standby's disks, so that a
+ * full copy never has to be sent between the sites again. The point keeps its ID, because the sender's dirty
+ * bitmaps are named after it.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -23,7 +24,7 @@ export function needApplied(state: StateView, { instance, id }: PointRef): void 
     throw new Error(`the standby's disks no longer have recovery point ${id}`);
 }
 
-/** Null if the new chain would have other data than the old one. */
+/** Returns the shortened chain of one disk, or null if its data would differ from that of the old chain. */
 async function compactDisk(
   world: ActionWorld,
   series: OpenSeries,
@@ -41,7 +42,8 @@ async function compactDisk(
     digest === null ? await driver.completeChecksums(series, given, disk.size_bytes, name, task) : given;
   if (typeof chain === 'string') throw new Error(chain);
   const [full, ...later] = chain as [Layer, ...Layer[]];
-  // The second file is the result of the previous compaction.
+  // Keep the full file and merge only the later ones, unless the second file, which is the result of the
+  // previous compaction, has grown to half the size of the full file.
   const keeps_full = later[0]!.size_bytes < full.size_bytes / 2;
   const changes = { backing: full.name, checksums: checksumsOf(later), merge: true };
   const layer = await driver.save(keeps_full ? { ...disk, changes } : disk, series, name, task);

@@ -1,6 +1,6 @@
 /**
- * A point as its own files and the chains that they continue. The receiver joins the two, so a sender names
- * no older file. Pure.
+ * Describes a recovery point as an increment: its own new files, and the chains of the previous point that
+ * they continue. The receiver joins the two, so the sender never names an older file. This file does no I/O.
  */
 
 import * as z from 'zod';
@@ -12,12 +12,15 @@ import { disksOf, type Manifest } from '../../backups/manifest.ts';
 
 export const lineage = z.object({
   base: z.nullable(pointId),
-  /** For each disk, the index of the base's disk that it continues. */
+  /**
+   * For each disk, the index of the base point's disk whose chain it continues, or null if it starts a new
+   * chain.
+   */
   continues: z.array(z.nullable(is.count)).max(64),
 });
 
 export interface Increment extends Readonly<z.infer<typeof lineage>> {
-  /** Each of its chains has only the new file. */
+  /** A manifest in which each chain has only the new file. */
   readonly manifest: Manifest;
 }
 
@@ -27,8 +30,9 @@ interface SizedDisk {
 }
 
 /**
- * Any match gives the right data, because a disk is compared with the chain's checksums unless it has a
- * bitmap for it.
+ * Chooses for each disk the index of the base point's disk whose chain it continues, or null. Even a poor
+ * match gives correct data, because a disk is compared with the chain's checksums unless it has a dirty
+ * bitmap for that chain.
  */
 export function matchBase(base: Manifest | null, disks: readonly SizedDisk[]): (number | null)[] {
   const earlier = base?.instance.disks ?? [];
@@ -40,7 +44,7 @@ export function matchBase(base: Manifest | null, disks: readonly SizedDisk[]): (
   });
 }
 
-/** The files that a disk of this size builds on. */
+/** Returns the files of the base point that a disk of this size builds on. */
 export function earlierChain(
   base: Manifest | null,
   index: number | null,

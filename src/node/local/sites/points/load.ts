@@ -10,8 +10,8 @@ import { needPoint, needStandby, openPoints, readPoint } from './point-store.ts'
 type SavedDisk = ReturnType<typeof disksOf>[number];
 
 /**
- * How many files of the chain a disk has already. One that has grown is written anew, because its new part
- * may hold anything.
+ * Returns how many files of the chain have already been applied to the disk. A disk that has grown is written
+ * again completely, because its new part may contain any data.
  */
 function presentLayers(had: SavedDisk | undefined, wanted: SavedDisk): number {
   if (had?.size !== wanted.size) return 0;
@@ -49,7 +49,8 @@ export const loadPoint: Actions['replica.load'] = async (world, args, ctx) => {
   try {
     await writeDisks(world, series, instance, loads);
   } catch (error) {
-    // If a file is to blame, this records it, and the next transfer does not build on that file.
+    // Verify the recovery point. If one of its files is damaged, that is recorded, and the next transfer does
+    // not build on the file.
     const backup = { target: series.target.name, name: series.folder, id: args.id, record: false };
     if (!ctx.signal.aborted) await verifyBackup(world, backup, ctx).catch(() => undefined);
     throw error;

@@ -1,4 +1,4 @@
-/** The folder that holds the recovery points of one standby instance. */
+/** Opens and reads the folder that holds the recovery points of one standby instance. */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
@@ -16,7 +16,10 @@ import {
 import { type OpenSeries, openSeries } from '../../backups/series.ts';
 import type { StoreWorld } from '../../backups/stores.ts';
 
-/** A chain gets this long only if its compaction keeps failing. */
+/**
+ * The maximum length of a chain that a new point may build on. A chain gets this long only if its compaction
+ * keeps failing.
+ */
 const max_layers = 120;
 
 export function needStandby(state: StateView, instance: string): SiteReplica {
@@ -34,7 +37,10 @@ export function openPoints(
   return openSeries(world, { target: world.state.get('sites', site)!.target, name: folder }, ctx);
 }
 
-/** The manifest, or why it cannot be used. Instances that had the same name share a folder. */
+/**
+ * Returns the point's manifest, or a string that says why it cannot be used. The instance is checked because
+ * instances that had the same name share a folder.
+ */
 export async function readPoint(
   { store, folder }: Series,
   instance: string,
@@ -53,7 +59,10 @@ export async function needPoint(series: Series, instance: string, id: string): P
   return manifest;
 }
 
-/** The newest point, unless it is known to be unfit to build on. */
+/**
+ * Returns the manifest of the newest recovery point, or null if there is none or a new point must not build
+ * on it.
+ */
 export async function readBase(series: Series, { instance, points }: SiteReplica): Promise<Manifest | null> {
   const { store, folder } = series;
   if (points.length === 0) return null;

@@ -1,4 +1,4 @@
-/** Deletes expired recovery points, and what interrupted jobs and transfers have left. */
+/** Deletes expired recovery points, and the files that interrupted jobs and transfers have left behind. */
 
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
 import { secondsToExpiry } from '../../../../config/sites/standby.ts';
@@ -11,8 +11,8 @@ import { abandonedParts } from '../transfer/part-files.ts';
 import { needStandby, openPoints } from './point-store.ts';
 
 /**
- * Points that a job published but never recorded. Those before the oldest point may be from an earlier
- * standby, and stay.
+ * Returns the IDs of recovery points that a job has written to the target but never recorded in the state.
+ * Points older than the oldest recorded one are not included, because they may belong to an earlier standby.
  */
 function unrecorded(catalog: Catalog, { instance, points, incoming }: SiteReplica): readonly string[] {
   const known = new Set([incoming?.id, ...points.map(({ id }) => id)]);
@@ -21,7 +21,9 @@ function unrecorded(catalog: Catalog, { instance, points, incoming }: SiteReplic
   return oldest < 0 || newest < 0 ? [] : own.slice(oldest, newest).filter((id) => !known.has(id));
 }
 
-/** The manifests go first, so an interruption leaves only files that the next call removes. */
+/**
+ * The manifests are deleted first, so an interruption leaves only unused files, which the next call removes.
+ */
 export const prunePoints: Actions['replica.prune'] = async (world, { instance, ids, removed }, ctx) => {
   const { state } = world;
   const started_s = world.env.wall_s();

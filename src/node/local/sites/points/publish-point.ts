@@ -1,4 +1,4 @@
-/** Makes a recovery point a backup in the site's target. */
+/** Publishes a recovery point as a backup in the site's backup target. */
 
 import type { ActionWorld } from '../../../base/steps/types.ts';
 import { positionAfter, readCatalog } from '../../backups/catalog.ts';
@@ -8,7 +8,8 @@ import type { OpenSeries } from '../../backups/series.ts';
 import { claimTarget } from '../../backups/target-owner.ts';
 
 /**
- * This site alone decides which instance and which project a backup belongs to, and where it is in the order.
+ * The sender's values for the backup's project, original instance and position are replaced, because only
+ * this site may decide them.
  */
 export async function publishPoint(world: ActionWorld, series: OpenSeries, given: Manifest): Promise<void> {
   const { project: _project, original_uuid: _original, log_index: _index, ...manifest } = given;
@@ -21,7 +22,7 @@ export async function publishPoint(world: ActionWorld, series: OpenSeries, given
   await claimTarget(world, series);
   const catalog = await readCatalog(series);
   const earlier = catalog.manifests.get(manifest.id);
-  // A compacted point is published again, and keeps its place.
+  // A compacted point is published again, and keeps its position among the backups.
   const position = (typeof earlier === 'object' && earlier.position) || positionAfter(catalog, manifest.time);
   await publish(series, { ...manifest, ...owners, position }, series.task('').signal);
 }

@@ -1,6 +1,6 @@
 /**
- * Writes what has changed on an instance's disks since a point, to the other site or to this site's own
- * target.
+ * Creates a recovery point by saving the changes on an instance's disks since an earlier point. The
+ * destination is the other site or this site's own backup target.
  */
 
 import { cluster_key } from '../../../../config/keys.ts';
@@ -25,11 +25,17 @@ export interface PointRequest {
   readonly instance: string;
   readonly id: string;
   readonly base: Manifest | null;
-  /** Names the dirty bitmaps. Without it, checksums are compared. */
+  /**
+   * Identifies the dirty bitmaps that track the changes. If it is undefined, the changes are found by
+   * comparing checksums.
+   */
   readonly bitmaps?: Pick<Tracking, 'series' | 'stop_token'>;
 }
 
-/** The base is then of no use, and a new attempt must do without it. */
+/**
+ * Returns whether an error means that the base point's checksums are unusable. A new attempt must then be
+ * made without a base.
+ */
 export const hasBadChecksums = (error: Error): boolean => hasReason(error, 'bad-checksums');
 
 /** Resolves to the new file of each disk. */
@@ -61,7 +67,10 @@ function sourcesOf(
   });
 }
 
-/** It resolves only if the capture was valid. The manifest is not written. */
+/**
+ * Captures and saves the disks. It resolves only if the capture was valid. The returned manifest is not
+ * written yet.
+ */
 export async function savePoint(
   world: ActionWorld,
   to: Destination,
@@ -75,7 +84,8 @@ export async function savePoint(
   // Private parameters are sealed for this cluster, so the other site could not read them.
   const { osparams_private: _sealed, ...settings } = backupOf(state, instance, env.wall_s());
   const continues = matchBase(base, settings.disks);
-  // With a bitmap, a capture keeps only the changed blocks, which are not enough for a full copy.
+  // Use no bitmap if any disk needs a full copy. With a bitmap, a capture preserves only the changed blocks,
+  // which is not enough for a full copy.
   const since = base === null || continues.includes(null) ? null : base.id;
   const options = { signal: to.task('').signal, ...(bitmaps && { tracking: { ...bitmaps, id, since } }) };
   return withCapture(world, instance, options, async (captured) => {

@@ -1,6 +1,6 @@
 /**
- * Compares this node's replica of a standby's disk with the checksums of the applied point. It never writes
- * the disk.
+ * Compares this node's replica of a standby's disk with the checksums of the recovery point that was applied
+ * to it. It never writes to the disk.
  */
 
 import { usesDrbd } from '../../../../config/disk-templates.ts';

@@ -8,7 +8,10 @@ import type { GuestConflict } from './status-types.ts';
 
 type World = Pick<SiteWorld, 'state' | 'liveNodes'>;
 
-/** A node's report may be older than the end of a switch, so a standby never counts. */
+/**
+ * Returns the instances that run or should run at this site. A standby never counts, even if a node reports
+ * its guest, because that report may be from before the end of a switch.
+ */
 export function runningInstances({ state, liveNodes }: World): readonly Instance[] {
   const live = liveNodes();
   const seen = new Set([...live.values()].flatMap(({ guests }) => guests.map(({ uuid }) => uuid)));
@@ -23,7 +26,10 @@ function identitiesOf({ state }: World, instance: Instance): readonly string[] {
   return [...new Set([uuid, identityOf(instance), state.get('site_replicas', uuid)?.identity ?? uuid])];
 }
 
-/** What the other site is told. It learns no names. */
+/**
+ * Returns the identities and MAC addresses of the running instances, which are sent to the other site.
+ * Instance names are not revealed.
+ */
 export function runningMarks(world: World): string[] {
   return runningInstances(world).flatMap((one) => [
     ...identitiesOf(world, one),
@@ -32,8 +38,8 @@ export function runningMarks(world: World): string[] {
 }
 
 /**
- * @param before those that ran when the other site was asked. A guest that has moved meanwhile is no
- * conflict.
+ * @param before The instances that were running when the other site was asked. Only they are checked, because
+ * a guest that has moved here in the meantime is not a conflict.
  */
 export function findConflicts(
   world: World,

@@ -1,6 +1,6 @@
 /**
- * One word for the replication of an instance. Members may see it, whereas an error's text may name other
- * instances. Pure.
+ * Summarizes the replication of an instance in one word. Project members may see this word, but not an
+ * error's text, which may name other instances. This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -25,7 +25,7 @@ export function replicationState({
   return age_s === null ? 'pending' : 'current';
 }
 
-/** Null if it is not replicated. */
+/** Returns the instance's replication state, or null if the instance is not replicated. */
 export function replicationStateOf(state: StateView, uuid: string, wall_s: number): ReplicationState | null {
   const replica = state.get('site_replicas', uuid);
   return replica

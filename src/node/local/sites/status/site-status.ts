@@ -1,4 +1,7 @@
-/** The one definition of a site's status, for the CLI, the web interface, metrics and alerts. Pure. */
+/**
+ * Computes the status of a site. The CLI, the web interface, metrics and alerts all use this code. This file
+ * does no I/O.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { damageText, isPromotedUncompared } from '../../../../config/sites/comparison.ts';
@@ -18,7 +21,7 @@ import {
   type StandbyFacts,
 } from './status-types.ts';
 
-/** A replica is overdue after two intervals and this time. */
+/** An instance's replication is overdue after two replication intervals plus this time. */
 const grace_s = 300;
 
 const shortened = (text: string): string =>
@@ -49,7 +52,10 @@ export function standbyFactsOf(
   };
 }
 
-/** A point that was saved from this site's own disks says nothing about how far the standby is behind. */
+/**
+ * Returns the time of the newest recovery point. A point that was saved from this site's own disks is
+ * ignored, because it does not show how far the standby lags behind the primary.
+ */
 function newestTime({ role, sent, points }: SiteReplica): number | undefined {
   if (role === 'primary') return sent?.time;
   return role === 'standby' && !points.at(-1)?.local ? points.at(-1)?.time : undefined;
@@ -77,7 +83,8 @@ export function replicaStatusOf(
     before_restores: [...(replica.before_restores ?? [])],
     every_s,
     age_s,
-    // A point that is dated in the future must not hide that no further one arrives.
+    // The absolute difference is used, so that a point dated in the future cannot hide that no further points
+    // arrive.
     overdue:
       every_s !== null && time !== undefined && Math.abs(Math.round(wall_s - time)) > 2 * every_s + grace_s,
     error: replica.error ?? (peer?.error ? `site ${replica.site} reports: ${peer.error}` : null),

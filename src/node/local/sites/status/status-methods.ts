@@ -1,4 +1,4 @@
-/** The method `site.status`. It answers with or without a leader. */
+/** The API method `site.status`. It works even if the cluster has no leader. */
 
 import * as z from 'zod';
 import { needs } from '../../../base/api/bearer.ts';
@@ -10,8 +10,8 @@ import { surveySites } from './survey.ts';
 
 export const site_status_methods = {
   /**
-   * With `cached`, it does not wait for the other sites, but uses their last answers. `max_age_ms` is that of
-   * the start checks.
+   * With `cached`, the method does not wait for the other sites, but uses their last answers. Start checks
+   * that have passed within `max_age_ms` are not repeated.
    */
   'site.status': clusterMethod({
     params: z.object({ cached: z.boolean().default(false), max_age_ms: z.int().min(0).default(0) }),

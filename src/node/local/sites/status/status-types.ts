@@ -1,4 +1,4 @@
-/** What `skein site status` shows, and what the sites tell each other for it. */
+/** The types of what `skein site status` shows, and of the messages that the sites exchange for it. */
 
 import * as z from 'zod';
 import * as is from '../../../../config/field-schemas.ts';
@@ -8,35 +8,38 @@ export const max_note_chars = 200;
 export const max_warnings = 5;
 const note = z.string().max(max_note_chars);
 
-/** What only the site that has the standby knows. */
+/** The facts about a standby instance that only the site that has the standby knows. */
 const standbyFacts = z.object({
   instance: is.id,
   point_count: is.count,
   oldest_point_time: z.nullable(is.time),
   rehearsal: z.nullable(z.object({ time: is.time, error: z.nullable(note) })),
-  /** Of its disks with the stored checksums. It is absent until the first one. */
+  /**
+   * The result of comparing the standby's disks with the stored checksums. It is absent before the first
+   * comparison.
+   */
   comparison: z.optional(
     z.object({
-      /** When the last complete one ended. */
+      /** When the last complete comparison ended. */
       time: z.nullable(is.time),
       error: z.nullable(note),
       damage: z.nullable(z.object({ text: note, repaired: z.boolean() })),
     }),
   ),
-  /** Why it could not start together with the other standbys. */
+  /** Why the standby could not start together with the other standbys, or null if it could. */
   obstacle: z.nullable(note),
-  /** Settings of the original that it does not have. */
+  /** Warnings about settings of the primary instance that the standby does not have. */
   warnings: z.array(note).max(max_warnings),
 });
 
 export type StandbyFacts = z.infer<typeof standbyFacts>;
 
 export const status_call = {
-  /** Start checks that have passed within that time are not repeated. */
+  /** Start checks that have passed within `max_age_ms` are not repeated. */
   params: z.object({ max_age_ms: is.count.optional() }),
   result: z.object({
     standbys: z.array(standbyFacts).max(2_000),
-    /** The identities and MAC addresses of all running guests. Older releases do not say. */
+    /** The identities and MAC addresses of all running guests. Older releases omit this field. */
     running: z.array(is.text).max(100_000).optional(),
   }),
 };
@@ -49,23 +52,29 @@ const replicaStatus = z.object({
   name: z.string(),
   uuid: z.string(),
   role: replicaReport.shape.role,
-  /** As the other site last reported it. */
+  /** The instance's role at the other site, as that site last reported it. */
   peer_role: z.nullable(replicaReport.shape.role),
-  /** It is among the site's `conflicts`. */
+  /** True if the instance is listed in the site's `conflicts`. */
   conflict: z.boolean(),
-  /** Its primary site has removed it, so it is promoted only by name. */
+  /**
+   * True if the instance was removed at its primary site. Its standby is then promoted only if it is named
+   * explicitly.
+   */
   removed: z.boolean(),
-  /** The IDs of the last points from before a restore, which do not expire. */
+  /** The IDs of the last recovery points that were taken before a restore. These points do not expire. */
   before_restores: z.array(z.string()),
-  /** Null if its replication is paused or has ended. */
+  /** The replication interval in seconds. Null if the replication is paused or has ended. */
   every_s: z.nullable(z.number()),
-  /** Of the standby's newest recovery point. */
+  /** The age in seconds of the standby's newest recovery point, or null if there is none. */
   age_s: z.nullable(z.number()),
   overdue: z.boolean(),
-  /** It has diverged, and the other site has promoted disks that it had not compared. */
+  /**
+   * True if the instance has diverged, and the other site has promoted disks that it had not compared with
+   * their checksums.
+   */
   promoted_uncompared: z.optional(z.literal(true)),
   error: z.nullable(z.string()),
-  /** Those that this site stores, oldest first. */
+  /** The recovery points that this site stores, oldest first. */
   points: z.array(recoveryPoint),
   /** Null if there is no standby, or if its site has not answered. */
   standby: z.nullable(standbyFacts),
@@ -77,11 +86,14 @@ export const siteStatus = z.object({
   name: z.string(),
   link: z.enum(['up', 'down', 'paused', 'unpaired', 'unknown']),
   link_error: z.nullable(z.string()),
-  /** Whether all standbys there could start. Null if there are none, or if it is not known. */
+  /** Whether all standbys at the other site could start. Null if there are none, or if it is not known. */
   room_there: z.nullable(z.boolean()),
   room_here: z.nullable(z.boolean()),
   replicas: z.array(replicaStatus),
-  /** The instances here that collide with one of that site, whether or not they are replicated. */
+  /**
+   * The instances at this site that conflict with an instance at the other site, whether or not they are
+   * replicated.
+   */
   conflicts: z.array(guestConflict),
 });
 
@@ -92,9 +104,12 @@ export interface SiteSurvey {
   readonly link_error: string | null;
   readonly there: readonly StandbyFacts[];
   readonly conflicts?: readonly GuestConflict[];
-  /** Of the standbys here, by UUID. Null without the reports of the nodes. */
+  /** Why standbys at this site could not start, by UUID. Null if the nodes' reports are not available. */
   readonly obstacles: ReadonlyMap<string, string> | null;
-  /** They replace the stored ones, which may have been corrected. */
+  /**
+   * The current warnings of the standbys at this site, by UUID. They replace the stored warnings, whose
+   * causes may have been corrected.
+   */
   readonly warnings?: ReadonlyMap<string, readonly string[]>;
 }
 

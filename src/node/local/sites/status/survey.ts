@@ -11,12 +11,12 @@ import type { SiteSurvey, SiteSurveys } from './status-types.ts';
 
 type World = CheckWorld & Pick<SiteWorld, 'sites'>;
 
-/** Long enough to notice a silent node and to ask the next one. */
+/** This is long enough to notice that a node does not respond, and to ask the next node. */
 const answer_timeout_ms = 11_000;
-/** How often the checks that have passed are repeated while nobody asks. */
+/** Checks that have passed are repeated at this interval, unless a caller asks for newer results. */
 const background_age_ms = 300_000;
 
-/** Asks what a promotion of all standbys would ask. */
+/** Runs the checks that a promotion of all standbys would run. */
 async function checkAll(
   world: World,
   site: string,
@@ -69,7 +69,11 @@ async function askPeer(
   }
 }
 
-/** It needs neither a leader nor the other sites, and never rejects. @param max_age_ms of the start checks */
+/**
+ * Surveys all paired sites. It works without a leader and even if the other sites are unreachable, and never
+ * rejects.
+ * @param max_age_ms Start checks that have passed within this time are not repeated.
+ */
 export async function surveySites(world: World, max_age_ms = background_age_ms): Promise<SiteSurveys> {
   const paired = world.state.list('sites').filter(({ cluster_uuid }) => cluster_uuid !== null);
   const surveys = paired.map(async (site) => {

@@ -1,5 +1,6 @@
 /**
- * The calls that carry the files of a transfer. Each is allowed only between its `begin` and its `complete`.
+ * The calls between sites that carry the files of a transfer. They are allowed only between the transfer's
+ * `begin` and `complete` calls.
  */
 
 import * as z from 'zod';
@@ -37,19 +38,25 @@ export const file_calls = {
     result: z.object({
       base: z.nullable(z.string()),
       /**
-       * Present if the receiver takes `blocks`, which older releases do not: how far earlier attempts have
-       * come on each disk.
+       * For each disk, the qcow2 cluster number up to which earlier attempts have sent blocks. It is present
+       * only if the receiver accepts `blocks`, which older releases do not.
        */
       reached: z.array(is.count).max(max_disks).optional(),
     }),
   },
-  /** Which of these blocks the receiver does not hold. The bytes are records of checksums. */
+  /**
+   * Asks which of the given blocks the receiver does not have. `bytes` contains the checksum records of the
+   * blocks.
+   */
   lacking: { params: disk.extend({ bytes: checksums }), result: z.object({ clusters }), bulk: true },
-  /** Stores blocks durably, for this attempt and later ones. The bytes are packed. */
+  /**
+   * Stores blocks durably, for this attempt and later ones. Runs of zeros in `bytes` are packed
+   * (zero-runs.ts).
+   */
   hold: { params: disk.extend({ clusters, bytes }), result: z.null(), bulk: true },
-  /** Reads a checksum file of that point. */
+  /** Reads a piece of a checksum file of the point that `open` has returned. */
   read: { params: piece, result: z.object({ bytes }), bulk: true },
-  /** The bytes are packed (zero-runs.ts). */
+  /** Writes a piece of a file. Runs of zeros in `bytes` are packed (zero-runs.ts). */
   write: { params: piece.extend({ bytes }), result: z.null(), bulk: true },
   sync: { params: file, result: z.null(), bulk: true },
 };

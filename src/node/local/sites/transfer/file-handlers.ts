@@ -1,6 +1,6 @@
 /**
- * What the other site may do to the target: write the provisional files and blocks of one transfer, and read
- * its base's checksums.
+ * Handles the file calls of another site. That site may only write the provisional files and blocks of one
+ * transfer, and read the checksums of the recovery point that the transfer builds on.
  */
 
 import { cluster_key } from '../../../../config/keys.ts';
@@ -28,7 +28,7 @@ async function needOpen(
   { instance, epoch, id }: Transfer,
 ): Promise<SiteReplica> {
   const record = () => world.state.get('site_replicas', instance);
-  // Another node may have answered `begin`.
+  // This node's state may not have the transfer yet, because another node may have answered `begin`.
   if (record()?.incoming?.id !== id) await world.catchUp();
   const replica = record();
   const why = whyNotReceiving(replica, { site: site.name, instance, epoch });
@@ -52,7 +52,10 @@ async function needSpace(world: SiteWorld, site: Site, bytes: number): Promise<v
 
 const levelOf = ({ state }: SiteWorld): number => state.get('cluster', cluster_key)!.feature_level;
 
-/** Any node may get the next call or accept the point, so all of them must know blocks. */
+/**
+ * Returns where the blocks of a transfer are held. This requires a feature level at which all nodes support
+ * blocks, because any node may get the next call or accept the recovery point.
+ */
 async function needHeld(world: SiteWorld, site: Site, transfer: Transfer): Promise<Held> {
   const replica = await needOpen(world, site, transfer);
   checkLevel('continuing a transfer between sites', levelOf(world));

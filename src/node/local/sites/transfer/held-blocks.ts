@@ -1,6 +1,7 @@
 /**
- * Reads and writes the held blocks of one standby. There is no index, so no crash can make one disagree with
- * the data.
+ * Reads and writes the blocks that are held for one standby's unfinished transfer, so that an interrupted
+ * transfer can continue. There is no index of the blocks, so a crash cannot leave an index that disagrees
+ * with the data.
  */
 
 import { heldRuns } from '../../../../drivers/backup-store/held-layout.ts';
@@ -14,7 +15,7 @@ export interface Held {
   readonly key: string;
 }
 
-/** Records the attempt, and resolves to how far the earlier ones have come. */
+/** Records the time of a new attempt, and resolves to how far the earlier attempts have got on each disk. */
 export async function beginAttempt({ directory, key }: Held, time: number): Promise<number[]> {
   const reached = reachedClusters(key, await directory.files(held_folder));
   await directory.writePiece(held_folder, attemptName(key), 0, Buffer.from(time.toFixed(0).padEnd(20)));
@@ -30,7 +31,7 @@ export async function holdBlocks(
 ): Promise<void> {
   for (const [file, runs] of Map.groupBy(heldRuns(clusters), (run) => run.file)) {
     const name = `${heldName(key, disk)}.${file}`;
-    // Only a piece at the beginning creates a file.
+    // Write an empty piece at offset 0 first, because only such a write creates the file.
     await directory.writePiece(held_folder, name, 0, new Uint8Array());
     await Promise.all(
       runs.map(({ offset, length, at }) =>
@@ -42,8 +43,8 @@ export async function holdBlocks(
 }
 
 /**
- * The clusters that are not held with these checksums. One that cannot be read is among them, so it is
- * written again.
+ * Returns the clusters that are not held with the wanted checksums. A cluster that cannot be read is
+ * included, so that it is sent again.
  */
 export async function lackingBlocks(
   { directory, key }: Held,
@@ -56,7 +57,7 @@ export async function lackingBlocks(
       .readPiece(held_folder, `${heldName(key, disk)}.${file}`, offset, length)
       .catch(() => new Uint8Array());
     const bytes = Buffer.from(piece.buffer, piece.byteOffset, piece.length);
-    // One at a time, because the threads that hash also write the Raft log.
+    // Hash one block at a time, because the threads that compute hashes also write the Raft log.
     for (let done = 0; done < length; done += cluster_bytes) {
       const { cluster, sum } = wanted[(at + done) / cluster_bytes]!;
       const block = bytes.subarray(done, done + cluster_bytes);

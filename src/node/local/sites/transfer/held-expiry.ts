@@ -10,7 +10,10 @@ import type { SiteWorld } from '../types.ts';
 import { dropHeld } from './held-blocks.ts';
 import { attemptName, clusterPrefix, held_folder, heldKey, keyOfFile } from './held-files.ts';
 
-/** Counted from the beginning of the last attempt, which may itself have taken weeks. */
+/**
+ * How long blocks are kept. The time is counted from the start of the last attempt, which may itself have
+ * taken weeks.
+ */
 const keep_s = 30 * 86_400;
 const first_look_ms = 600_000;
 const interval_ms = 6 * 3_600_000;
@@ -35,7 +38,8 @@ async function expireIn(world: SiteWorld, target: BackupTarget): Promise<void> {
 }
 
 /**
- * It looks into all directories of this node, because a site may have been removed or given another target.
+ * Checks all backup target directories that this node can access, because a site may have been removed or
+ * given another target.
  */
 export async function expireHeldBlocks(world: SiteWorld, task?: Task): Promise<void> {
   for (const target of world.state.list('backup_targets')) {
@@ -44,7 +48,7 @@ export async function expireHeldBlocks(world: SiteWorld, task?: Task): Promise<v
   }
 }
 
-/** Returns the function that stops it. */
+/** Starts the periodic expiry, and returns a function that stops it. */
 export function startHeldExpiry(world: SiteWorld): () => void {
   if (world.drivers.backup_stores === undefined) return () => undefined;
   const task: Task = startTask(world.env, 'unfinished-transfers', {

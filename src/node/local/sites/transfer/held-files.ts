@@ -1,6 +1,7 @@
 /**
- * The files in which a site's target holds the blocks of unfinished transfers. They outlive an attempt, but
- * no recovery point refers to them, and nothing relies on their content. Pure.
+ * Names the files in which a site's backup target holds the blocks of unfinished transfers. The files outlive
+ * an attempt, but no recovery point refers to them, and nothing relies on their content. This file does no
+ * I/O.
  */
 
 import { hash } from 'node:crypto';
@@ -11,32 +12,40 @@ import { clusters_per_file } from '../../../../drivers/backup-store/held-layout.
 import { cluster_bytes } from '../../../../drivers/backup-store/transfer/cluster-map.ts';
 import type { StoredFile } from '../../../../drivers/backup-store/types.ts';
 
-/** An instance of this name would share it without harm, because backups have other file names. */
+/**
+ * An instance with this name would share the folder without harm, because the files of backups have different
+ * names.
+ */
 export const held_folder = '_transfers';
 export const max_disks = 64;
 
 const shortHash = (text: string): string => hash('sha256', text).slice(0, 32);
 
-/** Begins the keys of this cluster, because another one may use the same directory. */
+/**
+ * Returns the prefix of this cluster's keys. It is needed because another cluster may use the same directory.
+ */
 export const clusterPrefix = (state: StateView): string =>
   `${shortHash(state.get('cluster', cluster_key)!.uuid)}-`;
 
 /**
- * Begins the names of a standby's files. The other site chooses the instance's UUID, so that is not used as
- * it is.
+ * Returns the key with which the names of a standby's files begin. The instance's UUID is hashed, because the
+ * other site chooses it.
  */
 export const heldKey = (state: StateView, { site, instance }: SiteReplica): string =>
   clusterPrefix(state) + shortHash(`${site} ${instance}`);
 
 export const keyOfFile = (name: string): string => name.split('.')[0]!;
 
-/** This file has the time of the last attempt. */
+/** Returns the name of the file that stores the time of the last attempt. */
 export const attemptName = (key: string): string => `${key}.time`;
 
-/** The number of a file follows it (held-layout.ts). */
+/** Returns the name prefix of a disk's block files. Each file's number is appended to it (held-layout.ts). */
 export const heldName = (key: string, disk: number): string => `${key}.disk${disk}`;
 
-/** For each disk, the cluster after the last one that is held. Empty if there was no earlier attempt. */
+/**
+ * Returns for each disk the number of the cluster after the last one that is held. The result is empty if
+ * there was no earlier attempt.
+ */
 export function reachedClusters(key: string, files: readonly StoredFile[]): number[] {
   const own = files.filter(({ name }) => keyOfFile(name) === key);
   const reached = new Array<number>(own.length === 0 ? 0 : max_disks).fill(0);

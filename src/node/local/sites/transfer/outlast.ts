@@ -1,6 +1,6 @@
 /**
- * A new attempt has to read and compare what was sent before, so a long transfer waits for a link that is
- * down.
+ * Lets a transfer between sites survive an outage of the link by retrying its calls. Waiting is worthwhile
+ * for a long transfer, because a new attempt would have to read and compare everything that was sent before.
  */
 
 import { CallRefused } from '../../../../drivers/site-link/types.ts';
@@ -11,15 +11,18 @@ import type { AskSite } from '../protocol.ts';
 const retry_ms = 2_000;
 const max_outage_ms = 300_000;
 /**
- * A large transfer ends only if one attempt compares all of it, so each second of comparing is worth a second
- * of waiting.
+ * The assumed speed at which data from earlier attempts is compared. A large transfer finishes only if one
+ * attempt compares all of that data, so each second of comparing extends the tolerated outage by a second.
  */
 const compared_bytes_per_ms = 50_000;
 export const max_resumed_outage_ms = 3_600_000;
-/** It waits this many times as long as it has worked, because it holds the instance's lock meanwhile. */
-const patience_factor = 5;
+/**
+ * A transfer waits for the link at most this many times as long as it has been running, because it holds the
+ * instance's lock while it waits.
+ */
+const max_wait_factor = 5;
 
-/** Repeats the unanswered calls of one transfer, which begins now. */
+/** Wraps `ask` so that unanswered calls are retried. Call it when a transfer begins. */
 export function outlastOutages(
   ask: AskSite,
   env: Pick<Env, 'now_ms' | 'after'>,
@@ -28,7 +31,7 @@ export function outlastOutages(
   const began_ms = env.now_ms();
   return async (site, call, params, signal) => {
     const longest_ms = Math.min(max_resumed_outage_ms, max_outage_ms + reused.bytes / compared_bytes_per_ms);
-    const until_ms = env.now_ms() + Math.min(longest_ms, patience_factor * (env.now_ms() - began_ms));
+    const until_ms = env.now_ms() + Math.min(longest_ms, max_wait_factor * (env.now_ms() - began_ms));
     for (;;) {
       signal?.throwIfAborted();
       try {

@@ -1,6 +1,6 @@
 /**
- * The provisional files of a transfer, which are the only ones in a standby's folder that the other site can
- * write. Pure.
+ * Names and recognizes the provisional (`.part`) files of a transfer. They are the only files in a standby's
+ * folder that the other site can write. This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -10,11 +10,17 @@ import { held_folder, heldKey, keyOfFile } from './held-files.ts';
 
 export const partName = (name: string): string => `${name}.part`;
 
-/** A transfer has one manifest, and two files for each of at most 64 disks. */
+/**
+ * Returns the recovery point ID of a provisional file, or undefined for any other name. A transfer has one
+ * manifest, and two files for each of at most 64 disks.
+ */
 export const idOfPart = (name: string): string | undefined =>
   /^(\d{8}T\d{6}Z-[0-9a-f]{6})\.(json|disk([1-5]?\d|6[0-3])\.qcow2(\.sums)?)\.part$/.exec(name)?.[1];
 
-/** @param state must be at least as new as the names */
+/**
+ * Returns the provisional files that belong to no transfer in progress.
+ * @param state Must be at least as recent as the list of names.
+ */
 export function abandonedParts(state: StateView, names: readonly string[]): readonly string[] {
   const expected = new Set(
     state
@@ -26,7 +32,10 @@ export function abandonedParts(state: StateView, names: readonly string[]): read
   return names.filter((name) => idOfPart(name) !== undefined && !expected.has(idOfPart(name)!));
 }
 
-/** Whether a node is only passing on a call of the other site to the node that has the target. */
+/**
+ * Returns whether a directory call only relays a permitted file call of the other site to the node that has
+ * the target.
+ */
 export function isPartCall(
   state: StateView,
   { target, call, args: [folder, files] }: DirectoryCall,

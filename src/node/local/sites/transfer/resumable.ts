@@ -1,6 +1,6 @@
 /**
- * Saves the disks of a capture as blocks, which the other site holds from one attempt to the next
- * (docs/internals/sites.md).
+ * Sends the disks of a capture to another site as separate blocks. That site keeps the blocks between
+ * attempts, so that an interrupted transfer can continue (docs/internals/sites.md).
  */
 
 import type {
@@ -13,7 +13,10 @@ import { diskFileName } from '../../backups/manifest.ts';
 import type { Destination, SaveDisks } from '../points/save-point.ts';
 import { type DiskLink, sendBlocks } from './send-blocks.ts';
 
-/** @param reached for each disk, how far the earlier attempts have come; empty if there were none */
+/**
+ * @param reached For each disk, the qcow2 cluster number up to which earlier attempts have sent blocks. It is
+ * empty if there were no earlier attempts.
+ */
 export function saveAsBlocks(
   driver: BackupStoreDriver,
   to: Destination,
@@ -24,7 +27,9 @@ export function saveAsBlocks(
     (disk: number): BlockConsumer =>
     (blocks) =>
       sendBlocks({ ...link, disk, reached: reached[disk] ?? 0 }, blocks);
-  // Changes that are found by comparing checksums are known only after the whole disk has been read.
+  // Returns the cluster at which to continue a disk, or undefined to start from the beginning. A disk whose
+  // changes are found by comparing checksums always starts from the beginning, because its changes are known
+  // only after the whole disk has been read.
   const restOf = ({ changes }: DiskSource, disk: number): number | undefined =>
     changes?.checksums === undefined ? reached[disk] : undefined;
   return async (disks) => {

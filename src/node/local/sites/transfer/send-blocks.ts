@@ -1,5 +1,6 @@
 /**
- * Sends the blocks of one disk that the other site does not hold yet, with a fixed number of them in memory.
+ * Sends those blocks of one disk that the other site does not hold yet. Only a bounded number of blocks is in
+ * memory at a time.
  */
 
 import { forLater } from '../../../../drivers/backup-store/transfer/pipelining.ts';
@@ -12,7 +13,7 @@ import { packZeros } from './zero-runs.ts';
 export interface DiskLink extends Pick<UploadRequest, 'ask' | 'site' | 'transfer' | 'reused'> {
   readonly signal: AbortSignal;
   readonly disk: number;
-  /** The other site holds nothing from this cluster on. */
+  /** A qcow2 cluster number. The other site holds no blocks at or beyond this position. */
   readonly reached: number;
 }
 
@@ -50,7 +51,7 @@ async function* onlyLacking(link: DiskLink, blocks: AsyncIterable<Block>): Async
   for (const answer of asked) yield* await answer;
 }
 
-/** @param blocks in the order of the disk */
+/** @param blocks The blocks in the order of their position on the disk. */
 export async function sendBlocks(link: DiskLink, blocks: AsyncIterable<Block>): Promise<void> {
   const { ask, site, transfer, disk, signal } = link;
   const writing: Promise<null>[] = [];

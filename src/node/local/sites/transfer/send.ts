@@ -1,4 +1,4 @@
-/** The sender's calls before and after the data of a transfer. */
+/** The sending site's side of a transfer: the calls that it makes before and after the data is uploaded. */
 
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
 import type { SentPoint } from '../../../../ops/verbs/replica-verbs.ts';
@@ -17,20 +17,22 @@ export interface UploadRequest {
   readonly urgent: boolean;
   readonly stop_token: string | undefined;
   /**
-   * False while a stopped guest waits for the point, because the receiver needs longer for one that can be
-   * continued.
+   * Whether the data is sent so that an interrupted transfer can continue. It is false while a stopped guest
+   * waits for the recovery point, because the receiver needs longer to process such a transfer.
    */
   readonly resumable: boolean;
-  /** Counts the data that the other site holds from earlier attempts. */
+  /** Counts the bytes that need not be sent, because the other site holds them from earlier attempts. */
   readonly reused: { bytes: number };
 }
 
-/** Captures the disks, and resolves when the other site has all files of the point durably. */
+/**
+ * Captures the disks, and resolves when the other site has durably stored all files of the recovery point.
+ */
 export type Upload = (world: ActionWorld, request: UploadRequest, ctx: ActionContext) => Promise<SentPoint>;
 
-/** It is enough for the other site to elect a new leader. */
-const max_silence_ms = 20_000;
-/** The other site gets this long to apply a point, and a second for each 10 MiB of the disks. */
+/** How long the other site may fail to answer. This is enough for it to elect a new leader. */
+const max_unanswered_ms = 20_000;
+/** The other site gets this long to apply a recovery point, plus one second for each 10 MiB of the disks. */
 const min_apply_s = 600;
 
 function needPrimary({ state }: ActionWorld, instance: string): SiteReplica {
@@ -39,7 +41,10 @@ function needPrimary({ state }: ActionWorld, instance: string): SiteReplica {
   throw new Error('this site no longer replicates the instance');
 }
 
-/** Short waits end promptly, and long ones cause few calls. */
+/**
+ * Sleeps between two polls. The delay grows with the time already waited, so that short waits end promptly
+ * and long waits cause few calls.
+ */
 async function pause(
   { env }: ActionWorld,
   ctx: ActionContext,
@@ -68,7 +73,10 @@ async function begin(
   }
 }
 
-/** A call that is repeated after a crash begins a new attempt, with a new id and a new capture. */
+/**
+ * Creates the `replica.send` action. If it is repeated after a crash, it begins a new attempt with a new
+ * recovery point ID and a new capture.
+ */
 export function createSend(upload: Upload): Actions['replica.send'] {
   return (world, { instance, wait_s, urgent, patient, stop_token }, ctx) => {
     async function attempt(use_base: boolean): ReturnType<Actions['replica.send']> {
@@ -118,7 +126,9 @@ export const confirmPoint: Actions['replica.confirm'] = async (world, { instance
   while (env.now_ms() - since_ms < timeout_s * 1000) {
     const outcome = await world.sites
       .ask(site, 'outcome', { instance, epoch, id }, ctx.signal)
-      .catch((error: Error) => (env.now_ms() - answered_ms < max_silence_ms ? null : Promise.reject(error)));
+      .catch((error: Error) =>
+        env.now_ms() - answered_ms < max_unanswered_ms ? null : Promise.reject(error),
+      );
     if (outcome === 'applied') return null;
     if (outcome === 'pending') answered_ms = env.now_ms();
     else if (outcome !== null)

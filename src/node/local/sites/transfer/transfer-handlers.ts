@@ -1,4 +1,7 @@
-/** The receiver's answers at the beginning and the end of a transfer. They use only the replicated state. */
+/**
+ * The receiving site's handlers for the calls at the beginning and the end of a transfer. They use only the
+ * replicated state.
+ */
 
 import { whyNotReceiving } from '../../../../config/sites/apply-transfer.ts';
 import { remembersRemovals } from '../../../../config/sites/removals.ts';
@@ -6,7 +9,10 @@ import type { SiteReplica } from '../../../../config/sites/replica.ts';
 import { newBackupId } from '../../backups/manifest.ts';
 import type { SiteHandlers } from '../types.ts';
 
-/** Only what ends by itself is a reason to wait. */
+/**
+ * Returns why the sender should wait before it begins a transfer, or null. Only conditions that end by
+ * themselves are reasons to wait.
+ */
 function whyBusy(replica: SiteReplica, epoch: number): string | null {
   if (replica.role !== 'standby' || replica.epoch > epoch) return null;
   if (replica.epoch < epoch || replica.handover !== null)
@@ -43,9 +49,10 @@ export const transfer_handlers: Pick<SiteHandlers, 'begin' | 'complete' | 'outco
     const replica = state.get('site_replicas', instance);
     const why = whyNotReceiving(replica, { site: site.name, instance, epoch });
     if (why !== null) return { error: why };
-    // Until its job has ended, the standby could take neither the next point nor the role of the primary.
+    // The outcome is pending until the job that applies the point has ended. Before that, the standby could
+    // neither take the next point nor become the primary.
     if (replica!.incoming?.id === id) return 'pending';
-    // The disks can have the point although the comparison before a switch has failed.
+    // Report a failed comparison before a switch as an error, even if the point was applied to the disks.
     if (replica!.comparison?.before_switch && replica!.error) return { error: replica!.error };
     return replica!.applied === id ? 'applied' : { error: replica!.error ?? 'its job was interrupted' };
   },

@@ -1,4 +1,4 @@
-/** The sender's part of a transfer that moves data. */
+/** Uploads the data of a recovery point to another site. */
 
 import type { RemoteDirectory } from '../../../../drivers/backup-store/types.ts';
 import { mebibytes } from '../../../../ops/opcodes/backup/target-lookup.ts';
@@ -19,7 +19,10 @@ const stall_timeout_s = 600;
 const notOffered = (): Promise<never> =>
   Promise.reject(new Error('the link between sites does not allow this'));
 
-/** The other site knows the folder. */
+/**
+ * Returns a directory whose reads and writes are calls to the other site. The folder argument is ignored,
+ * because that site derives the folder from the transfer.
+ */
 function linkDirectory(ask: AskSite, site: string, transfer: Transfer, signal: AbortSignal): RemoteDirectory {
   return {
     folders: notOffered,
@@ -71,7 +74,8 @@ export const uploadPoint: Upload = async (world, request, ctx) => {
     task: (text: string) => transferTask(ctx, timeout_s, text),
   };
   const saveDisks = reached && saveAsBlocks(driver, to, { ...request, signal: ctx.signal }, reached);
-  // No backup target can have this name, so backups keep their own bitmaps.
+  // No backup target can have a name that begins with `@`, so these bitmaps do not collide with those of
+  // backups.
   const bitmaps = { series: `@${site}`, stop_token };
   const { untracked, ...increment } = await savePoint(world, to, { instance, id, base, bitmaps }, saveDisks);
   const offer: Offer = { ...increment, urgent, ...(saveDisks && { blocks: true }) };

@@ -1,6 +1,7 @@
 /**
- * Leaves the blocks of zeros out of a piece, because a qcow2 table of 64 KiB may describe a single cluster.
- * The packed form is one bit for each block, followed by the blocks whose bit is set. Pure.
+ * Packs data for a transfer by leaving out its blocks of zeros. This pays off because a qcow2 table of 64 KiB
+ * may describe only a single cluster. The packed form has one bit for each block, followed by the blocks
+ * whose bit is set. This file does no I/O.
  */
 
 const block_bytes = 1_024;
@@ -20,7 +21,7 @@ export function packZeros(bytes: Uint8Array): Uint8Array {
   return Buffer.concat(parts);
 }
 
-/** @param length of the original piece */
+/** @param length The length of the original data in bytes. */
 export function unpackZeros(packed: Uint8Array, length: number): Uint8Array {
   const bytes = Buffer.alloc(length);
   let used = mapBytes(length);

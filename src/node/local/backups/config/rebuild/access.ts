@@ -1,4 +1,4 @@
-/** Rebuilds users, realms, projects and API tokens. */
+/** Restores users, realms, projects and API tokens from a configuration backup. */
 
 import type { Command } from '../../../../../config/commands.ts';
 import { parseMember } from '../../../../../config/projects/lookup.ts';
@@ -41,7 +41,9 @@ function isRestoredMember(context: Context, member: string): boolean {
     : isRestored(context, 'realms', parsed.realm);
 }
 
-/** The holds on its quota belonged to jobs of the lost cluster. */
+/**
+ * Restores a project without its quota reservations (`holds`), which belonged to jobs of the lost cluster.
+ */
 function addProject(context: Context, { holds: _ended, ...old }: Tables['projects']): Decision {
   const { saved, state, time } = context;
   const missing: string[] = [];

@@ -1,4 +1,4 @@
-/** Rebuilds backup targets and schedules. Nothing here writes to a target. */
+/** Restores backup targets and schedules from a configuration backup. Nothing here writes to a target. */
 
 import type { BackupSchedule } from '../../../../../config/backups/backup-schedule.ts';
 import type { BackupTarget } from '../../../../../config/backups/backups.ts';
@@ -13,7 +13,8 @@ function addTarget(context: Context, old: BackupTarget): Decision {
     ? [{ type: 'config-backup-set', time, name: name ?? old.name, enabled: true }]
     : [];
   if (name !== undefined) {
-    // Only the key of the document's own target is known to be the saved one.
+    // An existing target may have another encryption key than the saved one. Only the target that holds the
+    // document is known to have the saved key, so configuration backups are enabled only there.
     if (!config_backup || state.get('backup_targets', name)?.config_backup) return {};
     return name === context.target
       ? { commands: enable, note: 'its schedules will also save the configuration' }
@@ -31,7 +32,10 @@ export function* targets(context: Context): Iterable<Item> {
     yield ['backup target', target.name, addTarget(context, target)];
 }
 
-/** It is paused, because its retention would delete backups that the administrator may still need. */
+/**
+ * Restores a schedule as paused, because its retention rules would delete backups that the administrator may
+ * still need.
+ */
 function addSchedule(
   context: Context,
   { mtime: _changed, last_run: _run, ...old }: BackupSchedule,

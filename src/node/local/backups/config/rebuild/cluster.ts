@@ -1,11 +1,14 @@
-/** Rebuilds cluster tags, node groups, alert targets, job filters and private OS parameters. */
+/**
+ * Restores cluster tags, node groups, alert targets, job filters and private OS parameters from a
+ * configuration backup.
+ */
 
 import type { Command } from '../../../../../config/commands.ts';
 import { cluster_key } from '../../../../../config/keys.ts';
 import { sameData } from '../../../../../config/store/canonical.ts';
 import { type Context, existing, groupOf, type Item, instanceOf, withoutStamps } from './item.ts';
 
-/** Placement rules are cluster tags too. */
+/** Restores the cluster tags. This includes the placement rules, which are stored as tags. */
 export function* clusterTags({ saved, state, time }: Context): Iterable<Item> {
   for (const tag of saved.cluster.tags) {
     const commands: Command[] = [{ type: 'tags', time, kind: 'cluster', uuid: '', add: [tag], remove: [] }];
@@ -39,7 +42,8 @@ export function* alertTargets({ saved, state, time }: Context): Iterable<Item> {
 }
 
 export function* filters({ saved, state, time }: Context): Iterable<Item> {
-  // Among filters of one priority, the older comes first. The restored ones are equally old.
+  // Among filters with the same priority, the older filter applies first. Restored filters all have the same
+  // age, so their order may change.
   for (const { watermark: _watermark, ...filter } of saved.filters) {
     const { uuid, priority, predicates } = filter;
     const is_tied = saved.filters.some((other) => other.uuid !== uuid && other.priority === priority);
@@ -51,7 +55,10 @@ export function* filters({ saved, state, time }: Context): Iterable<Item> {
   }
 }
 
-/** The backup of an instance has these only in a form that the lost cluster could read. */
+/**
+ * Restores private OS parameters. The backup of an instance has them only in an encrypted form that needs the
+ * lost cluster's key.
+ */
 export function* privateParameters(context: Context): Iterable<Item> {
   const { saved, state, time } = context;
   const kind = 'private OS parameters of';

@@ -1,6 +1,6 @@
 /**
- * What the parts of a rebuild share: the unit of work, and how saved objects are recognized in the new
- * cluster.
+ * Types and helpers shared by all parts of a configuration restore: the unit of work (`Item`), and the
+ * functions that recognize saved objects in the new cluster.
  */
 
 import type { StateView } from '../../../../../config/api.ts';
@@ -12,9 +12,9 @@ import { findInstance } from '../../../../../ops/opcodes/common/lookup.ts';
 import type { ConfigDocument, SavedInstance } from '../document.ts';
 
 export interface Context {
-  /** Its secrets are sealed for the new cluster. */
+  /** The saved configuration, with its secrets already sealed (encrypted) for the new cluster. */
   readonly saved: ConfigDocument;
-  /** It shows the effect of every item that was yielded so far. */
+  /** The state of the new cluster, including the effect of every item that was yielded so far. */
   readonly state: StateView;
   /** The new cluster's name for the target that holds the document. */
   readonly target: string;
@@ -22,8 +22,8 @@ export interface Context {
 }
 
 /**
- * The commands are applied all or none. Without commands the object is present, unless a note says why it is
- * skipped.
+ * What to do about one saved object. The commands are applied atomically. If there are no commands, the
+ * object is either already present (no note) or skipped (the note says why).
  */
 export interface Decision {
   readonly commands?: readonly Command[];
@@ -32,7 +32,7 @@ export interface Decision {
 
 export type Item = readonly [kind: string, name: string, decision: Decision];
 
-/** Null if nothing is in the way. */
+/** Returns the decision for a saved object whose name is already in use, or null if the name is free. */
 export function existing(found: { readonly uuid: string } | undefined, uuid: string): Decision | null {
   if (found === undefined) return null;
   return found.uuid === uuid ? {} : { note: 'this cluster has another one with that name' };
@@ -40,7 +40,10 @@ export function existing(found: { readonly uuid: string } | undefined, uuid: str
 
 export const lacks = (what: string): Decision => ({ note: `it needs ${what}, which was not restored` });
 
-/** Whether the object with this name is the saved one. A namesake must not inherit what refers to that. */
+/**
+ * Returns whether the object with this name has the UUID of the saved object. A different object with the
+ * same name must not inherit the references to the saved one.
+ */
 export function isRestored(
   { saved, state }: Context,
   table: 'users' | 'realms' | 'projects' | 'security_groups',
@@ -57,13 +60,19 @@ export function withoutStamps<T extends { serial_no: number; ctime: number; mtim
   return rest;
 }
 
-/** Node groups also match by name, because the new hosts had to join one. */
+/**
+ * Finds a saved node group in the new cluster by UUID, or else by name. The name counts because the new hosts
+ * had to join a group before the restore.
+ */
 export function groupOf({ saved, state }: Context, uuid: string): NodeGroup | undefined {
   const name = saved.groups.find((group) => group.uuid === uuid)?.name;
   return state.get('groups', uuid) ?? state.list('groups').find((group) => group.name === name);
 }
 
-/** Targets match by location. The directory of a node matches only by its name and path together. */
+/**
+ * Returns the new cluster's name for a saved backup target. Targets are matched by location. A target that is
+ * a directory on one node matches only if both the target's name and its path are the same.
+ */
 export function targetOf({ saved, state, target }: Context, name: string): string | undefined {
   if (name === saved.target) return target;
   const old = saved.backup_targets.find((each) => each.name === name);

@@ -1,4 +1,6 @@
-/** Rebuilds security groups, networks, their connections and their port forwards. */
+/**
+ * Restores security groups, networks, their connections and their port forwards from a configuration backup.
+ */
 
 import type { Command } from '../../../../../config/commands.ts';
 import { parseRule } from '../../../../../config/firewall/rule.ts';
@@ -19,7 +21,10 @@ import {
   withoutStamps,
 } from './item.ts';
 
-/** Groups may name each other, so the missing ones are added together. None ever exists without its rules. */
+/**
+ * Security groups may refer to each other, so a group is added in one batch with the missing groups that it
+ * refers to. The batch is atomic, so no group ever exists without its rules.
+ */
 function addSecurityGroup(context: Context, first: SecurityGroup): Decision {
   const { saved, state, time } = context;
   const needed = new Set([first]);
@@ -83,7 +88,8 @@ function* connections(context: Context, { uuid, name, vni }: Network): Iterable<
     if (nicparams === undefined || group === undefined) continue;
     const present = group.networks?.[uuid];
     const item = (decision: Decision): Item => ['connection', `${name} to ${group.name}`, decision];
-    // A private network connects itself, but without its rate limits.
+    // A private network is connected to the node groups automatically, but without the saved rate limits.
+    // Such a connection still has to be updated.
     const is_unset = !present || (vni !== undefined && sameData({ ...nicparams, ...present }, nicparams));
     if (sameData(present, nicparams)) yield item({});
     else if (!is_unset) yield item({ note: 'it exists with other parameters' });
@@ -101,7 +107,10 @@ export function* networks(context: Context): Iterable<Item> {
   }
 }
 
-/** A forward must not expose another instance that has got the address. */
+/**
+ * Restores a port forward, unless its address now belongs to a different instance, which the forward would
+ * expose.
+ */
 function addForward(
   context: Context,
   uuid: string,

@@ -1,5 +1,6 @@
 /**
- * Rebuilds the cluster parameters that do not describe hosts. A value that is no longer the default is kept.
+ * Restores the cluster parameters that do not depend on the hosts from a configuration backup. A value that
+ * was already changed from its default in the new cluster is kept.
  */
 
 import {
@@ -13,7 +14,10 @@ import type { Cluster } from '../../../../../config/model.ts';
 import { sameData } from '../../../../../config/store/canonical.ts';
 import type { Context, Decision, Item } from './item.ts';
 
-/** A new parameter is a type error until it is listed. */
+/**
+ * Says for each cluster parameter whether it depends on the hosts. Adding a parameter without listing it here
+ * causes a type error.
+ */
 const describes: Readonly<Record<ClusterParameterName, 'hosts' | 'policy'>> = {
   master_ip: 'hosts',
   master_netdev: 'hosts',

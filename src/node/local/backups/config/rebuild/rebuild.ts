@@ -1,4 +1,7 @@
-/** Decides which commands rebuild a saved configuration. They only add, so a rebuild can be repeated. */
+/**
+ * Decides which commands restore a saved configuration in a new cluster. The commands only add things, so a
+ * restore can be repeated.
+ */
 
 import type { State } from '../../../../../config/api.ts';
 import type { Command } from '../../../../../config/commands.ts';
@@ -13,11 +16,11 @@ export interface Outcome {
   readonly kind: string;
   readonly name: string;
   readonly result: 'restored' | 'present' | 'skipped';
-  /** Why it was skipped, or how it differs from the saved object. */
+  /** Why the object was skipped, or how it differs from the saved object. */
   readonly note: string;
 }
 
-/** Each part refers only to those before it. */
+/** The parts of a restore, in order. The objects of each part refer only to objects of earlier parts. */
 const parts = [
   parameters,
   clusterTags,
@@ -37,7 +40,10 @@ const parts = [
   forwards,
 ];
 
-/** @param context its state is a copy, on which each command is tried before it is yielded */
+/**
+ * @param context Its `state` must be a copy, because each command is applied to it as a trial before the
+ * command is yielded.
+ */
 export function* rebuild(
   context: Context & { readonly state: State },
 ): Iterable<{ outcome: Outcome; command: Command | null }> {

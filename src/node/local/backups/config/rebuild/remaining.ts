@@ -1,4 +1,7 @@
-/** What the administrator still has to do after a rebuild, in that order. */
+/**
+ * Lists the steps that the administrator still has to take after a configuration restore, in the order in
+ * which to take them.
+ */
 
 import { type Context, groupOf, instanceOf } from './item.ts';
 
