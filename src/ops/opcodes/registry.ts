@@ -1,4 +1,4 @@
-/** Every opcode of this version, by its name. */
+/** The registry of all opcodes that this version supports, by opcode ID. */
 
 import type { Opcode } from '../types.ts';
 import { backupCreate } from './backup/backup-create.ts';

@@ -1,4 +1,7 @@
-/** Backs up an instance to a target without stopping it, and records how that ended, whatever ends it. */
+/**
+ * Backs up an instance to a target without stopping it. The outcome is always recorded, even if the job fails
+ * or is canceled.
+ */
 
 import { duplicateWarning } from '../../../config/backups/backups.ts';
 import { runOfName } from '../../../config/burnin/names.ts';
@@ -27,7 +30,8 @@ type CreateParams = ReturnType<typeof parse>;
 const error_chars = 1_000;
 
 /**
- * Why the backup cannot begin. It is returned and not thrown, so that it is recorded before the job fails.
+ * Returns why the backup cannot begin, or null if it can. The reason is returned and not thrown, so that it
+ * is recorded before the job fails.
  */
 function obstacle({ state }: RunContext, { instance_name, target }: CreateParams): string | null {
   const { uuid, node_name, node_offline } = instanceFacts(state, instance_name);
@@ -41,7 +45,7 @@ function obstacle({ state }: RunContext, { instance_name, target }: CreateParams
   return node_offline ? `node ${node_name} is marked offline` : unfitSource(state, needInstance(state, uuid));
 }
 
-function wayOf({ compare_reason }: CreatedBackup): string {
+function changeDetectionNote({ compare_reason }: CreatedBackup): string {
   if (compare_reason === undefined) return '';
   return compare_reason === null
     ? '; the changes were found with a bitmap'
@@ -80,7 +84,8 @@ export const backupCreate: Opcode<CreateParams> = {
         success: { time, job, id, kind, size_bytes },
       },
     ];
-    // A job that is canceled runs no further step, but it is rolled back.
+    // A canceled job runs no further step, but it is rolled back. The undo of this empty step therefore
+    // records the failure.
     if (problem === null) await ctx.commit('begin', [], failed('the job was canceled or interrupted'));
     const created = await (problem === null
       ? ctx.step('backup', node, 'backup.create', { target, name, instance, full }, { commit: succeeded })
@@ -92,7 +97,9 @@ export const backupCreate: Opcode<CreateParams> = {
     ctx.pointOfNoReturn();
     if (created.full_reason !== null && !full)
       await ctx.log(`this is a full backup because ${created.full_reason}`);
-    await ctx.log(`wrote ${mebibytes(created.size_bytes)} to target ${target}${wayOf(created)}`);
+    await ctx.log(
+      `wrote ${mebibytes(created.size_bytes)} to target ${target}${changeDetectionNote(created)}`,
+    );
     for (const other of duplicateTargets(ctx.state, target))
       await ctx.log(duplicateWarning(target, other), 'warning');
     return created;

@@ -1,4 +1,7 @@
-/** Deletes backups from a target. Files that other backups build on stay until those are deleted too. */
+/**
+ * Deletes backups from a target. Files that other backups build on are kept until those backups are deleted
+ * too.
+ */
 
 import { otherInstanceRefusal, ownerOf } from '../../../config/backups/backup-owner.ts';
 import { counted } from '../../../text/quantities.ts';
@@ -48,7 +51,7 @@ export const backupDelete: Opcode<ReturnType<typeof parse>> = {
         `target ${target} has no backup ${unknown} of ${series.name}`,
         'unknown_entity',
       );
-    // A backup whose manifest cannot be read may be anybody's.
+    // A backup whose manifest cannot be read is refused too, because it may belong to any instance.
     const foreign = series.owner && ids.find((id) => ownerOf(existing.get(id)!) !== series.owner);
     if (foreign) throw wrongInput(otherInstanceRefusal(foreign, series.name));
     await forgetPoints(ctx, series, ids);

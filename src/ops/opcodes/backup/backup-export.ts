@@ -1,6 +1,6 @@
 /**
- * Exports an instance: its settings, and its disks as they were at one instant. They go to a node
- * (export-to-node.ts), or in mode `remote` to another cluster, which was told to expect them
+ * Exports an instance's settings and a point-in-time copy of its disks. The destination is a node of this
+ * cluster (export-to-node.ts) or, in mode `remote`, another cluster that is waiting for the disks
  * (backup-send.ts).
  */
 
@@ -52,13 +52,13 @@ const parse = parser({
   // The guest stays down until its disks are copied.
   long_sleep: optional(flag, false),
   skein_dumps: optional(oneOf(...dump_choices), 'raw'),
-  // For a temporary export, which must not replace the instance's own. The result then ends with its
-  // directory.
+  // The name of a temporary export, which must not replace the instance's regular export. If it is set, the
+  // last element of the result is the export's directory.
   skein_export_name: nullable(name),
 });
 
 interface ExportParams extends LocalExport {
-  /** A node, or where another cluster takes the disks. */
+  /** The destination node, or the endpoints at which another cluster receives the disks. */
   readonly target: string | ExportTarget;
 }
 
@@ -130,7 +130,9 @@ export const backupExport: Opcode<ExportParams> = {
     ];
   },
   effectOnGuest: ({ shutdown, remove_instance }) => (shutdown || remove_instance ? 'power' : 'none'),
-  /** Answers as Ganeti: all is well, and so is each disk. */
+  /**
+   * Returns Ganeti's result format: a success flag for the whole export, and a list with one for each disk.
+   */
   async run(ctx: RunContext, { target, ...given }) {
     if (typeof target !== 'string') {
       const instance = findInstance(ctx.state, given.instance);

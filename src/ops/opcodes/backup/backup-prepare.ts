@@ -1,4 +1,7 @@
-/** The first act of a move to another cluster: what that one is to be told, by whoever moves the instance. */
+/**
+ * The first step of moving an instance to another cluster. It returns the handshake data that the client
+ * passes on to the destination cluster.
+ */
 import type { RunContext } from '../../engine/op-context.ts';
 import { oneOf, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';

@@ -1,6 +1,6 @@
 /**
- * Removes the exports of an instance from every node that can be asked; the instance itself may be gone long
- * since.
+ * Removes the exports of an instance from every reachable node. The instance itself does not have to exist
+ * any more.
  */
 import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -21,7 +21,7 @@ export const backupRemove: Opcode<string> = {
     return refOf('instance_name', instance_name, instance_uuid);
   },
   summary: (given) => summary('OP_BACKUP_REMOVE', given),
-  // Nobody writes one, or makes an instance of it, meanwhile.
+  // The instance lock keeps other jobs from writing an export or importing from it during the removal.
   locks: (given, state) => [
     cluster_shared,
     { name: `instance/${findInstance(state, given)?.name ?? given}`, exclusive: true },

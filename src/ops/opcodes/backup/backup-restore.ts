@@ -33,7 +33,7 @@ const parse = parser({
   other_instance,
   former_name,
   new_name: nullable(name),
-  /** Of the new instance; '' means none. */
+  /** The project of the new instance. An empty string means no project. */
   project: nullable(text),
   ...copy_params,
   no_nics: optional(flag, false),
@@ -43,13 +43,14 @@ const parse = parser({
 });
 
 interface RestoreParams extends ReturnType<typeof parse> {
-  /** null: the restore is in place. */
+  /** The request that creates the new instance, or null if the restore is in place. */
   readonly request: CreateParams | null;
 }
 
 /**
- * The node that found the backup has checked this too, unless it runs an earlier release. The disks then show
- * whose it is.
+ * Refuses a backup that belongs to another instance. The node that found the backup has checked this too,
+ * unless it runs an earlier release and reports no owner. In that case the disk UUIDs show which instance the
+ * backup belongs to.
  */
 function refuseOtherInstance({ backup, owner, settings }: LocatedBackup, instance: Instance): void {
   if (owner === identityOf(instance)) return;
@@ -79,7 +80,8 @@ async function restoreInPlace(ctx: RunContext, located: LocatedBackup, given: Re
     return found;
   });
   await awaitDown(ctx, facts);
-  // A damaged backup must not cost the data that the disks still have.
+  // The backup is verified first, so that a damaged backup does not destroy the data that is still on the
+  // disks.
   await ctx.log(`verifying backup ${backup.id} before the disks are overwritten`);
   await ctx.step('verify', node, 'backup.verify', { ...backup, record: false });
   await commitIfAny(ctx, 'keep-point', () => {

@@ -1,7 +1,8 @@
 /**
- * Sends the disks of an instance to another cluster, which has made one like it and expects them. Its guest
- * is stopped meanwhile. If anything fails it runs on here as before; once all disks are there it can be
- * removed here, and is never started again in that case.
+ * Sends the disks of an instance to another cluster, which has created a matching instance and is waiting for
+ * them. The guest is stopped during the transfer. If anything fails, the guest runs here again. Once all
+ * disks have arrived, the instance is removed here if that was requested, and in that case it is never
+ * started here again.
  */
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';

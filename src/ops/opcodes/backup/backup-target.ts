@@ -30,7 +30,7 @@ import { cluster_shared, clusterOf, needNode, unavailableText } from '../common/
 import { isUsable, needTarget, needUnreserved, nodeForTarget, targetLock } from './target-lookup.ts';
 
 const encoding_params = {
-  /** An age identity. */
+  /** The encryption key, as an identity (private key) of the `age` encryption tool. */
   encryption_key_secret: nullable(text),
   /** The caller confirms that a copy of the key is kept outside the cluster. */
   key_saved: optional(flag, false),
@@ -58,7 +58,10 @@ const parseAdd = parser({
 
 type AddParams = ReturnType<typeof parseAdd>;
 
-/** The nodes that try the target. The first one prepares it. */
+/**
+ * Validates the request and returns the nodes that will test access to the target. The first of them also
+ * prepares the target.
+ */
 function probingNodes(ctx: RunContext, given: AddParams): readonly string[] {
   const { state } = ctx;
   const { target, kind, location, node_name } = given;
@@ -157,7 +160,10 @@ const parseModify = parser({
 
 type ModifyParams = ReturnType<typeof parseModify>;
 
-/** The key is only set once, because the backups that it has encrypted would be lost with it. */
+/**
+ * Returns the changes to encryption and compression. The key can be set only once, because replacing it would
+ * make the existing encrypted backups unreadable.
+ */
 function encodingChanges(
   old: Omit<BackupTarget, 'ctime'>,
   { encryption_key_secret, compress }: ModifyParams,
@@ -174,7 +180,8 @@ function encodingChanges(
 }
 
 /**
- * Every node that may write a backup needs the programs. The target is changed only after they were found.
+ * Checks that every node that may write a backup has the programs for encryption and compression. Only then
+ * is the target marked as encrypted.
  */
 async function prepareEncoding(
   ctx: RunContext,
@@ -193,14 +200,16 @@ async function prepareEncoding(
   if (encrypt) await ctx.step('encrypt', first, 'backup.probe', { ...probe, mode: 'encrypt' });
 }
 
-/** The target as it is to be, and the node that tries its new credentials. */
+/**
+ * Returns the modified target, and the node that will test its new S3 settings (null if they do not change).
+ */
 function planModify(
   ctx: RunContext,
   given: ModifyParams,
 ): { target: Omit<BackupTarget, 'ctime'>; node: string | null } {
   needLevel(ctx, 'modifying a backup target');
   if (given.encryption_key_secret !== null || given.compress) needUnreserved(ctx.state, given.target);
-  // The node of a directory may be down, because only the configuration changes.
+  // The node that holds a local target may be down, because only the configuration changes.
   const { ctime: _ctime, ...old } =
     ctx.state.get('backup_targets', given.target) ?? needTarget(ctx.state, given.target);
   const target = { ...old, ...encodingChanges(old, given), timeout_s: given.timeout ?? old.timeout_s };

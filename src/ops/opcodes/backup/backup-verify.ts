@@ -1,6 +1,6 @@
 /**
- * Checks the files of a backup against their checksums. With `boot` it also starts a restored copy without a
- * network, and removes it.
+ * Checks the files of a backup against their checksums. With `boot`, it also boots a restored copy without a
+ * network, and then removes the copy.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -56,8 +56,9 @@ function bootLocks(given: VerifyParams, state: StateView) {
 }
 
 /**
- * The copy must not take the original's host devices, nor be chosen by rules and schedules that go by tags.
- * It gets no CD-ROM, because an installer that boots says nothing about the backup.
+ * Strips the settings that a test copy must not have. The copy must not take the original's host devices, and
+ * rules and schedules must not select it by its tags. It gets no CD-ROM, because booting an installer proves
+ * nothing about the backup.
  */
 function isolated(located: LocatedBackup): LocatedBackup {
   const { usb_devices: _usb, pci_pass: _pci, ...hvparams } = located.settings.hvparams;
@@ -87,8 +88,8 @@ async function bootCopy(
   await ctx.commit('admin-down', [setAdminState(ctx, instance, 'down', 'admin')]);
   await ctx.step('stop', node, 'instance.stop', { ...guest, timeout_ms: 0 });
   ctx.pointOfNoReturn();
-  // A copy that stayed would block the next verification. A node that fails now removes this job's disks when
-  // it returns.
+  // Removal failures are ignored, because a leftover copy would block the next verification. If the node
+  // fails now, it removes this job's disks when it returns.
   await removeStopped(ctx, facts, true);
   return not_recorded;
 }

@@ -6,7 +6,10 @@ import type { Instance } from '../../../config/model.ts';
 import { wrongInput } from '../../params.ts';
 import { clusterOf } from '../common/lookup.ts';
 
-/** A script may save only the layout that its definition creates, so it is never the default. */
+/**
+ * `script` is never the default, because an OS definition's export script may save only the disk layout that
+ * the definition itself creates.
+ */
 export const dump_choices = ['raw', 'script'] as const;
 
 export interface ExportWishes {
@@ -18,8 +21,10 @@ export interface ExportWishes {
 
 export interface ExportMethod {
   /**
-   * `down`: no guest runs during the copy. `restart`: it is down only until the instant is fixed. `up`: it is
-   * not stopped.
+   * The state of the guest during the export:
+   * - `down`: The guest is stopped during the whole copy.
+   * - `restart`: The guest is stopped only until a point-in-time view of its disks exists.
+   * - `up`: The guest keeps running.
    */
   readonly guest: 'down' | 'restart' | 'up';
   readonly by_script: boolean;
@@ -45,7 +50,7 @@ function guestDuring(
   );
 }
 
-/** @throws OpError */
+/** @throws OpError if the requested kind of export is not possible for this instance. */
 export function exportMethod(instance: Exported, wishes: ExportWishes): ExportMethod {
   const by_script = wishes.dumps === 'script';
   if (by_script && instance.os === '')

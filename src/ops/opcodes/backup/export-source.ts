@@ -1,7 +1,4 @@
-/**
- * The instance whose disks are copied to a backup or to another cluster: its checks, and how its guest is
- * stopped.
- */
+/** Checks, stops and restarts an instance whose disks are copied to an export or to another cluster. */
 
 import type { Command } from '../../../config/commands.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
@@ -25,7 +22,10 @@ export interface ExportSource extends Zeroing {
   readonly ignore_remove_failures: boolean;
 }
 
-/** For use inside `learn`. @throws OpError where its disks cannot be read now */
+/**
+ * Collects the facts about the instance to export. Call it inside `ctx.learn`.
+ * @throws OpError if the instance's disks cannot be read now.
+ */
 export function exportFacts({ state }: RunContext, { instance }: ExportSource): InstanceFacts {
   const facts = instanceFacts(state, instance);
   if (facts.node_offline)
@@ -42,8 +42,9 @@ export function exportFacts({ state }: RunContext, { instance }: ExportSource): 
 }
 
 /**
- * Stops it, and zeroes its free space if that is asked for. Answers the facts that hold then.
- * @param prepare runs after the checks
+ * Stops the guest, and zeroes its free space if requested. Returns the facts about the instance after these
+ * steps.
+ * @param prepare Runs after the checks and before the guest is stopped.
  */
 export async function readyForExport(
   ctx: RunContext,
@@ -59,11 +60,12 @@ export async function readyForExport(
   await stopForExport(ctx, facts, given.shutdown_timeout);
   if (!zeroing) return facts;
   await zeroFreeSpace(ctx, facts, zeroing, given.shutdown_timeout);
-  // Its epoch may be another, and its copy of a mirrored disk may have failed under the helper.
+  // The facts are read again: the epoch may have changed, and a replica of a mirrored disk may have failed
+  // while the helper guest ran.
   return await ctx.learn('zeroed', () => exportFacts(ctx, { ...given, instance: facts.uuid }));
 }
 
-/** It runs again when the op is undone. */
+/** Stops the guest. If the opcode is rolled back, the guest is started again. */
 async function stopForExport(ctx: RunContext, facts: InstanceFacts, timeout_s: number): Promise<void> {
   if (facts.admin_state !== 'up') return awaitDown(ctx, facts);
   if (await stopGuest(ctx, facts, timeout_s, facts.owner.epoch)) return;
@@ -75,8 +77,8 @@ async function stopForExport(ctx: RunContext, facts: InstanceFacts, timeout_s: n
 }
 
 /**
- * For the entry that ends the copy: whoever hears that it is there knows that one which is to be removed runs
- * no more.
+ * Returns the commands to commit together with the end of the copy. An instance that will be removed is
+ * marked as down in the same Raft log entry, so it cannot run again once the copy counts as complete.
  */
 export function staysDown(ctx: RunContext, facts: InstanceFacts, given: ExportSource): readonly Command[] {
   return given.remove_instance && facts.admin_state === 'up'

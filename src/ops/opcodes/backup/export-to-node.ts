@@ -1,5 +1,6 @@
 /**
- * Exports an instance to a node of this cluster. The former export there stays until the new one is complete.
+ * Exports an instance to a node of this cluster. The previous export on that node is kept until the new one
+ * is complete.
  */
 
 import { counted } from '../../../text/quantities.ts';
@@ -21,7 +22,7 @@ import {
 } from './export-source.ts';
 
 export interface LocalExport extends ExportSource, ExportWishes {
-  /** Null for the name of the instance. */
+  /** The name of the export, or null to use the name of the instance. */
   readonly export_name: string | null;
 }
 
@@ -30,7 +31,7 @@ type Method = ExportMethod & { readonly os: string };
 interface Plan {
   readonly facts: InstanceFacts;
   readonly target: { readonly uuid: string; readonly name: string };
-  /** Absent below feature level 3, and in the jobs of earlier releases. */
+  /** Undefined below feature level 3, and in jobs that an earlier release planned. */
   readonly method?: Method;
 }
 
@@ -55,7 +56,10 @@ function plan(ctx: RunContext, given: LocalExport, node: string): Plan {
   return { facts, target: { uuid, name } };
 }
 
-/** Lists and imports go by the nodes' reports. A late report is no reason to fail. */
+/**
+ * Waits until the node's report lists the export, or no longer lists it, because listings and imports rely on
+ * these reports. A timeout is not an error.
+ */
 export async function awaitReport(
   ctx: RunContext,
   node: string,
@@ -96,15 +100,16 @@ async function write(
 ): Promise<Written> {
   const to = planned.target.uuid;
   const name = given.export_name ?? planned.facts.name;
-  // It shows that the target answers before the guest is stopped, and has it clean up if the export fails.
+  // This step proves that the target node responds before the guest is stopped. Its undo makes the node clean
+  // up if the export fails.
   const discard = { verb: 'export.discard', args: { name } } as const;
   const prepare = () => ctx.step('prepare', to, discard.verb, discard.args, { undo: discard });
   if (by_script) await checkScript(ctx, planned.facts, os);
   if (guest === 'up') await needRecordedSizes(ctx, planned.facts).then(prepare);
   const facts = guest === 'up' ? planned.facts : await readyForExport(ctx, planned.facts, given, prepare);
   const { uuid: instance, owner } = facts;
-  // The disks are captured before the new guest has written to them. If that fails, undoing the stop lets it
-  // run.
+  // The guest starts paused, so that its disks are captured before it writes to them. If the capture fails,
+  // the undo of the earlier stop lets the guest run.
   if (guest === 'restart')
     await startGuest(ctx, facts, owner.node, owner.epoch, { hvparams: {}, paused: true, undo: false });
   await announce(ctx, facts, planned);

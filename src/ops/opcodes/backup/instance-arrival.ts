@@ -1,6 +1,7 @@
 /**
- * An instance that comes from another cluster: its new disks are filled with what that one sends. Whoever
- * moves it is told in the job's log where they are taken, as by Ganeti, and tells the other cluster.
+ * Receives an instance from another cluster, by filling its new disks with the data that the source cluster
+ * sends. As in Ganeti, the job log tells the client where the disks are to be sent, and the client passes
+ * this on to the source cluster.
  */
 
 import type { Disk, Instance } from '../../../config/model.ts';
@@ -11,16 +12,16 @@ import { runRenameScript } from '../instance/instance-rename.ts';
 import { isInProject } from '../project/project-limits.ts';
 
 export interface Sender {
-  /** Of the instance there. */
+  /** The name of the instance on the source cluster. */
   readonly instance_name: string;
   readonly handshake: readonly unknown[];
   readonly x509_ca: string;
   readonly compress: boolean;
-  /** How long its guest may take to shut down, before anything is sent. */
+  /** How long the source guest may take to shut down before any data is sent. */
   readonly shutdown_timeout_s: number;
 }
 
-/** For that cluster to hear where its disks go, and to connect. */
+/** The time that the source cluster has to learn where to send the disks, and to connect. */
 const connect_timeout_s = 180;
 
 interface SenderParams {
@@ -32,8 +33,8 @@ interface SenderParams {
 }
 
 /**
- * null in other modes than `remote-import`.
- * @throws OpError for what is missing, or of no use in this mode
+ * Returns the description of the source cluster, or null if the mode is not `remote-import`.
+ * @throws OpError if a parameter is missing, or is not valid in this mode.
  */
 export function senderOf(mode: string, given: SenderParams): Sender | null {
   const { source_instance_name, source_handshake, source_x509_ca, compress } = given;
@@ -58,8 +59,8 @@ export function senderOf(mode: string, given: SenderParams): Sender | null {
 }
 
 /**
- * Whoever moves it tells all that the NIC had there; in a network it has the mode and link that this one
- * brings here.
+ * The client passes all settings that the NIC had on the source cluster. A NIC in a network drops its mode,
+ * link and VLAN, because the network of this cluster determines them.
  */
 export const nicFrom = (nic: Record<string, unknown>): Record<string, unknown> =>
   typeof nic.network === 'string' ? { ...nic, mode: null, link: null, vlan: null } : nic;
@@ -67,7 +68,10 @@ export const nicFrom = (nic: Record<string, unknown>): Record<string, unknown> =
 type Arriving = Pick<Instance, 'uuid' | 'primary_node' | 'name' | 'os'>;
 type ItsDisk = Pick<Disk, 'uuid' | 'size' | 'mirror'>;
 
-/** Before anything is made: fails when the other cluster is not one that may send. */
+/**
+ * Starts listening for the disks. This runs before anything is created, and fails if the source cluster is
+ * not authorized to send.
+ */
 export function expectDisks(
   ctx: RunContext,
   { uuid, primary_node, os }: Arriving,
@@ -90,7 +94,10 @@ export function expectDisks(
   );
 }
 
-/** Once they are here the instance stays, whatever fails: the other cluster may have removed its own. */
+/**
+ * Receives the disks. Once they have arrived, no failure removes the instance, because the source cluster may
+ * have removed its own copy.
+ */
 export async function takeDisks(
   ctx: RunContext,
   { uuid, primary_node, name, os }: Arriving,

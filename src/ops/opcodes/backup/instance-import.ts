@@ -1,6 +1,6 @@
 /**
- * Making an instance from a backup: what was not asked for otherwise is as it was, and its disks hold what
- * they held.
+ * Creates an instance from an export. The disks get the exported data, and settings that the request does not
+ * override are taken from the export.
  */
 
 import { dataDisks } from '../../../config/disks/state-disks.ts';
@@ -15,21 +15,22 @@ import type { DiskRequest, NicRequest } from '../instance/instance-spec.ts';
 import { hasExportVerbs } from './export-plan.ts';
 
 export interface BackupSource {
-  /** null: the one node that has it. */
+  /** The node that has the export. If null, exactly one node must have it, and that node is used. */
   readonly node: string | null;
   readonly name: string;
   /** An absolute path on that node, which is tried before the name. */
   readonly path?: string;
 }
 
-/** Where a backup is, and what it says. */
+/** The node that has a backup, and the settings that the backup contains. */
 export interface FoundBackup {
   readonly node: string;
   readonly backup: InstanceBackup;
 }
 
 /**
- * @param path Ganeti's: of the backup's directory, whose last part is its name; null: that of the instance
+ * @param path Ganeti's source path: the backup's directory, whose last component is the backup's name. If
+ * null, the name of the instance is used.
  */
 export function sourceOf(instance_name: string, node: string | null, path: string | null): BackupSource {
   const name = path?.split('/').findLast((part) => part !== '') ?? instance_name;
@@ -72,7 +73,10 @@ export async function findBackup(ctx: RunContext, { node, name, path }: BackupSo
   );
 }
 
-/** Disks as they were, or those asked for: they may be larger, and more. */
+/**
+ * Returns the requested disks, or the backup's disks if none were requested. The request may have more and
+ * larger disks than the backup.
+ */
 export function disksOf(asked: readonly DiskRequest[], backup: InstanceBackup): readonly DiskRequest[] {
   const disks = dataDisks(backup.disks);
   if (asked.length === 0) return disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name }));
@@ -108,7 +112,8 @@ export function withBackupParams(
   return disks.map((disk, at) => {
     const params = dataDisks(backup.disks)[at]?.params;
     if (params === undefined) return disk;
-    // Another provider would not know the parameters of the former one.
+    // If the request names another storage provider, the parameters of the former provider are dropped,
+    // because the new one would not know them.
     const is_other = (disk.params?.provider ?? params.provider) !== params.provider;
     const restored = restoredParams({ dev_type: is_other ? '' : backup.disk_template, params }, template);
     return { ...disk, params: { ...restored, ...disk.params } };
@@ -116,8 +121,9 @@ export function withBackupParams(
 }
 
 /**
- * NICs as they were. Only the instance itself, gone since, gets its own addresses again: beside it nobody may
- * have them. For use inside `learn`.
+ * Returns the NICs of the backup. They keep their MAC and IP addresses only if the instance is restored under
+ * its old name and the MAC address is unused. Any other instance gets new addresses. Call it inside
+ * `ctx.learn`.
  */
 export function nicsOf(
   { state }: RunContext,

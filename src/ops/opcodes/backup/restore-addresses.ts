@@ -1,4 +1,7 @@
-/** Handles the addresses of a removed instance that were given to others before it is restored. Pure. */
+/**
+ * Handles IP addresses of a removed instance that were assigned to other instances before the restore. The
+ * functions are pure.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { because } from '../../../errors/error-info.ts';
 import { wrongInput } from '../../params.ts';
@@ -19,8 +22,9 @@ function conflictOf(state: StateView, instance_name: string, nic: NicRequest): s
 }
 
 /**
- * A guest may have its address in its own configuration, so the address changes only on request.
- * @throws OpError
+ * Resolves address conflicts. A guest may have its address in its own configuration, so the address changes
+ * only on request.
+ * @throws OpError if an address is taken and `new_addresses` is false.
  */
 export function withFreeAddresses(
   state: StateView,

@@ -1,5 +1,6 @@
 /**
- * Whether a backup fits the disks that it is to be written to, and whether its settings can be trusted. Pure.
+ * Pure checks of whether a backup fits the disks that it will be written to, and whether its settings can be
+ * trusted.
  */
 
 import type { DiskRole } from '../../../config/disks/state-disks.ts';
@@ -20,10 +21,11 @@ const indexesOf = (disks: Sized, role: DiskRole | undefined): readonly number[] 
   disks.flatMap((disk, at) => (disk.role === role ? [at] : []));
 
 /**
- * For each disk of the backup, the index of the instance's disk that takes it. State disks that only the
- * instance has are left alone.
- * @param pending the uuids of disks that the instance had, but its guest did not; they are left alone too
- * @throws OpError
+ * Returns, for each disk of the backup, the index of the instance's disk that it is restored to. State disks
+ * that only the instance has are left unchanged.
+ * @param pending The UUIDs of disks that were configured but not yet attached to the guest at the time of the
+ * backup. They are left unchanged too.
+ * @throws OpError if the number or the sizes of the disks do not fit.
  */
 export function matchDisks(saved: Sized, present: Sized, pending: readonly string[] = []): readonly number[] {
   const had = indexesOf(saved, undefined).length;
@@ -48,9 +50,9 @@ export function matchDisks(saved: Sized, present: Sized, pending: readonly strin
 }
 
 /**
- * The hypervisor parameters of a backup that can give its guest files, devices or privileges of the host.
- * Whoever can write to the target can set them.
- * @param trusted those of the instance that was backed up, if it still exists
+ * Returns the hypervisor parameters of a backup that can give its guest files, devices or privileges of the
+ * host. Anyone with write access to the backup target could have set them.
+ * @param trusted The parameters of the instance that was backed up, if it still exists.
  */
 export function hostSettings(
   { hypervisor, hvparams }: Pick<InstanceBackup, 'hypervisor' | 'hvparams'>,

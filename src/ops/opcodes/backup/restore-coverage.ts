@@ -1,4 +1,7 @@
-/** Keeps an instance that is re-created from a backup in its backup schedules and replication rules. Pure. */
+/**
+ * Keeps an instance that is re-created from a backup in its backup schedules and replication rules. The
+ * functions are pure.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { covers, schedulesOf } from '../../../config/backups/backup-coverage.ts';
@@ -6,8 +9,10 @@ import { isControlTag, isPolicyTag } from '../../members/setting-rules.ts';
 import type { StoredBackup } from '../../verbs/backup-verbs.ts';
 
 /**
- * The tags that schedules and rules go by come from the newest backup, even if an older one is restored.
- * @param is_member a member must not get back a tag that an administrator has removed since
+ * Returns the tags of a re-created instance. The tags by which schedules and rules select instances come from
+ * the newest backup, even if an older backup is restored.
+ * @param is_member Whether a project member restores it. A member must not get back a tag that an
+ * administrator has removed since.
  */
 export function recreatedTags(
   state: StateView,
@@ -20,8 +25,8 @@ export function recreatedTags(
 }
 
 /**
- * A schedule may also go by the node group, which a backup does not record. Null if there is nothing to warn
- * of.
+ * Returns a warning if no schedule of the target covers the restored instance, and otherwise null. This can
+ * happen because a schedule may select by node group, which a backup does not record.
  */
 export function unscheduledWarning(state: StateView, uuid: string, target: string): string | null {
   const instance = state.get('instances', uuid);

@@ -1,4 +1,7 @@
-/** The disks of an instance that is created from a backup, with the parameters that they had. Pure. */
+/**
+ * Computes the disks of an instance that is created from a backup, with the parameters that they had. The
+ * functions are pure.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
@@ -28,10 +31,10 @@ function knownParams(state: StateView, template: string, original: Instance | un
 }
 
 /**
- * Whoever can write to the target could otherwise put a disk into another tenant's pool, or use another
- * tenant's key.
- * @param original the instance that was backed up, if it still exists
- * @throws OpError for a parameter that needs `trust_settings`
+ * Returns the disks to create. Unknown storage parameters are refused, because anyone with write access to
+ * the backup target could otherwise put a disk into another tenant's pool, or use another tenant's key.
+ * @param original The instance that was backed up, if it still exists.
+ * @throws OpError if a parameter needs `trust_settings`.
  */
 export function restoredDisks(
   state: StateView,

@@ -1,6 +1,6 @@
 /**
- * What a project had in a lost cluster comes back, whatever its quota is and whatever members have done to
- * its security groups. Pure.
+ * Adjusts the settings of a project's instance that is restored after the loss of its cluster. The restore
+ * succeeds regardless of the project's quota, and of changes that members have made to its security groups.
  */
 
 import { findByIdentity } from '../../../config/backups/backup-owner.ts';
@@ -14,8 +14,8 @@ import type { CreateSettings } from '../instance/create/create-params.ts';
 import type { LocatedBackup } from './target-lookup.ts';
 
 /**
- * A member's restore stays within the quota, because the backups also include instances that were removed
- * long ago.
+ * Lifts the quota only for an administrator's restore. A project member's restore stays within the quota,
+ * because the backups also include instances that were removed long ago.
  */
 export function asLostInstance(
   ctx: RunContext,

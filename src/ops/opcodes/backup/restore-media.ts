@@ -1,4 +1,7 @@
-/** CD-ROM images are not in a backup, so a restore must not depend on them. Pure. */
+/**
+ * Finds and ejects the CD-ROM images in a backup's settings. A backup does not contain these images, so a
+ * restore must not depend on them.
+ */
 
 import { cdrom_images } from '../../../config/hypervisors/kvm-values.ts';
 import { os_iso_params } from '../../../config/instances/os-parameters.ts';
@@ -13,7 +16,10 @@ export function mediaOf({ hvparams, osparams }: InstanceBackup): readonly (reado
   return drives.flatMap(([name, image]) => (image ? [[name, String(image)] as const] : []));
 }
 
-/** Empties drives as `skein instance eject` does. @param names their parameters; the default is all */
+/**
+ * Empties CD-ROM drives as `skein instance eject` does.
+ * @param names The parameters of the drives to empty. By default, all drives are emptied.
+ */
 export function withoutMedia(
   settings: InstanceBackup,
   names: readonly string[] = mediaOf(settings).map(([name]) => name),

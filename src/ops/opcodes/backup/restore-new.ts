@@ -88,8 +88,8 @@ function refuseLoneReplica(state: StateView, template: string): void {
 }
 
 /**
- * An ISO stays in its drive if the catalog has it, and a path or a URL if the administrator asks for the
- * saved settings.
+ * Returns the parameters of the drives that must be emptied. An ISO stays in its drive if the image catalog
+ * has it. A path or a URL stays only with `trust_settings`.
  */
 function unavailableMedia(state: StateView, settings: InstanceBackup, trust: Trust): readonly string[] {
   return mediaOf(settings).flatMap(([name, image]) => {
@@ -101,22 +101,23 @@ function unavailableMedia(state: StateView, settings: InstanceBackup, trust: Tru
 }
 
 /**
- * Whether the new instance takes the place of a removed one. Under another name, or beside the original, it
- * is a copy.
+ * Returns whether the new instance replaces a removed one. It is only a copy if it has another name, or if
+ * the original still exists.
  */
 function isRecreation(
   state: StateView,
   { backup, owner, left_project }: LocatedBackup,
   { name }: CreateParams,
 ): boolean {
-  // Its retention would otherwise prune the backups of the instance's later owner.
+  // The instance left the project after this backup. If it counted as re-created, its retention would prune
+  // the backups of the instance's later owner.
   if (left_project) return false;
   return name === backup.name && (owner === undefined || findByIdentity(state, owner) === undefined);
 }
 
 /**
- * The requested project, where '' means none; or that of the original; or that of the backup, if it still
- * exists.
+ * Returns the project of the new instance. The requested project comes first ('' means none), then the
+ * original instance's project, then the project in the backup if it still exists.
  */
 function projectOfCopy(
   state: StateView,
@@ -128,8 +129,8 @@ function projectOfCopy(
 }
 
 /**
- * A replicated instance gets back its UUID and the serial numbers of its disks, and with them its role and
- * its standby.
+ * A replicated instance gets back its UUID and the serial numbers of its disks, so that it keeps its
+ * replication role and its standby.
  */
 function continuingReplica(ctx: RunContext, given: CreateSettings, saved: InstanceBackup): CreateSettings {
   const replica = given.original_uuid && recordToContinue(ctx.state, given.original_uuid);
@@ -141,8 +142,8 @@ function continuingReplica(ctx: RunContext, given: CreateSettings, saved: Instan
 }
 
 /**
- * A removed standby returns by itself, at first perhaps under another name. The restore would then create a
- * second guest.
+ * A removed standby is re-created automatically, possibly under another name at first. Restoring it under its
+ * old name would then create a second guest, so this is refused.
  */
 function refuseBesideStandby(
   state: StateView,

@@ -1,4 +1,7 @@
-/** What the opcodes on backups share: finding a target, a node that can use it, and a backup in it. */
+/**
+ * Helpers that the backup opcodes share. They find a backup target, a node that can use it, and a backup in
+ * it.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { identityOf } from '../../../config/backups/backup-owner.ts';
@@ -24,7 +27,10 @@ export const backup_id: Param<string> = {
   schema: { type: 'string', pattern: id_pattern.source },
 };
 
-/** Opcodes leave it out of their `rights`, so that it needs `cluster:modify`. */
+/**
+ * Allows backups of another instance with the same name. Opcodes leave this parameter out of their `rights`,
+ * so that it needs `cluster:modify`.
+ */
 export const other_instance = optional(flag, false);
 
 /** The name that the instance had at the time of the backup, if it has been renamed since. */
@@ -46,8 +52,9 @@ export function duplicateTargets(state: StateView, name: string): readonly strin
 }
 
 /**
- * The locks also cover the duplicates of the target, which have the same files.
- * @param exclusive for jobs that add or remove files
+ * Returns the locks for the backups of one instance in a target. They also cover duplicates of the target,
+ * which share its files.
+ * @param exclusive True for jobs that add or remove files.
  */
 export function seriesLocks(
   state: StateView,
@@ -65,7 +72,11 @@ export function seriesLocks(
   ];
 }
 
-/** A job that names its instance by UUID may have asked for its locks before a rename. @throws OpError */
+/**
+ * Checks that the job holds the lock for the backups under this name. A job that identifies its instance by
+ * UUID may have requested its locks before a rename.
+ * @throws OpError if the job does not hold the lock.
+ */
 export function needSeriesLock({ state, job }: RunContext, target: string, name: string): void {
   if (state.get('jobs', jobKey(job))?.locks.some((lock) => lock.name === seriesLock(target, name))) return;
   throw new OpError(
@@ -82,7 +93,7 @@ export function needInstanceFolder(name: string): void {
 
 export const isUsable = (node: Node): boolean => !node.offline && node.health === 'member';
 
-/** @throws OpError if there is none, or if its node is not available */
+/** @throws OpError if the target does not exist, or if its node is not available. */
 export function needTarget(state: StateView, name: string): BackupTarget {
   const target = state.get('backup_targets', name);
   if (target === undefined)
@@ -106,11 +117,14 @@ export function needUnreserved(state: StateView, target: string): void {
 
 export interface PlacedSeries {
   readonly series: SeriesRef;
-  /** The node that reads and changes it. */
+  /** The node that reads and changes this series of backups. */
   readonly node: string;
 }
 
-/** A node that can use the target. @param preferred is taken if it can, which spreads the work */
+/**
+ * Returns a node that can use the target.
+ * @param preferred This node is chosen if it can use the target, which spreads the work.
+ */
 export function nodeForTarget(ctx: RunContext, target: string, preferred?: string): string {
   const { state } = ctx;
   const usable = state
@@ -127,14 +141,15 @@ export function nodeForTarget(ctx: RunContext, target: string, preferred?: strin
 export interface SeriesRequest extends Pick<SeriesRef, 'pruning'> {
   readonly instance_name: string;
   readonly target: string;
-  /** The backups of other instances that had the name may be used too. */
+  /** Whether backups of other instances that once had this name may be used too. */
   readonly other_instance?: boolean;
   readonly former_name?: string | null;
 }
 
 /**
- * One recorded step, which limits the job to the backups of the instance that has the name now. The limit is
- * part of the series, so that a leader of an earlier release passes it on when it resumes the job.
+ * Determines the series of backups and the node that accesses it, in one recorded step. The job is limited to
+ * the backups of the instance that has the name now. The limit is stored in the series, so that a leader of
+ * an earlier release passes it on when it resumes the job.
  */
 export function placeSeries(ctx: RunContext, step: string, request: SeriesRequest): Promise<PlacedSeries> {
   const { instance_name, target, pruning, former_name = null } = request;
@@ -142,7 +157,7 @@ export function placeSeries(ctx: RunContext, step: string, request: SeriesReques
     if (pruning) needUnreserved(ctx.state, target);
     const project = projectOfJob(ctx);
     const named = findInstance(ctx.state, instance_name);
-    // For a member, an instance of somebody else is like one that was removed.
+    // For a project member, an instance outside the project is treated as if it had been removed.
     const instance = project === undefined || named?.project === project.name ? named : undefined;
     const former_names = instance?.former_names ?? [];
     if (former_name !== null && !former_names.includes(former_name))
@@ -175,7 +190,7 @@ export interface LocatedBackup extends Omit<StoredBackup, 'id'> {
   readonly node: string;
 }
 
-/** An `id` of null means the newest. */
+/** Finds a backup in a target. An `id` of null means the newest backup. */
 export async function locateBackup(
   ctx: RunContext,
   request: SeriesRequest & { readonly id: string | null },

@@ -1,11 +1,11 @@
 /**
- * Parameters of moves between clusters. What is signed is read by the node that has the secret; here only its
- * shape.
+ * Parameters for moving instances between clusters. Only the shape of signed values is checked here. The node
+ * that has the secret verifies them.
  */
 import { listOf, oneOf, type Param } from '../../params.ts';
 import { max_disks } from '../instance/instance-spec.ts';
 
-const word: Param<string | number> = {
+const signed_field: Param<string | number> = {
   expected: 'a string or a number',
   required: true,
   read: (value) =>
@@ -14,11 +14,13 @@ const word: Param<string | number> = {
       : undefined,
 };
 
-/** A few words, the last two of which are digest and salt. */
-export const signedText = listOf(word, 5);
+/** A signed value: a short list of fields, of which the last two are the digest and the salt. */
+export const signedText = listOf(signed_field, 5);
 export const targets = listOf(signedText, max_disks);
 
-/** Whether data are compressed on their way; Ganeti has names for how well. */
+/**
+ * Ganeti's names of compression methods. Skein only distinguishes whether the data is compressed in transit.
+ */
 const kinds = oneOf('none', 'gzip', 'gzip-fast', 'gzip-slow');
 export const compression: Param<boolean> = {
   expected: kinds.expected,

@@ -1,7 +1,7 @@
 /**
- * Before an export, the instance is booted once from the cluster's `zeroing_image`, which fills what is free
- * on its disks with zeros. That helper is the instance's guest, under its epoch and guard: for fencing and
- * mirrors it is a start like any other.
+ * Zeroes the free space of an instance's disks before an export, by booting the instance once from the
+ * cluster's `zeroing_image`. This helper guest runs under the instance's epoch and HA guard, so fencing and
+ * mirrored disks treat it like any other start.
  */
 import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';
 import { fillHvParams } from '../../../config/params.ts';
@@ -22,21 +22,21 @@ const perMib: Param<number> = {
   read: (value) => (typeof value === 'number' && value >= 0 && value <= 60 ? value : undefined),
 };
 
-/** Of OP_BACKUP_EXPORT. */
+/** The parameters of OP_BACKUP_EXPORT that control zeroing. */
 export const zeroing_params = {
   zero_free_space: optional(flag, false),
   zeroing_timeout_fixed: nullable(integer(0, 86_400)),
   zeroing_timeout_per_mib: nullable(perMib),
 };
 
-/** Times are seconds. */
+/** The timeouts are in seconds. */
 export interface Zeroing {
   readonly zero_free_space: boolean;
   readonly zeroing_timeout_fixed: number | null;
   readonly zeroing_timeout_per_mib: number | null;
 }
 
-/** @throws OpError for what does not go together, as in Ganeti */
+/** @throws OpError for combinations of parameters that Ganeti rejects too. */
 export function checkZeroing(given: Zeroing & { shutdown: boolean; compress: boolean }): void {
   if (given.zero_free_space && !(given.shutdown && given.compress))
     throw wrongInput('zero_free_space needs both shutdown and compress');
@@ -50,7 +50,10 @@ interface ZeroingPlan {
   readonly guard_changes: boolean;
 }
 
-/** For use inside `learn`, before the guest is stopped. @throws OpError where no helper can be started */
+/**
+ * Plans the zeroing. Call it inside `ctx.learn`, before the guest is stopped.
+ * @throws OpError if the helper guest cannot be started.
+ */
 export async function planZeroing(
   ctx: RunContext,
   facts: InstanceFacts,
@@ -81,7 +84,10 @@ export async function planZeroing(
   return { image, timeout_ms: Math.round(timeout_s * 1000), guard_changes };
 }
 
-/** Its guest is down before and after. An instance that is not up may get a new epoch. */
+/**
+ * Runs the helper guest. The instance's own guest is stopped before and after the call. An instance that is
+ * not marked as up may get a new epoch.
+ */
 export async function zeroFreeSpace(
   ctx: RunContext,
   facts: InstanceFacts,

@@ -61,7 +61,8 @@ export const burninDisconnect: Opcode<DisconnectParams> = {
     const { uuid, name, duration_ms } = await ctx.learn('node', () => makePlan(ctx, given));
     await ctx.step('disconnect', uuid, 'burnin.disconnect', { run: given.run, delay_ms, duration_ms });
     await ctx.log(`node ${name} disconnects for ${seconds(duration_ms)}`);
-    // The lock keeps other guests away until the node can no longer start them.
+    // The job keeps the node lock during this wait, so that no other guest starts on the node before it has
+    // disconnected.
     await ctx.sleep('disconnected', 2 * delay_ms);
     return { duration_ms };
   },

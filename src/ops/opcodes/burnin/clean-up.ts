@@ -11,7 +11,7 @@ import { OpError } from '../../types.ts';
 export interface Selection {
   /** Null selects all runs. */
   readonly run: string | null;
-  /** The guests stay, and so does their network. */
+  /** If true, the test instances and their network are not removed. */
   readonly keep_instances: boolean;
 }
 
@@ -65,7 +65,10 @@ async function runAll(ctx: RunContext, step: string, choose: () => readonly OpIn
   }
 }
 
-/** The directory goes first, because only the target records on which node it is. */
+/**
+ * Removes the backup targets. Each directory is deleted before its target, because only the target records
+ * which node has the directory.
+ */
 async function removeTargets(ctx: RunContext, step: string, selection: Selection): Promise<void> {
   const targets = await ctx.learn(step, () =>
     objectsOf(ctx.state, selection)['backup target'].map(({ name, node }) => ({
@@ -91,7 +94,8 @@ async function removeOnce(ctx: RunContext, round: number, selection: Selection):
   );
   await runAll(ctx, `others-${round}`, () => {
     const { network, image } = objectsOf(state, selection);
-    // A node that is down would keep its copy of the image.
+    // Images are removed only when all nodes are up, or in the last round, because a node that is down would
+    // keep its copy.
     const images = troubleOf(state, ctx.ports.live) === null || round === rounds ? image : [];
     return [
       ...network.map(({ uuid }) => ({ OP_ID: 'OP_NETWORK_REMOVE', network_name: uuid })),
@@ -102,8 +106,9 @@ async function removeOnce(ctx: RunContext, round: number, selection: Selection):
 }
 
 /**
- * If a node is down, the rest is removed when it returns or is marked offline.
- * @throws OpError if something stays
+ * Removes the selected objects. If a node is down, the remaining objects are removed when it returns or is
+ * marked offline.
+ * @throws OpError if some objects cannot be removed.
  */
 export async function cleanUp(ctx: RunContext, selection: Selection): Promise<void> {
   const troubleNow = (): string | null => troubleOf(ctx.state, ctx.ports.live);

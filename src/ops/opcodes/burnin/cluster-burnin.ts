@@ -20,16 +20,16 @@ import { jobsOfRun, needBurninLevel, run_uuid, supervisors, wrongState } from '.
 
 const parse = parser({
   run: nullable(run_uuid),
-  /** It only removes what earlier runs have left. */
+  /** If true, the job only removes what earlier runs have left behind. */
   clean_up: optional(flag, false),
   keep_instances: optional(flag, false),
-  /** The command counts as dead after so many seconds without a job. */
+  /** The `skein cluster burnin` command counts as dead if it submits no job for this many seconds. */
   idle_timeout: optional(integer(1, 3_600), 120),
 });
 
-/** A new leader needs a moment to hear from every node. */
+/** A new leader needs a moment to receive a report from every node. */
 const reports_timeout_ms = 10_000;
-/** A node that has returned takes no instance for about a minute. */
+/** A node that has just returned accepts no instances for about a minute. */
 const returning_timeout_ms = 5 * 60_000;
 const earlier_clean_up_timeout_ms = 5 * 60_000;
 
@@ -83,7 +83,9 @@ async function supervise(ctx: RunContext, run: string, idle_s: number): Promise<
   await ctx.learn('canceled', () => ctx.until(() => !isBusy(), undefined, 'the jobs of the burn-in to end'));
 }
 
-/** The run has a target of its own, so that it writes nothing to those of the administrator. */
+/**
+ * Adds a separate backup target for the run, so that the run writes nothing to the administrator's targets.
+ */
 async function addTarget(ctx: RunContext, run: string, node: string): Promise<void> {
   const { location } = await ctx.step('directory', node, 'burnin.directory', { run, remove: false });
   const op = {

@@ -1,7 +1,7 @@
 /**
- * Keeps test guests out of the N+1 reserve. Admission would not do: by default it only warns, and it refuses
- * neither a move nor anything in a group that already lacks the reserve. This check is that of
- * `cluster verify`.
+ * Keeps the test guests of a burn-in from using the N+1 reserve, with the same check as `cluster verify`. The
+ * admission check is not sufficient: by default it only warns, and it never refuses a move, or any change in
+ * a group that already lacks the reserve.
  */
 
 import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
@@ -12,7 +12,10 @@ import { clusterOf, needNode } from '../common/lookup.ts';
 
 type Guest = Pick<Instance, 'burnin'> & Partial<Pick<Instance, 'owner'>>;
 
-/** Call it after placement has recorded the choice of this node. @throws OpError */
+/**
+ * Call this after placement has recorded the choice of this node.
+ * @throws OpError if the test guest would use the N+1 reserve.
+ */
 export async function keepReserve(
   { state, ports }: RunContext,
   { owner }: Guest,

@@ -33,7 +33,10 @@ export const jobsOfRun = (state: StateView, run: string): readonly Job[] =>
     .find('jobs', 'open')
     .filter(({ reason }) => reason.some(([source, text]) => source === burnin_source && text === run));
 
-/** Nobody would remove a guest that is created after the clean-up has begun. @throws OpError */
+/**
+ * Refuses to create a test guest after the clean-up has begun, because nothing would remove it.
+ * @throws OpError if the run has ended or is being canceled.
+ */
 export function needRunInProgress(state: StateView, run: string): void {
   const job = supervisors(state).find(({ ops }) => ops.some(({ input }) => input['run'] === run));
   if (job === undefined || job.cancel_requested) throw wrongState(`burn-in ${run} is not in progress`);

@@ -1,7 +1,7 @@
 /**
- * Balances the cluster, one move after the other, each the best in the cluster as it is then and a job of its
- * own. It ends when nothing is worth a move any more, after so many moves, or as soon as anything is not
- * well.
+ * Balances the cluster by moving one instance at a time. Each move is the best one in the current state, and
+ * runs as a separate job. Balancing ends when no move is worthwhile, after `max_moves` moves, or as soon as
+ * the cluster is not healthy.
  */
 
 import { counted } from '../../../text/quantities.ts';
@@ -38,9 +38,9 @@ interface BalanceParams {
   readonly gain_per_down_s: number;
   /** Instances that run and cannot be migrated may be stopped and started elsewhere. */
   readonly allow_restart: boolean;
-  /** null: the job chooses each move. */
+  /** The moves to make, or null if the job chooses each move itself. */
   readonly skein_moves: readonly GivenMove[] | null;
-  /** Instances count with their CPU load of the last ten minutes, instead of all alike. */
+  /** If true, instances are weighted by their CPU load of the last ten minutes, instead of equally. */
   readonly measured_load: boolean;
 }
 
@@ -53,7 +53,7 @@ export const balanceRun: Opcode<BalanceParams> = {
   summary: (given) => summary(balance_id, given.group_name ?? 'all groups'),
   locks: () => [],
   async run(ctx: RunContext, given) {
-    // A move that was made is not taken back.
+    // Completed moves are not rolled back.
     ctx.pointOfNoReturn();
     const group = await ctx.learn('group', () =>
       given.group_name === null ? null : needGroup(ctx.state, given.group_name).uuid,
@@ -86,7 +86,7 @@ export const balanceRun: Opcode<BalanceParams> = {
         if (best === undefined) return null;
         const { instance, from, to, gain } = best;
         const now = ctx.state.get('instances', instance.uuid);
-        // Gone meanwhile, it is for its job to say so.
+        // If the instance was removed in the meantime, the job of the move will report that.
         const how = now === undefined ? 'stays-down' : howItMoves(clusterOf(ctx.state), now);
         const text = `instance ${instance.name} from ${from.name} to ${to.name}, gains ${gain.toFixed(8)}`;
         return { text, op: moveOp(instance, to, how, given.allow_restart) };
@@ -111,7 +111,10 @@ export const balanceRun: Opcode<BalanceParams> = {
   },
 };
 
-/** The job of the move checks that the target can take the instance. null: no move is left. */
+/**
+ * Prepares a move that the caller has planned, or returns null if no move is left. The job of the move checks
+ * that the target node can take the instance.
+ */
 function givenMove({ state }: RunContext, move: GivenMove | undefined, allow_restart: boolean) {
   if (move === undefined) return null;
   const [name, from, to] = move;

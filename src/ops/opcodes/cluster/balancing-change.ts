@@ -1,4 +1,7 @@
-/** The parameter `balancing` of a cluster: `on`, `off`, or some of its settings, which turn it on. */
+/**
+ * Parses and applies the cluster parameter `balancing`. Its value is `on`, `off`, or an object with some
+ * settings, which also turns balancing on.
+ */
 import { default_balancing } from '../../../config/defaults.ts';
 import type { Balancing } from '../../../config/model.ts';
 import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
@@ -18,7 +21,7 @@ export const balancingChange: Param<BalancingChange> = {
   },
 };
 
-/** Names and types here; bounds, and what fits together, are the state's to judge. */
+/** Checks only the name and the type. The state machine checks the bounds and the combination of settings. */
 function checkSetting(key: string, value: unknown): void {
   const known = settings.find((each) => each === key);
   if (known === undefined)
@@ -32,7 +35,10 @@ function checkSetting(key: string, value: unknown): void {
     );
 }
 
-/** @param before null: it was off, and what it was before that is not known any more */
+/**
+ * @param before The current settings, or null if balancing is off. Settings from before it was turned off are
+ * not kept.
+ */
 export function changedBalancing(before: Balancing | null, change: BalancingChange): Balancing | null {
   if (change === 'off') return null;
   return { ...default_balancing, ...before, ...(change === 'on' ? {} : change) };

@@ -1,4 +1,7 @@
-/** Ends the cluster: only when it has no instances and only one node. The job that does it goes with it. */
+/**
+ * Destroys the cluster, which must have no instances and only one node. The record of this job is destroyed
+ * with it.
+ */
 
 import { detachedInTheWay } from '../../../config/disks/apply-detached.ts';
 import { counted } from '../../../text/quantities.ts';

@@ -1,10 +1,10 @@
 /**
- * Enters objects that another cluster had: networks, node groups, and instances as they are, on disks that
- * exist or are brought by hand. Nothing is made, no node is asked, and no instance is up: its guest may still
- * run over there.
+ * Imports networks, node groups and instances of another cluster into the configuration. The disks must
+ * already exist, or be copied by hand. Nothing is created on the nodes, and no node is contacted. No instance
+ * is marked as up, because its guest may still run on the other cluster.
  *
- * All of it is one entry. What is there already, by its UUID, is left as it is, so that the same job may come
- * again.
+ * The whole import is one Raft log entry. Objects whose UUID already exists are left unchanged, so the same
+ * job can be repeated.
  */
 import type { StateView } from '../../../config/api.ts';
 import { type Command, checkCommand } from '../../../config/commands.ts';
@@ -32,20 +32,23 @@ export const added_object: Param<Record<string, unknown>> = {
 const parse = parser({
   objects: listOf(added_object, most_objects),
   /**
-   * By uuid of their instances, which have them sealed: what is private is in parameters of this name only.
+   * The private OS parameters, by instance UUID. They are passed separately, because only parameters with
+   * this name are treated as private and encrypted.
    */
   osparams_private: nullable(paramsByName),
 });
 
 interface ImportParams {
-  /** Times and boots are 0: they are of the moment of the entry. */
+  /**
+   * The times and boot counters in these commands are 0. They are filled in when the commands are committed.
+   */
   readonly objects: readonly Addition[];
 }
 
 interface Plan {
-  /** Positions of those that are not there yet. */
+  /** The indexes of the objects that do not exist yet. */
   readonly missing: readonly number[];
-  /** Of the nodes of new instances, by uuid. */
+  /** The boot counters of the primary nodes of the new instances, by node UUID. */
   readonly boots: { readonly [node: string]: number };
   readonly warnings: readonly string[];
 }
@@ -144,7 +147,7 @@ export function planOf(state: StateView, objects: readonly Addition[]): Plan {
   const boots: Record<string, number> = {};
   const warnings: string[] = [];
   for (const [at, each] of objects.entries()) {
-    if (isThere(state, each)) continue;
+    if (alreadyExists(state, each)) continue;
     missing.push(at);
     if (each.type !== 'instance-add') continue;
     const { instance, disks } = each;
@@ -169,7 +172,7 @@ export function planOf(state: StateView, objects: readonly Addition[]): Plan {
   return { missing, boots, warnings };
 }
 
-function isThere(state: StateView, addition: Addition): boolean {
+function alreadyExists(state: StateView, addition: Addition): boolean {
   switch (addition.type) {
     case 'network-add':
       return state.get('networks', addition.network.uuid) !== undefined;

@@ -1,4 +1,7 @@
-/** Takes the master IP down, or has whoever leads bring it up again. It stays so for later leaders, too. */
+/**
+ * Deactivates the master IP, or makes the leader activate it again. The setting also applies to later
+ * leaders.
+ */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';

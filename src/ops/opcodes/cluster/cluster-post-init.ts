@@ -1,6 +1,6 @@
 /**
- * Nothing but its hooks, those of `cluster-init`. A founder runs them by itself; this is to have them run
- * again.
+ * Runs the `cluster-init` hooks and does nothing else. The node that creates a cluster runs them
+ * automatically; this opcode runs them again.
  */
 import { clusterHooks } from '../../hooks/declare-hooks.ts';
 import { parser } from '../../params.ts';
@@ -8,7 +8,7 @@ import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { cluster_shared } from '../common/lookup.ts';
 
-/** Answers true. */
+/** The result is always true. */
 export const clusterPostInit: Opcode<unknown> = {
   id: 'OP_CLUSTER_POST_INIT',
   version: 1,

@@ -1,6 +1,6 @@
 /**
- * Does nothing, and says why: every node has the configuration as soon as it is in force. For scripts of
- * Ganeti's.
+ * An opcode for compatibility with Ganeti scripts. It only logs that there is nothing to distribute, because
+ * the configuration is replicated to every node automatically.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';

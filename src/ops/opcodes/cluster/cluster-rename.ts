@@ -1,6 +1,7 @@
 /**
- * Gives the cluster another name, and another master IP if one is given. Ganeti looks the address up under
- * the name; here whoever submits the job does that, since the answer depends on where it is asked.
+ * Renames the cluster, and changes the master IP if one is given. Ganeti resolves the name to get the
+ * address. Here the client that submits the job does that, because the answer depends on the host that
+ * resolves it.
  */
 
 import { checkIp } from '../../../config/validate.ts';
@@ -43,7 +44,7 @@ export const clusterRename: Opcode<ReturnType<typeof parse>> = {
           `nothing to change: the cluster is already called ${cluster_name}, and its master IP is unchanged`,
         );
       checkNetmask({ master_ip: ip, master_netmask });
-      // Also one that is down, and would not answer.
+      // The configuration is checked first, because a node that is down would not answer the probe.
       const holder = ctx.state
         .list('nodes')
         .find((node) => [node.primary_ip, node.secondary_ip].includes(ip));

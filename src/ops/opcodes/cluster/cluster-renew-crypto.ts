@@ -1,7 +1,10 @@
 /**
- * A new authority for the remote API, with a new key, and new certificates on every node. The opcode only
- * withdraws the present one and waits: keys are made by whoever leads (node/rapi/tls/authority.ts), and are
- * never in the log. Or an operator's certificate for all nodes, which the log has sealed.
+ * Renews the certificates of the remote API, in one of two ways:
+ * - It replaces the CA and its key, and every node gets a new certificate. The opcode only withdraws the
+ *   current CA and waits. The leader generates the keys (node/services/rapi/tls/authority.ts), and they are
+ *   never stored in the Raft log.
+ * - It installs an administrator's certificate on all nodes. That certificate is stored encrypted in the Raft
+ *   log.
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, idle, nullable, optional, parser, text, wrongInput } from '../../params.ts';
@@ -11,9 +14,15 @@ import { cluster_params, cluster_shared, clusterOf, isLost } from '../common/loo
 
 const no_ssh = 'nodes do not use SSH';
 const parse = parser({
-  /** Not Ganeti's, whose command does that without a job. */
+  /**
+   * Ganeti's opcode does not have this parameter, because Ganeti's command renews the certificate without a
+   * job.
+   */
   rapi_certificate: optional(flag, false),
-  /** Nor this: certificate, chain and key. Sealed when the job runs. */
+  /**
+   * The certificate, its chain and its key. The value is already encrypted when the job runs. Ganeti does not
+   * have this parameter either.
+   */
   rapi_pem_secret: nullable(text),
   node_certificates: idle('a node gets a new key by leaving and joining again', false),
   renew_ssh_keys: idle(no_ssh, false),
@@ -47,7 +56,7 @@ export const clusterRenewCrypto: Opcode<ReturnType<typeof parse>> = {
         .list('nodes')
         .map((node) => ({ uuid: node.uuid, name: node.name, away: node.offline || isLost(node) })),
     );
-    await (sealed === null ? withdraw(ctx) : give(ctx, sealed));
+    await (sealed === null ? withdraw(ctx) : installCertificate(ctx, sealed));
     for (const { uuid, name, away } of nodes) {
       const shown = away
         ? null
@@ -69,7 +78,7 @@ async function withdraw(ctx: RunContext): Promise<void> {
   await ctx.log('the CA of the remote API was replaced; clients that pin it need the new one');
 }
 
-async function give(ctx: RunContext, sealed: string): Promise<void> {
+async function installCertificate(ctx: RunContext, sealed: string): Promise<void> {
   const judge = await ctx.learn('judge', () => ctx.ports.leader());
   const { problem } = await ctx.step('check', judge, 'node.check-certificate', { sealed });
   if (problem !== '')

@@ -1,6 +1,6 @@
 /**
- * Records the sizes of disks whose files were made larger by hand. No disk shrinks: of a smaller file there
- * is a warning.
+ * Records the actual sizes of disks whose files were enlarged by hand. A recorded size never shrinks: a
+ * smaller file only causes a warning.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -15,7 +15,7 @@ import { isInProject } from '../project/project-limits.ts';
 
 const parse = parser({ instances: optional(listOf(name, 10_000), []) });
 
-/** Ganeti's form. */
+/** One element of the result, in Ganeti's format. */
 type Change = readonly [instance: string, disk: number, what: 'size', size_mib: number];
 
 function namesOf(state: StateView, refs: readonly string[]): readonly string[] {
@@ -36,7 +36,8 @@ export const clusterRepairDiskSizes: Opcode<ReturnType<typeof parse>> = {
   effectOnGuest: () => 'none',
   async run(ctx: RunContext, { instances }) {
     const uuids = await ctx.learn('instances', () => {
-      // One that has come since the locks were taken is another job's.
+      // Instances that were created after the locks were taken are skipped, because this job does not hold
+      // their locks.
       const held = new Set(ctx.state.get('jobs', jobKey(ctx.job))?.locks.map((lock) => lock.name));
       const found =
         instances.length === 0
@@ -72,7 +73,8 @@ async function repair(ctx: RunContext, uuid: string): Promise<readonly Change[]>
     const size = Math.ceil(found.size_mib);
     if (size === spec.size) continue;
     const differs = `${what} has ${size} MiB, not ${spec.size} MiB`;
-    // Copies that count as the same would not be in what one of them has more.
+    // A mirrored disk is not adjusted, because its replicas count as in sync but would differ in the added
+    // part.
     if (size < spec.size || isReplicated(template)) {
       const why =
         size < spec.size
@@ -92,7 +94,8 @@ async function repair(ctx: RunContext, uuid: string): Promise<readonly Change[]>
         ...(isInProject(ctx, uuid) && { measured: true }),
       },
     ]);
-    // A guest that runs could not be migrated to a disk of another size than it knows.
+    // A running guest is told the new size, because it could not be migrated to a disk whose size differs
+    // from the one it knows.
     await ctx.step(`grow-${disk}`, node, 'disk.grow', { disk }, { tolerate_lost: true });
     await ctx.log(`${differs}: recorded`);
     changes.push([facts.name, index, 'size', size]);

@@ -1,5 +1,5 @@
 /**
- * Changes parameters of the cluster. Parameter sets are merged; the value `default` takes one setting back.
+ * Changes parameters of the cluster. Parameter sets are merged, and the value `default` resets one setting.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -69,7 +69,7 @@ import { checkDefaultMemory, checkDefaults } from './defaults-check.ts';
 import { checkHa, scalar_parameters } from './parameter-input.ts';
 import { changedPool, uid_ranges } from './uid-pool.ts';
 
-/** By hypervisor; null takes back all that was set for it. */
+/** The parameters of one OS, by hypervisor. Null removes all parameters that were set for that hypervisor. */
 type OsSets = { readonly [hypervisor: string]: Params | null };
 const osHvp: Param<{ readonly [os: string]: OsSets }> = {
   expected: 'an object of OS names, each with an object of hypervisors, each with its parameters or null',
@@ -167,7 +167,8 @@ export const clusterSetParams: Opcode<ClusterParams> = {
     checkHa(given.ha ?? {});
     if (given.audit_syslog && parseSyslogAddress(given.audit_syslog) === null)
       throw wrongInput(`OP_CLUSTER_SET_PARAMS: parameter audit_syslog is invalid: ${syslog_address_hint}`);
-    // Its value is not repeated: it may be most of the right one. What is sealed already is longer.
+    // The message does not repeat the value, because it may be most of the real secret. A value that is
+    // already encrypted is always long enough.
     if (
       given.cluster_domain_secret !== null &&
       given.cluster_domain_secret.length < least_domain_secret_chars
@@ -223,7 +224,8 @@ export const clusterSetParams: Opcode<ClusterParams> = {
     const cluster = clusterOf(ctx.state);
     const after = { ...cluster, ...changes, ha: cluster.ha };
     const warning = newViolators(violators(ctx.state, cluster), violators(ctx.state, after));
-    // Before the change: afterwards another leader could not tell any more who kept to the policy of then.
+    // The warning is logged before the change. Afterwards, a new leader could no longer tell which instances
+    // met the old policy.
     if (warning !== null) await ctx.log(warning, 'warning');
     for (const [hypervisor, changed] of Object.entries(given.hvparams ?? {})) {
       const defaults = fillHvParams(after, { hypervisor, os: '', hvparams: {} });
@@ -324,7 +326,10 @@ function checkOsSets(sets: OsSets): OsSets {
   return mapValues(checked, (set, hypervisor) => (sets[hypervisor] === null ? null : set));
 }
 
-/** An OS that is left without a hypervisor is not named any more. */
+/**
+ * Merges the per-OS hypervisor parameters. An OS is dropped when it has no parameters for any hypervisor
+ * left.
+ */
 function changedOsHvp(
   before: Cluster['os_hvp'],
   given: { readonly [os: string]: OsSets },
@@ -342,8 +347,8 @@ function changedOsHvp(
 }
 
 /**
- * Nodes use no disk outside of the directory: instances with disks in the one of now could not be started any
- * more.
+ * Refuses to change a storage directory or volume group that still contains disks. Nodes do not use disks
+ * outside the configured directory, so those instances could no longer start.
  */
 function needNoDisksIn(
   state: StateView,
@@ -351,7 +356,8 @@ function needNoDisksIn(
   wanted: string,
 ): void {
   const { [field]: now } = clusterOf(state);
-  // What is no directory is refused as that when it is recorded.
+  // An invalid directory passes here, because it is refused with a more specific error when the change is
+  // committed.
   const is_group = field === 'volume_group_name';
   if (wanted === now || (!is_group && checkDirectory(wanted) !== null)) return;
   const types: readonly string[] = templatesWhere((name) => poolOf(name)?.setting === field);
@@ -374,7 +380,10 @@ function needNoDisksIn(
   );
 }
 
-/** The state looks after the templates of instances, and a detached disk has none. */
+/**
+ * Refuses to disable the template of a detached disk. The state machine checks only the templates of
+ * instances, and a detached disk has no instance.
+ */
 function needNoDetachedBut(state: StateView, enabled: readonly string[]): void {
   const disk = state.list('disks').find(({ detached, dev_type }) => detached && !enabled.includes(dev_type));
   if (disk === undefined) return;
@@ -386,7 +395,10 @@ function needNoDetachedBut(state: StateView, enabled: readonly string[]): void {
   );
 }
 
-/** Nodes report on the volume group only while its own template is enabled. */
+/**
+ * Refuses to disable the template of LVM volumes that disks of other templates are stored on. Nodes report on
+ * the volume group only while that template is enabled.
+ */
 function needNoVolumesBut(state: StateView, enabled: readonly string[]): void {
   for (const { dev_type, logical_id, instance } of state.list('disks')) {
     const volumes = volumeTemplate(dev_type, logical_id);
@@ -400,7 +412,7 @@ function needNoVolumesBut(state: StateView, enabled: readonly string[]): void {
   }
 }
 
-/** What is there already, or not any more, is no error, as in Ganeti. */
+/** As in Ganeti, it is not an error to add a name that is present, or to remove one that is absent. */
 function changedList(before: readonly string[], changes: readonly OsChange[]): readonly string[] {
   const names = new Set(before);
   for (const [what, os] of changes) {
@@ -410,7 +422,10 @@ function changedList(before: readonly string[], changes: readonly OsChange[]): r
   return [...names].sort();
 }
 
-/** The prefix length must fit the address's family; without a master IP it says nothing. */
+/**
+ * Checks that the prefix length fits the address family of the master IP. Without a master IP, any length is
+ * accepted.
+ */
 export function checkNetmask({
   master_ip,
   master_netmask,

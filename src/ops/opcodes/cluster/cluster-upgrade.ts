@@ -1,8 +1,8 @@
 /**
- * Raises the feature level of the cluster once every node's software knows a higher one, or lowers it before
- * an older version is installed again. A node that is marked offline holds nothing up, nor does one that is
- * lost if whoever asks says so (`force`): it is named, and takes part again when it has a version that knows
- * the level.
+ * Raises the feature level of the cluster once the software of every node supports a higher one, or lowers it
+ * before an older version is installed again. Offline nodes do not block the change, and with `force` neither
+ * do lost nodes. Such nodes are named in the job log, and rejoin once they run a version that supports the
+ * level.
  */
 
 import { switch_level } from '../../../config/disks/switched.ts';
@@ -23,7 +23,7 @@ interface Choice {
   readonly away: readonly string[];
 }
 
-/** @throws OpError naming the nodes that do not know the level */
+/** @throws OpError that names the nodes that do not support the level. */
 function choose(ctx: RunContext, { level: asked, force }: ReturnType<typeof parse>): Choice {
   const nodes = ctx.state.list('nodes');
   const lost = nodes.filter((node) => isLost(node) && !node.offline).map(({ name }) => name);
@@ -61,8 +61,8 @@ function choose(ctx: RunContext, { level: asked, force }: ReturnType<typeof pars
 }
 
 /**
- * Has each node save its state, so that an older version finds no unknown log entry, and says whether one may
- * be installed.
+ * Makes each node save its state, so that an older version finds no unknown Raft log entry. Then logs whether
+ * an older version may be installed.
  */
 async function prepareDowngrade(ctx: RunContext, { level, here, away }: Choice): Promise<void> {
   const answers = await Promise.all(

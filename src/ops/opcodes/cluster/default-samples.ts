@@ -11,7 +11,7 @@ import { type DryStartArgs, dryStartArgs, mayTrySettings } from '../instance/sta
 
 type Sample = Readonly<Record<'before' | 'after', DryStartArgs>>;
 
-/** Each one runs the hypervisor. */
+/** The number of samples is limited, because each sample starts the hypervisor. */
 const max_samples = 8;
 
 /** For use inside `learn`. Chooses one instance for each set of parameters that changes. */
@@ -32,7 +32,10 @@ export function samplesOf({ state }: RunContext, after: Cluster): readonly Sampl
   return [...samples.values()];
 }
 
-/** Why an instance that can start now no longer could. A node that does not answer only causes a warning. */
+/**
+ * Returns why an instance that can start now could not start with the new defaults, or null. A node that does
+ * not answer only causes a warning.
+ */
 export async function trySample(
   ctx: RunContext,
   step: string,

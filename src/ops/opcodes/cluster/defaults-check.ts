@@ -1,5 +1,5 @@
 /**
- * Asks the nodes about new defaults of the cluster: a mistake in them would otherwise show at the next
+ * Has the nodes check new cluster defaults. Otherwise a mistake in the defaults would not show until the next
  * failover.
  */
 
@@ -28,7 +28,10 @@ export const empty_question = {
   nics: [],
 };
 
-/** Each change once, however many OS definitions inherit it. */
+/**
+ * Returns the checks for the nodes to run. Each change is checked once, however many OS definitions inherit
+ * it.
+ */
 function questionsOf(before: Defaults, after: Defaults): readonly Question[] {
   const found = new Map<string, Question>();
   for (const hypervisor of after.enabled_hypervisors) {
@@ -56,8 +59,9 @@ function questionsOf(before: Defaults, after: Defaults): readonly Question[] {
 }
 
 /**
- * A node that does not answer holds nothing up.
- * @throws OpError `wrong_input`, which `force` makes a warning
+ * Checks the changed defaults on the nodes. A node that does not answer only causes a warning.
+ * @throws OpError `wrong_input` if a node finds a problem. With `force`, the problem is logged as a warning
+ * instead.
  */
 export async function checkDefaults(
   ctx: RunContext,

@@ -1,6 +1,6 @@
 /**
- * Hooks of a join, which is no job, and of a job that could not wait for them: a repair
- * (docs/reference/hooks.md).
+ * Runs hooks as a separate job. This is used for a node's join, which is not a job, and for a repair, which
+ * cannot wait for its hooks (docs/reference/hooks.md).
  */
 
 import type { RunContext } from '../../engine/op-context.ts';

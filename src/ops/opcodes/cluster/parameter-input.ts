@@ -44,8 +44,8 @@ export const scalar_parameters = Object.fromEntries(
 ) as { readonly [K in ScalarName]: Param<NonNullable<Cluster[K]> | null> };
 
 /**
- * Checks each value by itself. The state checks that they fit together, because it has the values that do not
- * change.
+ * Checks each HA value by itself. The state machine checks the combination, because it also knows the values
+ * that do not change.
  */
 export function checkHa(ha: Params): void {
   for (const [key, value] of Object.entries(ha)) {

@@ -1,6 +1,7 @@
 /**
- * Ganeti's queries that are jobs, for scripts that submit them; commands and the remote API ask without the
- * queue. Nothing is recorded but the result: the next leader asks anew.
+ * Ganeti's query opcodes, for scripts that submit queries as jobs. The command line and the remote API run
+ * their queries without the job queue. Only the result is recorded, so a new leader repeats an interrupted
+ * query.
  */
 import { limits } from '../../../config/limits.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -10,12 +11,16 @@ import type { OpRights } from '../../rights.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError, type Question } from '../../types.ts';
 
-/** As in Ganeti. None grows with the number of instances, or tells of one. */
+/**
+ * The resources that can be queried, as in Ganeti. None of them grows with the number of instances, or
+ * reveals anything about an instance.
+ */
 const what = oneOf('cluster', 'os', 'extstorage');
 const fields = listOf(name, 100);
 
 async function ask(ctx: RunContext, question: Question): Promise<unknown> {
-  // Or a new leader would call every definition invalid.
+  // Without the reports of the nodes, a new leader would list every OS definition or storage provider as
+  // invalid.
   if ('filter' in question && question.what !== 'cluster')
     await awaitNodeReports(ctx, () =>
       ctx.state
@@ -60,7 +65,7 @@ function query<P extends object>(
   };
 }
 
-/** Answers as `/2/query/RESOURCE`. */
+/** Returns the same result as `/2/query/RESOURCE`. */
 export const queryCells = query(
   'OP_QUERY',
   parser({
@@ -72,7 +77,7 @@ export const queryCells = query(
   (ctx, { what, fields, qfilter }) => ask(ctx, { form: 'cells', what, fields, filter: qfilter }),
 );
 
-/** Answers as `/2/query/RESOURCE/fields`. */
+/** Returns the same result as `/2/query/RESOURCE/fields`. */
 export const queryFields = query(
   'OP_QUERY_FIELDS',
   parser({ what, fields: nullable(fields) }),
@@ -80,10 +85,10 @@ export const queryFields = query(
   'internal',
 );
 
-/** Answers as `/2/info`. */
+/** Returns the same result as `/2/info`. */
 export const clusterQuery = query('OP_CLUSTER_QUERY', parser({}), (ctx) => ask(ctx, { form: 'info' }));
 
-/** Answers a value for each field. */
+/** Returns a value for each requested field. */
 export const clusterConfigQuery = query(
   'OP_CLUSTER_CONFIG_QUERY',
   parser({ output_fields: fields }),
@@ -99,8 +104,8 @@ export const clusterConfigQuery = query(
 );
 
 /**
- * Answers a row for each definition. Those that are hidden, blacklisted or invalid: only with the field that
- * says so.
+ * Returns a row for each OS definition. Hidden, blacklisted and invalid definitions are included only if the
+ * field `hidden`, `blacklisted` or `valid`, respectively, is requested.
  */
 export const osDiagnose = query(
   'OP_OS_DIAGNOSE',
@@ -118,7 +123,7 @@ export const osDiagnose = query(
   },
 );
 
-/** Answers a row for each external storage provider. */
+/** Returns a row for each external storage provider. */
 export const extStorageDiagnose = query(
   'OP_EXT_STORAGE_DIAGNOSE',
   parser({ output_fields: fields, names: optional(listOf(name, 100), []) }),

@@ -1,4 +1,7 @@
-/** All tags that match a regular expression, each with Ganeti's path of what it is on. */
+/**
+ * Finds all tags that match a regular expression. Each tag is returned with Ganeti's path of the tagged
+ * object.
+ */
 import { RE2JS } from 're2js';
 import { name, parser, shorten, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -12,8 +15,8 @@ const paths = [
   ['instances', 'instances'],
   ['networks', 'networks'],
 ] as const;
-/** The result is an entry of the log. */
-const most_found = 10_000;
+/** The result is limited because it is stored in a Raft log entry. */
+const max_results = 10_000;
 
 export const tagsSearch: Opcode<RE2JS> = {
   id: 'OP_TAGS_SEARCH',
@@ -41,9 +44,9 @@ export const tagsSearch: Opcode<RE2JS> = {
           ctx.state.list(table).flatMap((each) => on(`/${path}/${each.name}`, each.tags)),
         ),
       ];
-      if (found.length <= most_found) return found;
+      if (found.length <= max_results) return found;
       throw wrongInput(
-        `${found.length} tags match: a job result is limited to ${most_found}; use skein tag search to see all`,
+        `${found.length} tags match: a job result is limited to ${max_results}; use skein tag search to see all`,
       );
     }),
 };

@@ -1,4 +1,4 @@
-/** Tags of the cluster, a node group, a node, an instance or a network: set, remove, read. */
+/** Sets, removes and reads the tags of the cluster, a node group, a node, an instance or a network. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command, TagKind } from '../../../config/commands.ts';
@@ -85,7 +85,8 @@ function locks({ kind, name }: TagTarget, state: StateView): readonly LockReques
     case 'cluster':
       return [cluster_shared, cluster_params];
     case 'node': {
-      // Every job of an instance shares its node: whoever waited to have that alone would hold them all up.
+      // The node lock is shared, because every job of an instance on the node holds it. Waiting for it
+      // exclusively would block all of these jobs.
       const node = nodeLock(findNode(state, name)?.uuid ?? name, false);
       return [cluster_shared, node, { name: `${node.name}/tags`, exclusive: true }];
     }
@@ -158,7 +159,8 @@ function tagChange(id: 'OP_TAGS_SET' | 'OP_TAGS_DEL'): Opcode<TagChange> {
           problem: newRuleProblem(ctx.state, { kind, uuid: found.uuid, add, remove }),
         };
       });
-      // What is taken away may be what stands in the way of something better.
+      // Removing tags only causes a warning, because the removal may be a necessary step towards valid
+      // placement rules.
       if (problem !== null && add.length > 0) throw wrongInput(problem);
       if (problem !== null) await ctx.log(`placement ignores these rules: ${problem}`, 'warning');
       const command: Command = { type: 'tags', time: ctx.wall(), kind: given.kind, uuid, add, remove };

@@ -1,5 +1,6 @@
 /**
- * The cluster's pool of users for `security_model=pool`: ranges, which come and go whole, as in Ganeti. Pure.
+ * Parses and changes the cluster's pool of user IDs for `security_model=pool`. As in Ganeti, the pool
+ * consists of ranges, which are added and removed as a whole.
  */
 import { limits } from '../../../config/limits.ts';
 import type { Cluster } from '../../../config/model.ts';
@@ -9,7 +10,7 @@ type Pool = NonNullable<Cluster['uid_pool']>;
 
 const pair = listOf(integer(1, 2 ** 31 - 1), 2);
 
-/** Never root. */
+/** A list of UID ranges. UID 0 (root) is not allowed. */
 export const uid_ranges: Param<Pool> = listOf<Pool[number]>(
   {
     required: true,
@@ -25,11 +26,11 @@ export const uid_ranges: Param<Pool> = listOf<Pool[number]>(
   limits.uid_ranges,
 );
 
-/** As Ganeti writes them: `4000-4019`, `4100`. */
+/** Formats the ranges as Ganeti does: `4000-4019`, `4100`. */
 export const rangeTexts = (pool: Pool): readonly string[] =>
   pool.map((range) => [...new Set(range)].join('-'));
 
-/** @throws OpError where a range that is to go is not there */
+/** @throws OpError if a range to remove is not in the pool. */
 export function changedPool(pool: Pool, add: Pool, remove: Pool): Pool {
   const ranges = new Map([...pool, ...add].map((range) => [String(range), range]));
   for (const range of remove)

@@ -1,4 +1,4 @@
-/** Refuses disks and NICs that an instance's hypervisor cannot use, when they are configured. */
+/** Refuses disks and NICs that an instance's hypervisor cannot use, at the time they are configured. */
 import type { StateView } from '../../../config/api.ts';
 import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import type { Cluster, Disk, Instance, NodeGroup } from '../../../config/model.ts';
@@ -26,7 +26,7 @@ export function checkDevices(
   if (problem) throw wrongInput(`instance ${instance.name}: hypervisor ${instance.hypervisor} ${problem}`);
 }
 
-/** The same for an instance that keeps its node and its disks. */
+/** Like {@link checkDevices}, for an instance that keeps its node and its disks. */
 export function checkKeptDevices(
   state: StateView,
   cluster: Parameters<typeof checkDevices>[0],
@@ -36,7 +36,7 @@ export function checkKeptDevices(
   checkDevices(cluster, groupOfNode(state, instance.owner.node), instance, disks);
 }
 
-/** The same for all instances of a group whose defaults change. */
+/** Like {@link checkDevices}, for all instances of a group whose defaults change. */
 export function checkGroupDevices(state: StateView, group: NodeGroup): void {
   for (const instance of state.list('instances')) {
     if (state.get('nodes', instance.owner.node)?.group !== group.uuid) continue;

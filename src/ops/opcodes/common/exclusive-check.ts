@@ -67,7 +67,10 @@ function refuseNew(name: string, now: Map<string, string>, before = new Map<stri
   for (const [kind, text] of now) if (!before.has(kind)) throw wrongInput(`instance ${name}: ${text}`);
 }
 
-/** @param before undefined for a new instance @throws OpError `wrong_input` */
+/**
+ * @param before The instance before the change, or undefined for a new instance.
+ * @throws OpError `wrong_input`
+ */
 export function checkExclusive(ctx: Context, node: string, instance: Configured, before?: Configured): void {
   const problems = (one: Configured) => problemsOf(ctx, one, node, exclusiveOn(ctx.state, one, node));
   refuseNew(instance.name, problems(instance), before && problems(before));

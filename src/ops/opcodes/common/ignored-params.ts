@@ -1,16 +1,16 @@
 /**
- * Parameters of Ganeti's that mean nothing here, each with the reason. Scripts that set them to what they are
- * anyway go on working; any other value is refused, since it would not have the effect that somebody counts
- * on.
+ * Ganeti parameters that have no effect in Skein, each with the reason. Their default values are accepted, so
+ * that existing scripts keep working. Any other value is refused, because it would not have the expected
+ * effect.
  */
 import { idle } from '../../params.ts';
 
 const no_drbd = 'mirror disks work without DRBD, and for drbd disks Skein sets its own helper';
 
-/** Of a new instance, and of a conversion. */
+/** A parameter of instance creation and of disk template conversion. */
 export const file_driver = idle('blktap and blktap2 belong to Xen', null, 'loop');
 
-/** Of OP_CLUSTER_SET_PARAMS, with Ganeti's defaults. */
+/** The ignored parameters of OP_CLUSTER_SET_PARAMS. Each accepts Ganeti's default. */
 export const idle_cluster_params = {
   drbd_helper: idle(no_drbd, null, '', '/bin/true'),
   max_tracked_jobs: idle('Skein does not track job files; use max_running_jobs', null, 25),

@@ -1,7 +1,7 @@
 /**
- * The `ipolicy` parameter of opcodes: a change of an instance policy in Ganeti's form. Each key replaces what
- * was there; `default` (or null) takes it back, so that it is inherited again; `std` may name some of its
- * amounts only.
+ * The `ipolicy` parameter of opcodes, which changes an instance policy in Ganeti's format. Each key replaces
+ * the previous value. The value `default` (or null) resets a key, so that it is inherited again. `std` may
+ * contain only some of its fields.
  */
 import {
   checkIPolicyParts,
@@ -26,7 +26,10 @@ const parts: Readonly<Record<string, object>> = {
   'disk-templates': { type: 'array', items: { type: 'string' } },
 };
 
-/** JSON Schema of a policy, or of some of its parts. `others`: what else each may be. */
+/**
+ * Returns the JSON Schema of a complete or partial policy.
+ * @param others Further schemas that each key may match instead.
+ */
 export const ipolicySchema = (...others: readonly object[]) => ({
   type: 'object',
   properties: Object.fromEntries(
@@ -35,8 +38,8 @@ export const ipolicySchema = (...others: readonly object[]) => ({
 });
 
 /**
- * Only the outer shape: what is in it is checked when it is merged, with an error that names the part. An
- * empty one is none.
+ * Checks only that the value is an object. Its content is checked during the merge, with an error that names
+ * the invalid part. An empty object is read as null.
  */
 export const ipolicyChange: Param<IPolicyChange | null> = {
   expected: 'an object with instance policy settings',
@@ -48,13 +51,13 @@ export const ipolicyChange: Param<IPolicyChange | null> = {
   },
 };
 
-/** What the cluster says of its policy after a change. Throws naming the part that is wrong. */
+/** Returns the cluster's own policy settings after a change. Throws an error that names the invalid part. */
 export function changedClusterIPolicy(before: Partial<IPolicy>, change: IPolicyChange): Partial<IPolicy> {
   const std = isObject(change.std) ? { ...(before.std ?? default_ipolicy.std), ...change.std } : change.std;
   return merged(before, std === undefined ? change : { ...change, std }, 'cluster');
 }
 
-/** What a group says of its policy after a change. Throws naming the part that is wrong. */
+/** Returns a group's own policy settings after a change. Throws an error that names the invalid part. */
 export function changedGroupIPolicy(before: GroupIPolicy, change: IPolicyChange): GroupIPolicy {
   return merged(before, change, 'group');
 }
@@ -62,7 +65,7 @@ export function changedGroupIPolicy(before: GroupIPolicy, change: IPolicyChange)
 function merged<T extends GroupIPolicy>(before: T, change: IPolicyChange, of: 'cluster' | 'group'): T {
   const after: Record<string, unknown> = { ...before };
   for (const [key, value] of Object.entries(change)) {
-    // A key that nobody knows is not to pass because it is taken back.
+    // An unknown key is kept even if it is reset, so that the check below refuses it.
     if (isReset(value) && ipolicyNames(of).includes(key)) delete after[key];
     else after[key] = value;
   }

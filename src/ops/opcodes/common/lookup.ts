@@ -1,5 +1,6 @@
 /**
- * Finding what an opcode's parameters name. Everywhere a name is taken, the UUID is taken too.
+ * Looks up the objects that an opcode's parameters refer to, and computes their locks. Wherever a name is
+ * accepted, a UUID is accepted too.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -26,7 +27,10 @@ import { OpError } from '../../types.ts';
 export const instance_ref = { instance_name: optional(name, ''), instance_uuid: nullable(name) };
 export const node_ref = { node_name: optional(name, ''), node_uuid: nullable(name) };
 
-/** What names the object: the uuid if one is given. Throws when neither is. */
+/**
+ * Returns the reference to an object: its UUID if one is given, and otherwise its name. Throws if neither is
+ * given.
+ */
 export function refOf(kind: string, given_name: string | null, uuid: string | null): string {
   const ref = uuid ?? given_name ?? '';
   if (ref === '') throw wrongInput(`no ${kind} was given: expected a name or UUID`);
@@ -49,8 +53,8 @@ export function clusterOf(state: StateView): Cluster {
 }
 
 /**
- * @param os `name` or `name+variant`, which is to be installed.
- * @throws OpError when it is blacklisted, or all of its variants are
+ * @param os The OS to install, as `name` or `name+variant`.
+ * @throws OpError if this variant or the whole OS is blacklisted.
  */
 export function refuseBlacklisted(cluster: Cluster, os: string): void {
   const listed = [os, os.split('+')[0]!].find((each) => cluster.blacklisted_os?.includes(each));
@@ -92,16 +96,16 @@ export function needNetwork(state: StateView, ref: string): Network {
   return network;
 }
 
-/** null: there is no such node, or its group is gone. */
+/** Returns the group of a node, or null if the node or its group does not exist. */
 export function groupOfNode(state: StateView, node_uuid: string): NodeGroup | null {
   const node = state.get('nodes', node_uuid);
   return (node && state.get('groups', node.group)) ?? null;
 }
 
 /**
- * uuids of the nodes that a maintenance is for: those named, or all of a group, or all; marked offline ones
- * only if named.
- * @throws OpError for a node or group that is not there
+ * Returns the UUIDs of the nodes that a maintenance covers: the named nodes, or else all nodes of the group
+ * or of the cluster. Offline nodes are skipped.
+ * @throws OpError if a node or the group does not exist, or if a named node is offline or in another group.
  */
 export function nodesToReboot(
   state: StateView,
@@ -136,7 +140,7 @@ export function needInstance(state: StateView, ref: string): Instance {
 }
 
 export const cluster_shared: LockRequest = { name: 'cluster', exclusive: false };
-/** Changes of the cluster's own parameters exclude each other, and nothing else. */
+/** Serializes changes of the cluster's own parameters, without blocking other jobs. */
 export const cluster_params: LockRequest = { name: 'cluster/params', exclusive: true };
 
 export function nodeLock(uuid: string, exclusive: boolean): LockRequest {
@@ -151,14 +155,20 @@ export function networkLock(state: StateView, ref: string, exclusive: boolean): 
   return { name: `network/${findNetwork(state, ref)?.uuid ?? ref}`, exclusive };
 }
 
-/** The instance for itself, and its node so that nobody removes or offlines that meanwhile. */
+/**
+ * Returns an exclusive lock on the instance, and a shared lock on its node so that the node is not removed or
+ * marked offline during the job.
+ */
 export function instanceLocks(state: StateView, ref: string): readonly LockRequest[] {
   const instance = findInstance(state, ref);
   const own: LockRequest = { name: `instance/${instance?.name ?? ref}`, exclusive: true };
   return instance ? [cluster_shared, own, nodeLock(instance.owner.node, false)] : [cluster_shared, own];
 }
 
-/** And of the nodes that have a copy of its disks. `former`: also of those that still have a replaced one. */
+/**
+ * Returns {@link instanceLocks}, plus shared locks on the nodes that have a replica of the instance's disks.
+ * @param former Whether to include nodes that still have a replaced replica.
+ */
 export function diskLocks(state: StateView, ref: string, former = true): readonly LockRequest[] {
   const disks = findInstance(state, ref)?.disks.flatMap((uuid) => state.get('disks', uuid) ?? []) ?? [];
   const nodes = new Set(
@@ -167,14 +177,18 @@ export function diskLocks(state: StateView, ref: string, former = true): readonl
   return [...instanceLocks(state, ref), ...[...nodes].map((node) => nodeLock(node, false))];
 }
 
-/** Of an instance that goes to a node, or to whichever is chosen (null): none of them goes away meanwhile. */
+/**
+ * Returns the locks for moving an instance, which keep the possible target nodes from being removed during
+ * the job.
+ * @param target The target node, or null if placement will choose it. Null locks all nodes.
+ */
 export function moveLocks(state: StateView, ref: string, target: string | null): readonly LockRequest[] {
   const named = target === null ? undefined : findNode(state, target);
   const nodes = named ? [named] : state.list('nodes');
   return [...instanceLocks(state, ref), ...nodes.map((node) => nodeLock(node.uuid, false))];
 }
 
-/** Of a move or a conversion, as far as locks go. */
+/** The fields of a move's or a conversion's plan that determine its locks. */
 interface ChosenNodes {
   readonly facts?: Pick<InstanceFacts, 'owner'>;
   readonly target?: { readonly uuid: string };
@@ -182,8 +196,8 @@ interface ChosenNodes {
 }
 
 /**
- * What is left of {@link moveLocks} when a plan has chosen: where the instance was, is and goes. null: it has
- * not.
+ * Returns the subset of {@link moveLocks} that is still needed once the plan has chosen nodes: the instance's
+ * former, current and future nodes. Returns null if the plan has not chosen yet.
  */
 export function chosenLocks(
   { instance }: { readonly instance: string },
@@ -199,7 +213,7 @@ export function chosenLocks(
   ];
 }
 
-/** Nothing can be asked of it, nor of the guests that it had. */
+/** Whether the node is lost or fenced, so that no request can reach it or the guests that it had. */
 export const isLost = ({ health }: Node): boolean => health === 'lost' || health === 'fenced';
 
 /** Why a node that is not a healthy member gets no work. It follows "is" in a message. */
@@ -208,7 +222,10 @@ export const unavailableText = ({ offline, health }: Node): string =>
     ? 'returning, and takes work again after about a minute'
     : 'offline or down';
 
-/** What an op needs to know of an instance, as plain data: learnt once, so that a replay acts on the same. */
+/**
+ * The facts about an instance that an opcode needs, as plain data. They are recorded once, so that a replay
+ * uses the same values.
+ */
 export interface InstanceFacts {
   readonly uuid: string;
   readonly name: string;
@@ -219,17 +236,23 @@ export interface InstanceFacts {
   readonly admin_state_source: Instance['admin_state_source'];
   readonly owner: Owner;
   readonly node_name: string;
-  /** The boot that its node is in now; another than `owner.boot`: the node was restarted since. */
+  /**
+   * The current boot counter of the instance's node. If it differs from `owner.boot`, the node has restarted
+   * since it became the owner.
+   */
   readonly node_boot: number;
   readonly node_offline: boolean;
-  /** Only from {@link factsOfAny}. */
+  /** Only {@link factsOfAny} returns facts with this flag. */
   readonly forthcoming?: true;
-  /** Its node never starts it again under this epoch, and why. Absent: it may. */
+  /**
+   * The reason why the node will never start the guest again under this epoch. Undefined if the node may
+   * start it.
+   */
   readonly released?: string;
   readonly disks: readonly {
     readonly template: string;
     readonly spec: DiskSpec;
-    /** Nodes that have another copy of it. Absent: none. */
+    /** The other nodes that have a replica of the disk. Undefined if the disk is not mirrored. */
     readonly others?: readonly string[];
   }[];
   /** The uuids of its snapshots. Absent if it has none. */
@@ -241,7 +264,10 @@ export interface InstanceFacts {
   };
 }
 
-/** @throws OpError for a forthcoming one, too: no host can be asked to do anything with it */
+/**
+ * @throws OpError if the instance does not exist, or is forthcoming. No host can act on a forthcoming
+ * instance.
+ */
 export function instanceFacts(state: StateView, ref: string): InstanceFacts {
   const facts = factsOfAny(state, ref);
   if (!facts.forthcoming) return facts;
@@ -252,7 +278,7 @@ export function instanceFacts(state: StateView, ref: string): InstanceFacts {
   );
 }
 
-/** For ops that know what to do with a forthcoming instance. */
+/** Like {@link instanceFacts}, but also accepts a forthcoming instance. */
 export function factsOfAny(state: StateView, ref: string): InstanceFacts {
   const instance = needInstance(state, ref);
   const node = state.get('nodes', instance.owner.node);
@@ -292,8 +318,9 @@ export function factsOfAny(state: StateView, ref: string): InstanceFacts {
 }
 
 /**
- * Whether the instance would be guarded otherwise than it is if it were started under a new epoch: so much
- * may have changed since (tags, policies, hosts that joined). `wall_s`: now, in seconds.
+ * Returns whether starting the instance under a new epoch would change its `guarded` (HA-managed) flag. Tags,
+ * policies or the set of hosts may have changed since the flag was set.
+ * @param wall_s The current time in seconds.
  */
 export function guardWouldChange(state: StateView, uuid: string, wall_s: number): boolean {
   const instance = needInstance(state, uuid);

@@ -1,24 +1,32 @@
 /**
- * Ganeti's checks of a name that an instance is to get: that it has an address, and that nobody has that yet.
+ * Ganeti's checks of a new instance name: the name must resolve to an address, and no host may be using that
+ * address yet.
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, optional, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 
-/** Off unless asked for, as from Ganeti 3.1 on. */
+/** Both checks are off by default, as in Ganeti 3.1 and later. */
 export const name_checks = { name_check: optional(flag, false), ip_check: optional(flag, false) };
 
-/** The second one includes the first. */
+/** `ip_check` implies `name_check`. */
 export interface NameChecks {
   readonly name_check: boolean;
   readonly ip_check: boolean;
 }
 
-/** Whether it is the name that was found, or its first parts: no alias. */
+/**
+ * Returns whether `name` is the resolved name or its leading labels, and therefore not an alias of another
+ * host.
+ */
 export const isOwnName = (name: string, full_name: string): boolean =>
   `${full_name.toLowerCase()}.`.startsWith(`${name}.`);
 
-/** @param node that asks: the instance's, which the job needs anyway, whoever leads. @throws OpError */
+/**
+ * @param node The node that resolves the name. It is the instance's node, which the job needs anyway,
+ * whichever node is the leader.
+ * @throws OpError if a check fails.
+ */
 export async function checkName(
   ctx: RunContext,
   node: string,

@@ -1,7 +1,7 @@
 /**
- * Checks and merges of parameter sets (hvparams, beparams, ...): names and types after the table of defaults,
- * the value `default` takes a setting back. Ganeti's spellings are understood: numbers as text, sizes like
- * `256m`, yes and no.
+ * Checks and merges parameter sets (hvparams, beparams and so on). Names and types are checked against the
+ * table of defaults, and the value `default` resets a setting. Ganeti's notations are accepted: numbers as
+ * text, sizes like `256m`, and yes or no.
  */
 
 import { levelHasCommand } from '../../../config/commands.ts';
@@ -38,7 +38,7 @@ import { checkDrbdParams } from '../disk/drbd-disks.ts';
 import { asOpError } from './refusals.ts';
 
 type Scalar = Params[string];
-/** By hypervisor, disk template or whatever else has sets of its own. */
+/** Parameter sets by name, such as by hypervisor or by disk template. */
 export type ParamSets = { readonly [name: string]: Params };
 
 const size_units: Readonly<Record<string, number>> = { '': 1, m: 1, g: 1024, t: 1024 * 1024 };
@@ -64,7 +64,8 @@ function readLike(model: Scalar, value: Scalar): Scalar | undefined {
       return typeof number === 'number' && Number.isFinite(number) && number >= 0 ? number : undefined;
     }
     default:
-      // `no_kernel_path` is how Ganeti's users empty a text.
+      // Ganeti's users empty a string with the prefix `no_`, as in `no_kernel_path`, which arrives here as
+      // false.
       if (value === false) return '';
       if (typeof value === 'number') return String(value);
       return typeof value === 'string' ? value : undefined;
@@ -87,14 +88,14 @@ export function checkLike(what: string, model: Params, given: Params): Params {
   return checked;
 }
 
-const most_suggestions = 5;
+const max_suggestions = 5;
 
 /** The names that contain what was typed, or else those that share the longest beginning with it. */
 function similarNames(typed: string, names: readonly string[]): readonly string[] {
   let found = names.filter((name) => typed.length >= 3 && name.includes(typed));
   for (let length = Math.min(typed.length, 32); length >= 3 && found.length === 0; length--)
     found = names.filter((name) => name.startsWith(typed.slice(0, length)));
-  return found.slice(0, most_suggestions);
+  return found.slice(0, max_suggestions);
 }
 
 /** A hypervisor has too many parameters to list them in an error, so this suggests the likely ones. */
@@ -125,7 +126,10 @@ export function checkHvParams(hypervisor: string, given: Params): Params {
   return checked;
 }
 
-/** By hypervisor. @throws OpError `wrong_input`, also for one that there is none of */
+/**
+ * Checks parameter sets by hypervisor.
+ * @throws OpError `wrong_input` for an invalid parameter or an unknown hypervisor.
+ */
 export function checkHvParamSets(given: ParamSets): ParamSets {
   const unknown = Object.keys(given).find((name) => !hypervisor_names.includes(name));
   if (unknown !== undefined)
@@ -133,7 +137,8 @@ export function checkHvParamSets(given: ParamSets): ParamSets {
       `unknown hypervisor ${shorten(unknown)}: expected one of ${hypervisor_names.join(', ')}`,
     );
   const checked = mapValues(given, (set, hypervisor) => checkHvParams(hypervisor, set));
-  // Those of an instance are judged by its node; these would be by nobody until guests fail to start.
+  // An instance's own values are validated by its node. Defaults are validated here, or a mistake would not
+  // show until guests fail to start.
   for (const [hypervisor, set] of Object.entries(checked)) {
     for (const [key, value] of Object.entries(mergeParams({}, set))) {
       const problem = valueProblem(hypervisorTraits(hypervisor)!.params, key, value);
@@ -143,7 +148,11 @@ export function checkHvParamSets(given: ParamSets): ParamSets {
   return checked;
 }
 
-/** A mask for each virtual CPU has as many as the instance. @throws OpError `wrong_input` */
+/**
+ * Checks that a `cpu_mask` with one entry per virtual CPU has as many entries as the instance has virtual
+ * CPUs.
+ * @throws OpError `wrong_input`
+ */
 export function checkCpuMask(
   cluster: Cluster,
   instance: Pick<Instance, 'hypervisor' | 'os' | 'hvparams' | 'beparams'>,
@@ -153,7 +162,11 @@ export function checkCpuMask(
   if (problem !== null) throw wrongInput(`${instance.hypervisor} hypervisor parameter ${problem}`);
 }
 
-/** Now, rather than when its guest is to be started after a failure. @throws OpError `wrong_input` */
+/**
+ * Refuses conflicting hypervisor parameters when they are set, so that they do not first show when the guest
+ * must start after a failure.
+ * @throws OpError `wrong_input`
+ */
 export function checkHvConflicts(
   cluster: Pick<Cluster, 'hvparams' | 'os_hvp' | 'uid_pool' | 'feature_level'>,
   instance: Pick<Instance, 'name' | 'hypervisor' | 'os' | 'hvparams' | 'disk_template'>,
@@ -175,7 +188,9 @@ export function checkHvConflicts(
     );
 }
 
-/** `memory` stays as it is: it stands for both. Sizes become MiB. */
+/**
+ * Checks backend parameters. `memory` is expanded to `maxmem` and `minmem`, and sizes are converted to MiB.
+ */
 export function checkBeParams(given: Params): Params {
   const memory = ['memory', 'maxmem', 'minmem'];
   const sizes: Record<string, Scalar> = {};
@@ -206,7 +221,7 @@ export function checkBeParams(given: Params): Params {
   return checked;
 }
 
-/** Ganeti's, and QEMU's own network for hosts without root. */
+/** Ganeti's NIC modes, plus `user`, which is QEMU's user-mode network for hosts without root privileges. */
 export const nic_modes = ['bridged', 'routed', 'openvswitch', 'user'] as const;
 
 /** @throws OpError `wrong_input` */
@@ -243,7 +258,7 @@ export function checkNdParams(given: Params): Params {
   return checked;
 }
 
-const most_resync_kib_s = 100 * 1024 * 1024;
+const max_resync_kib_s = 100 * 1024 * 1024;
 
 /** A template without a table of defaults takes any parameter, but its I/O limits are checked. */
 export function checkDiskParams(template: string, given: Params): Params {
@@ -260,14 +275,14 @@ export function checkDiskParams(template: string, given: Params): Params {
 }
 
 /** LVM's limit. */
-const most_stripes = 128;
+const max_stripes = 128;
 
 function checkVolumeParams(what: string, checked: Params): void {
   for (const key of ['stripes', 'spindles']) {
     const count = checked[key];
-    if (typeof count === 'number' && (!Number.isInteger(count) || count < 1 || count > most_stripes))
+    if (typeof count === 'number' && (!Number.isInteger(count) || count < 1 || count > max_stripes))
       throw wrongInput(
-        `${what} parameter ${key} is ${count}: expected a whole number from 1 to ${most_stripes}`,
+        `${what} parameter ${key} is ${count}: expected a whole number from 1 to ${max_stripes}`,
       );
   }
   for (const key of ['vg', 'thin-pool'])
@@ -277,14 +292,14 @@ function checkVolumeParams(what: string, checked: Params): void {
       );
 }
 
-/** For values that have their types already. */
+/** Checks the ranges of disk parameters. The values must already have been converted to their types. */
 export function checkDiskRanges(what: string, template: string, checked: Params): void {
   const problem = templateOf(template).paramsProblem?.(checked);
   if (problem !== undefined) throw wrongInput(problem);
   const rate = checked['resync-rate'];
-  if (typeof rate === 'number' && (!Number.isSafeInteger(rate) || rate < 0 || rate > most_resync_kib_s))
+  if (typeof rate === 'number' && (!Number.isSafeInteger(rate) || rate < 0 || rate > max_resync_kib_s))
     throw wrongInput(
-      `${what} parameter resync-rate is ${rate}: expected 0 (unlimited) to ${most_resync_kib_s} KiB/s`,
+      `${what} parameter resync-rate is ${rate}: expected 0 (unlimited) to ${max_resync_kib_s} KiB/s`,
     );
   checkVolumeParams(what, checked);
   const { storage = 'default' } = checked;
@@ -322,7 +337,7 @@ export function mergeParams(before: Params, changes: Params): Params {
   return merged;
 }
 
-/** {@link mergeParams} of sets that have names. */
+/** Applies {@link mergeParams} to each named parameter set. */
 export function mergeByName(before: ParamSets, changes: ParamSets): ParamSets {
   return { ...before, ...mapValues(changes, (set, key) => mergeParams(before[key] ?? {}, set)) };
 }

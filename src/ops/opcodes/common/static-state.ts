@@ -1,6 +1,6 @@
 /**
- * The parameters `hv_state` and `disk_state` of the cluster, of groups and of nodes. `default` takes one
- * setting back.
+ * Parses and merges the parameters `hv_state` and `disk_state` of the cluster, of groups and of nodes. The
+ * value `default` resets one setting.
  */
 
 import { disk_state_keys, hv_state_keys } from '../../../config/defaults.ts';
@@ -10,7 +10,10 @@ import type { Params, StaticState } from '../../../config/model.ts';
 import { isObject, nullable, type Param } from '../../params.ts';
 import { mapValues, mergeByName, type ParamSets, sizeMib } from './param-check.ts';
 
-/** undefined unless each of its values can be read. @param keys null: any */
+/**
+ * Reads every value of an object. Returns undefined if any key or value is invalid.
+ * @param keys The allowed keys, or null to allow any key.
+ */
 function readEach<T>(
   value: unknown,
   keys: readonly string[] | null,
@@ -41,16 +44,16 @@ const diskState: Param<Readonly<Record<string, ParamSets>>> = {
     ),
 };
 
-/** For the table of an opcode's parameters. */
+/** Entries to include in an opcode's parameter table. */
 export const state_params = { hv_state: nullable(hvState), disk_state: nullable(diskState) };
 
-/** {@link state_params} as they were read. */
+/** The parsed values of {@link state_params}. */
 export interface StateChange {
   readonly hv_state: ParamSets | null;
   readonly disk_state: Readonly<Record<string, ParamSets>> | null;
 }
 
-/** The fields that change. Ganeti's commands send `{}` for none. */
+/** Returns the fields that change. Ganeti's commands send `{}` to mean no change. */
 export function changedState(before: StaticState, { hv_state, disk_state }: StateChange): StaticState {
   const { hv_state_static: hv = {}, disk_state_static: disk = {} } = before;
   const disks = mapValues(disk_state ?? {}, (sets, template) => mergeByName(disk[template] ?? {}, sets));
@@ -60,7 +63,9 @@ export function changedState(before: StaticState, { hv_state, disk_state }: Stat
   };
 }
 
-/** Of cluster, group and node: later ones win, value by value. */
+/**
+ * Merges the state of the cluster, a group and a node. Later arguments override earlier ones, value by value.
+ */
 export function inheritedState(...levels: readonly StaticState[]): StaticState {
   let all: StaticState = {};
   for (const { hv_state_static: hv_state = null, disk_state_static: disk_state = null } of levels)

@@ -1,6 +1,6 @@
 /**
- * What an allocator would be asked about this cluster, or what hail answers. Nothing is changed, and no room
- * is kept.
+ * Returns the request that an instance allocator would get for this cluster, or the answer that Ganeti's
+ * allocator hail would give. Nothing is changed, and no capacity is reserved.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -30,8 +30,8 @@ import {
 import { dicts, max_disks, max_nics, readDisk, readNic } from '../instance/instance-spec.ts';
 
 const amount = integer(0, limits.ipolicy_amount);
-/** The result goes into an entry of the log. */
-const most_chars = limits.command_bytes / 2;
+/** The result is limited because it is stored in a Raft log entry. */
+const max_chars = limits.command_bytes / 2;
 
 const parse = parser({
   direction: oneOf('in', 'out'),
@@ -71,10 +71,10 @@ export const testAllocator: Opcode<Given> = {
       request: { type: given.mode, ...requestOf(state, given) },
       names: { cluster_name, enabled_hypervisors },
     });
-    if (text.length <= most_chars) return text;
+    if (text.length <= max_chars) return text;
     throw new OpError(
       'OpExecError',
-      `the result has ${text.length} characters; the maximum is ${most_chars}`,
+      `the result has ${text.length} characters; the maximum is ${max_chars}`,
       'insufficient_resources',
     );
   },
@@ -96,7 +96,7 @@ function requestOf(state: StateView, given: Given): object {
       return { name: instanceOf(given.name).name };
     case 'relocate': {
       const { name, disks, owner } = instanceOf(given.name);
-      // Of mirrored disks it is the second copy that goes.
+      // For mirrored disks, the secondary replica is the one that is relocated.
       const second = state.get('disks', disks[0] ?? '')?.mirror?.nodes.find((node) => node !== owner.node);
       return { name, required_nodes: 1, relocate_from: [needNode(state, second ?? owner.node).name] };
     }

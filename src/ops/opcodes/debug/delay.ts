@@ -1,6 +1,6 @@
 /**
- * Sleeps, on the leader and on nodes; for tests and for putting a pause between jobs. With duration 0 the
- * cheapest job there is.
+ * Sleeps on the leader and on the given nodes, for tests or to pause between jobs. With a duration of 0, it
+ * is the cheapest possible job.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';

@@ -1,4 +1,4 @@
-/** A job that says and answers what it is told to, for tests of clients. */
+/** An opcode for testing clients. It logs the given messages, and then returns the given result or fails. */
 import { anything, flag, listOf, nullable, only, parser, shorten, text } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -7,11 +7,11 @@ const parse = parser({
   result: nullable(anything),
   messages: nullable(listOf(text, 100)),
   fail: nullable(flag),
-  // They would get past what is done to a submission: rights, the sealing of secrets.
+  // Submitting further jobs is refused, because they would bypass the permission checks and the encryption of
+  // secrets.
   submit_jobs: only(false, []),
 });
 
-/** Answers `result`. */
 export const testDummy: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_TEST_DUMMY',
   version: 1,

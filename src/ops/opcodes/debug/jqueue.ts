@@ -1,11 +1,14 @@
-/** Says what it is told to say, and fails if it is told to: for tests of the job queue. */
+/** An opcode for testing the job queue. It logs the given messages, and fails if requested. */
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, idle, listOf, optional, parser, text } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared } from '../common/lookup.ts';
 
-/** Ganeti's tell its test through a socket of the master's how far they are. */
+/**
+ * In Ganeti, the `notify_*` parameters make the job report its progress to the test through a socket on the
+ * master.
+ */
 const seen = 'job watchers receive every change, so no notification is needed';
 
 const parse = parser({

@@ -1,6 +1,6 @@
 /**
- * Whether secret OS parameters reach a node that can read them. Ganeti repeats them; here only their names
- * and lengths are told.
+ * Tests whether secret OS parameters reach a node that can decrypt them. Ganeti logs their values; Skein logs
+ * only their names and lengths.
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { nullable, params, parser, wrongInput } from '../../params.ts';

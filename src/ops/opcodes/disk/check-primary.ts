@@ -1,4 +1,7 @@
-/** Has the primary node check the generations of its replicas, before a job relies on them. */
+/**
+ * Has the primary node check the generations of its replicas before a job relies on them. This detects
+ * outdated replicas, such as a volume that was replaced with an earlier copy.
+ */
 
 import { recordedGeneration } from '../../../config/disks/generations.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -18,8 +21,8 @@ function canCheck({ state }: RunContext, ref: string): boolean {
 }
 
 /**
- * Afterwards the Raft log says whether they are outdated. Without generations it records no step, so a leader
- * of an earlier release can resume the job.
+ * After this call, the configuration records whether the primary's replicas are outdated. If no disk has a
+ * recorded generation, no step is recorded, so that a leader of an earlier release can resume the job.
  */
 export async function checkPrimaryReplicas(ctx: RunContext, ref: string): Promise<void> {
   if (ctx.upcoming() === null ? !canCheck(ctx, ref) : ctx.upcoming() !== step) return;

@@ -1,20 +1,19 @@
-/**
- * Finding disks that no instance has, by name or UUID. Names are nobody's alone: one that several have is
- * refused.
- */
+/** Finds detached disks by name or UUID. Disk names are not unique, so an ambiguous name is refused. */
 import type { StateView } from '../../../config/api.ts';
 import type { Disk } from '../../../config/model.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 
-/** All that a word may mean; a UUID is never taken for a name. */
+/**
+ * Returns all detached disks that `ref` matches. If `ref` is the UUID of a disk, it is not tried as a name.
+ */
 export function findDetached(state: StateView, ref: string): readonly Disk[] {
   const exact = state.get('disks', ref);
   const found = exact ? [exact] : state.find('disks', `name ${ref}`);
   return found.filter(({ detached }) => detached !== undefined);
 }
 
-/** @throws OpError unless it means one */
+/** @throws OpError unless `ref` matches exactly one detached disk. */
 export function needDetached(state: StateView, ref: string): Disk {
   const found = findDetached(state, ref);
   if (found.length === 1) return found[0]!;
@@ -26,8 +25,8 @@ export function needDetached(state: StateView, ref: string): Disk {
 }
 
 /**
- * The disk that the fields of an `attach` name. `skein_from`: only if it is still that instance which had it
- * last.
+ * Returns the disk that the fields of an `attach` change refer to. If `skein_from` is given, it must be the
+ * instance that last had the disk.
  */
 export function diskToAttach(state: StateView, fields: Readonly<Record<string, unknown>>): Disk {
   const { uuid, name, skein_from, ...others } = fields;

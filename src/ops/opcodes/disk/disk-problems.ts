@@ -10,7 +10,7 @@ import type { Reason } from '../../../errors/reasons.ts';
 import type { LiveNode } from '../../types.ts';
 import { hangText } from './stalled-storage.ts';
 
-/** @param live what the node of its owner reported last; undefined: nothing */
+/** @param live The latest report of the instance's primary node, or undefined if there is none. */
 export function diskRemarks(
   state: Pick<StateView, 'get'>,
   instance: Instance,
@@ -85,7 +85,8 @@ export function stalledResyncs(
 }
 
 /**
- * What a second copy of the instance keeps failing with, by the report of its owner's node; null: none does.
+ * Returns the error that keeps preventing a secondary replica of the instance from syncing, according to the
+ * primary node's report. Returns null if there is no such error.
  */
 export function lastingProblem(
   { disks }: Pick<Instance, 'disks'>,

@@ -1,6 +1,6 @@
 /**
- * Deletes a detached disk: from the configuration first, so that nobody attaches what is half gone. Not
- * Ganeti's.
+ * Deletes a detached disk. It is removed from the configuration first, so that a half-deleted disk cannot be
+ * attached. Ganeti does not have this opcode.
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';

@@ -6,10 +6,10 @@ import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 
 /**
- * The template whose volumes the new disks get. All disks of an instance get the same, because placement
- * counts one pool for it.
- * @param own the checked parameters of each new disk
- * @param first the first disk that the instance has already
+ * Returns the disk template that provides the volumes of the new disks. All disks of an instance use the same
+ * one, because placement counts only one storage pool per instance.
+ * @param own The checked parameters of each new disk.
+ * @param first The instance's first existing disk, if it has one.
  */
 export function chooseVolumes(
   cluster: Pick<Cluster, 'enabled_disk_templates'>,
@@ -26,7 +26,7 @@ export function chooseVolumes(
     throw wrongInput('all disks of an instance must have the same value of the parameter storage');
   const [uses_lvm = inherited['storage'] === 'lvm'] = chosen;
   if (!uses_lvm) return template;
-  // Only then do the nodes report and verify the volume group.
+  // The nodes report and verify the volume group only if the LVM template is enabled.
   if (cluster.enabled_disk_templates.includes(on_lvm)) return on_lvm;
   throw new OpError(
     'OpPrereqError',

@@ -1,4 +1,4 @@
-/** What a job chooses for a new DRBD disk, and the checks of DRBD's disk parameters. */
+/** Chooses the port, the secret and the volumes of a new DRBD disk, and checks DRBD's disk parameters. */
 
 import type { StateView } from '../../../config/api.ts';
 import { drbd_ports, drbdLogicalId } from '../../../config/disks/drbd.ts';

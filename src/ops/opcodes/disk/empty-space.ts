@@ -20,8 +20,8 @@ export function skipsEmptySpace(state: StateView, facts: InstanceFacts): boolean
 }
 
 /**
- * The commands that record disks as identical which were just created on both nodes, and which nothing has
- * written.
+ * Returns the commands that record both replicas of each disk as identical. The disks must have just been
+ * created on both nodes, and not been written to.
  */
 export function emptyDiskCommands(
   { uuid, owner }: InstanceFacts,

@@ -1,6 +1,7 @@
 /**
- * Disks that an instance has no more. Each host that has a copy is told of them while they are still the
- * instance's, so that it removes them by itself if it is lost when it comes to that.
+ * Removes disks that an instance no longer has. Each host with a replica is notified while the disks still
+ * belong to the instance. A host that is unreachable at the time of the removal can therefore delete them by
+ * itself later.
  */
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -8,7 +9,8 @@ import { OpError } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
 
 /**
- * Before the log takes them from the instance; hosts that were told by another step need not be told again.
+ * Notifies the nodes of the coming removal. Call it before the disks are removed from the configuration.
+ * Nodes that another step has already notified can be left out.
  */
 export async function announceRemoval(
   ctx: RunContext,
@@ -19,11 +21,11 @@ export async function announceRemoval(
   const args = { disks: former };
   const undo = { verb: 'disk.discard', args } as const;
   for (const [at, node] of nodes.entries()) {
-    const told = await ctx.step(`${prefix}announce-${at}`, node, 'disk.discard', args, {
+    const notified = await ctx.step(`${prefix}announce-${at}`, node, 'disk.discard', args, {
       undo,
       tolerate_lost: true,
     });
-    if (told) continue;
+    if (notified) continue;
     const name = ctx.state.get('nodes', node)?.name ?? node;
     await ctx.log(
       `node ${name} is down, so the old disks remain on it; when it is back, skein cluster verify lists the files`,
@@ -32,10 +34,13 @@ export async function announceRemoval(
   }
 }
 
-/** Nodes that are asked instead of one that is lost, for disks that they reach too. */
-const most_instead = 3;
+/** If the owner cannot delete disks on shared storage, at most this many other nodes are asked to do it. */
+const max_substitutes = 3;
 
-/** After that; a host that cannot do it now does it later. */
+/**
+ * Deletes the disks from the nodes, after they were removed from the configuration. A node that cannot do it
+ * now does it later.
+ */
 export async function removeFormer(
   ctx: RunContext,
   former: readonly PlacedDisk[],
@@ -69,7 +74,7 @@ export async function removeFormer(
     ctx.state
       .list('nodes')
       .filter(({ uuid }) => uuid !== owner && ctx.ports.live(uuid) !== undefined)
-      .slice(0, most_instead)
+      .slice(0, max_substitutes)
       .map(({ uuid }) => uuid),
   );
   for (const [at, node] of instead.entries()) if (await discard(`discard-instead-${at}`, node)) return;

@@ -1,8 +1,10 @@
 /**
- * Waits until the second copy of an instance's mirrored disks counts. Between the ops of a job that makes a
- * copy and then goes there, as `hbal -X` submits it: `replace-disks` itself ends when the copy has begun. It
- * takes no lock of the instance, but the other ops of its job do, and a repair would wait for that: so it
- * fails where nothing can be copied.
+ * Waits until the secondary replicas of an instance's mirrored disks are in sync. It belongs between the
+ * opcodes of a job that creates a replica and then moves the instance there, as `hbal -X` submits it, because
+ * `replace-disks` ends as soon as the resync has begun.
+ *
+ * This opcode does not lock the instance, but the other opcodes of its job do, and a repair would wait for
+ * that lock. It therefore fails if the resync cannot proceed.
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';
@@ -12,7 +14,10 @@ import { cluster_shared, diskLocks, instance_ref, needInstance, refOf } from '..
 import { awaitSecondCopy, canCopy } from './secondary-replica.ts';
 
 const parse = parser(instance_ref);
-/** Longer than `wait_for_sync` bears it, which only warns. */
+/**
+ * How long the resync may be impossible before the opcode fails. This is longer than the limit of
+ * `wait_for_sync`, which only warns.
+ */
 const idle_ms = 30_000;
 
 export const instanceAwaitSync: Opcode<{ readonly instance: string }> = {

@@ -1,8 +1,8 @@
 /**
- * Converts the disks of an instance that is down to another template (docs/reference/instance-operations.md):
- * new ones are made and filled, one log entry puts them in the place of the former ones, then those go.
- * Whoever dies at whatever moment, the instance has the former disks or the new ones, complete.
- * live-convert.ts has the steps for an instance that is up.
+ * Converts the disks of a stopped instance to another disk template (docs/reference/instance-operations.md).
+ * New disks are created and filled, one Raft log entry swaps them for the old disks, and the old disks are
+ * then deleted. Whichever node fails at whatever moment, the instance has a complete set of either the old or
+ * the new disks. The steps for a running instance are in live-convert.ts.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -43,18 +43,21 @@ import { makeNewDisks, type NewDisk, placed, planNewDisks, requestsLike } from '
 import { unusedSubDirectory } from './sub-directory.ts';
 import { fitNewDisks, needRecordedSizes } from './whole-volumes.ts';
 
-/** What disks are converted from and to: as in Ganeti not `diskless`, which has none. */
+/**
+ * The templates that disks can be converted from and to. As in Ganeti, `diskless` is excluded because it has
+ * no disks.
+ */
 export const convertible = templatesWhere(hasDisks);
 
 export interface Conversion {
   readonly instance: string;
   readonly disk_template: (typeof convertible)[number];
-  /** Where the second copy of mirrored disks goes; null: one is chosen, if there is to be one. */
+  /** The secondary node for mirrored disks. If null, placement chooses a node if the template needs one. */
   readonly second: string | null;
   readonly ignore_ipolicy: boolean;
-  /** null: the one that its disks are in. */
+  /** The storage subdirectory for the new disks, or null to keep that of the current disks. */
   readonly file_storage_dir: string | null;
-  /** For each new disk. */
+  /** The disk parameters to set on each new disk. */
   readonly params: Params;
 }
 
@@ -62,12 +65,14 @@ interface Plan {
   readonly facts: InstanceFacts;
   readonly disks: readonly NewDisk[];
   readonly second: string | null;
-  /** Nodes that have second copies of the former disks. */
+  /** The nodes that have secondary replicas of the old disks. */
   readonly others: readonly string[];
   readonly warnings: readonly string[];
 }
 
-/** The nodes that get disks, or have any that go, stay in the cluster meanwhile. */
+/**
+ * The locks keep every node that gets new disks or loses old ones from being removed during the conversion.
+ */
 export function conversionLocks(
   state: StateView,
   { instance, disk_template, second }: Conversion,
@@ -85,7 +90,8 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
   const { node } = facts.owner;
   const disks = facts.forthcoming ? plan.disks : await fitNewDisks(ctx, node, facts.name, plan.disks);
   if (!facts.forthcoming) {
-    // Hosts that have copies and make none; the others are told by what they make.
+    // Only the nodes with old secondary replicas need this notice. Nodes that create new disks learn of the
+    // removal from those steps.
     await announceRemoval(ctx, former, others);
     await makeNewDisks(ctx, facts, placed(facts.name, disks), node, second, former);
   }
@@ -176,7 +182,10 @@ async function secondFor(
   );
 }
 
-/** Only what the conversion breaks counts: the rest was so before. */
+/**
+ * Checks the instance policy. Only violations that the conversion introduces count, and existing ones are
+ * ignored.
+ */
 function checkPolicy(
   state: StateView,
   instance: Instance,
@@ -190,8 +199,9 @@ function checkPolicy(
 }
 
 /**
- * When it runs again, it is one of those that others have to make room for. Answers what there is to say of
- * that; throws where the second node cannot take it, or the cluster's parameter `admission` says so.
+ * Checks admission for the converted instance, because other nodes must keep failover capacity for it once it
+ * runs again. Returns a warning, or '' if there is none. Throws if the secondary node cannot take the
+ * instance, or if the cluster parameter `admission` refuses it.
  */
 async function admit(
   ctx: RunContext,
@@ -205,8 +215,8 @@ async function admit(
   const where = { node: changed.owner.node, ...(second === null ? {} : { second: second.uuid }) };
   const ask = { type: 'admit', instance, ...where, ...admissionOf(cluster) } as const;
   let answer = await ports.placement.choose(ask, () => null);
-  // A stopped instance reserves memory on its secondary node, even if its primary node has no room to start
-  // it.
+  // A stopped instance reserves memory on its secondary node, even if its primary node lacks the capacity to
+  // start it.
   if (ask.admission === 'refuse' && answer.refused.some(({ node }) => node === where.node))
     answer = await ports.placement.choose(
       { ...ask, instance: { ...instance, status: 'ADMIN_down' } },
@@ -214,6 +224,7 @@ async function admit(
     );
   if (answer.refused.some(({ node }) => node === second?.uuid))
     throw noNodeFits(`no node can hold the secondary replica of instance ${changed.name}`, answer.refused);
-  // That it has no room where it is now is for its next start to say.
+  // A lack of capacity on the current primary node is not reported here. The next start of the instance will
+  // report it.
   return answer.refused.length > 0 ? '' : warningOf(ctx, answer);
 }

@@ -1,6 +1,7 @@
 /**
- * Ganeti's verbs for the disks of an instance that does not run. Only DRBD devices and the volumes of storage
- * providers are opened and closed; for the others, activation checks that they exist and reports their paths.
+ * Ganeti's opcodes that activate and deactivate the disks of a stopped instance. Only DRBD devices and the
+ * volumes of storage providers are actually opened and closed. For other disks, activation checks that they
+ * exist and reports their paths.
  */
 
 import { usesDiskGate, usesDrbd } from '../../../config/disk-templates.ts';
@@ -47,7 +48,7 @@ export const instanceActivateDisks: Opcode<ActivateParams> = {
   },
   summary: (given) => summary('OP_INSTANCE_ACTIVATE_DISKS', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
-  /** Answers triples: node, disk, path. */
+  /** Returns a [node, disk, path] triple for each disk. */
   async run(ctx: RunContext, given) {
     const facts = await ctx.learn('facts', () => {
       const found = instanceFacts(ctx.state, given.instance);
@@ -67,7 +68,8 @@ export const instanceActivateDisks: Opcode<ActivateParams> = {
       if (!found.exists) problems.push(`disk ${index} is missing: ${found.path}`);
       else if (found.size_mib < size && !given.ignore_size)
         problems.push(`disk ${index} has ${found.size_mib} MiB, expected ${size}: ${found.path}`);
-      // Whoever writes to the volume below a DRBD device makes its replicas differ.
+      // The path of the DRBD device is reported, because writing to the underlying volume would make the
+      // replicas differ.
       const path = usesDrbd(facts.disk_template)
         ? drbdDevicePath(spec.logical_id, facts.owner.node)
         : found.path;
@@ -83,8 +85,9 @@ export const instanceActivateDisks: Opcode<ActivateParams> = {
 };
 
 /**
- * Whoever has the path of a stopped instance's mirrored disk writes only its primary replica. The secondary
- * is therefore out of sync, and is not resynced, until the disks are deactivated or the guest is started.
+ * Records whether a stopped instance's mirrored disks are activated. Writes to the reported path reach only
+ * the primary replica. The secondary is therefore marked as out of sync, and is not resynced until the disks
+ * are deactivated or the guest is started.
  */
 async function markActivated(ctx: RunContext, uuid: string, activated: boolean): Promise<void> {
   await ctx.commitNow('activated', () => {
@@ -92,7 +95,7 @@ async function markActivated(ctx: RunContext, uuid: string, activated: boolean):
     const instance = needInstance(state, uuid);
     if (instance.admin_state === 'up' || !usesDiskGate(instance.disk_template)) return null;
     if (!levelHas(clusterOf(state).feature_level, 'syncing a stopped instance')) return null;
-    // The secondary has the only good replica then, and must stay in sync.
+    // In these cases the secondary may have the only good replica, so it must stay marked as in sync.
     if (soundNodeIn(state, instance) !== null || openChoice(state, instance) !== null) return null;
     const disks = instance.disks.flatMap((disk) => {
       const mirror = state.get('disks', disk)?.mirror;
@@ -110,7 +113,7 @@ async function markActivated(ctx: RunContext, uuid: string, activated: boolean):
 
 interface DeactivateParams {
   readonly instance: string;
-  /** Also of one that runs; as in Ganeti its disks stay in use then. */
+  /** Accepts a running instance too. As in Ganeti, its disks then stay in use. */
   readonly force: boolean;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Makes a disk larger, whether its guest runs or not. The log says so first; then each host that has a copy
- * makes it as large, the owner's last, and a guest that runs is told. Who dies halfway does that when the
- * disk is used next.
+ * Grows a disk, whether or not its guest is running. The new size is first recorded in the Raft log. Then
+ * each node with a replica grows it, the primary node last, and a running guest is notified. A node that
+ * fails midway grows its replica when the disk is next used.
  */
 
 import { dirname } from 'node:path';
@@ -76,7 +76,7 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     const { facts, disk, nodes, ignored, shared } = plan;
     if (ignored) await ctx.log(ignored, 'warning');
     const { uuid, owner } = facts;
-    if (shared) await checkSharedRoom(ctx, owner.node, shared.directory, shared.more_mib);
+    if (shared) await checkSharedSpace(ctx, owner.node, shared.directory, shared.more_mib);
     await checkPrimaryReplicas(ctx, uuid);
     const { template, spec } = facts.disks[given.disk]!;
     // The size is recorded before the volume grows, so the nodes are asked first whether it can.
@@ -92,7 +92,8 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
       });
     }
     const mirror = ctx.state.get('disks', disk)?.mirror;
-    // Identical replicas grow alike, and stay in sync.
+    // Replicas that are recorded as identical (`even`) grow in the same way and stay in sync, so they need no
+    // such check.
     if (mirror !== undefined && mirror.even === undefined && !facts.forthcoming)
       await needLastReplica(ctx, facts, owner.node);
     if (size > spec.size && plan.skips_empty) await commitMirrorGrowth(ctx, facts, nodes, spec.size, grow);
@@ -170,7 +171,10 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
   };
 }
 
-/** A node that says nothing of itself is not asked: images take room only as they are written. */
+/**
+ * Checks the free space on the nodes. A node that has not reported its free space is skipped, because images
+ * use space only as they are written.
+ */
 function checkFreeSpace({ state, ports }: RunContext, nodes: readonly string[], more_mib: number): void {
   for (const uuid of nodes) {
     const free_mib = ports.live(uuid)?.free_disk_mib;
@@ -182,8 +186,11 @@ function checkFreeSpace({ state, ports }: RunContext, nodes: readonly string[], 
   }
 }
 
-/** No node reports it by itself. One that is lost does not keep the disk from growing. */
-async function checkSharedRoom(
+/**
+ * Asks a node for the free space of a shared directory, which is not part of the nodes' regular reports. A
+ * lost node does not prevent the disk from growing.
+ */
+async function checkSharedSpace(
   ctx: RunContext,
   node: string,
   directory: string,

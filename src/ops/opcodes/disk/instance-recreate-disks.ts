@@ -1,7 +1,7 @@
 /**
- * Makes disks anew that are gone from the instance's node, empty: what was on them is lost. One that is there
- * is never touched. Where the node is gone with them, and its data given up, they are made on another, and
- * the instance is that one's.
+ * Re-creates disks that are missing on the instance's node as empty disks, so their former data is lost. A
+ * disk that still exists is never touched. If the node is gone too and its data has been given up, the disks
+ * are created on another node, which becomes the instance's primary node.
  */
 
 import { isReplicated, usesProviders } from '../../../config/disk-templates.ts';
@@ -25,7 +25,7 @@ import {
 import { awaitDown, refuseUnlessDown } from '../instance/need-down.ts';
 import { makeThere, planPlace } from '../move/instance-remake.ts';
 
-/** Ganeti's `[0, 2]`, or `[[0, {}]]`. */
+/** A list of disk indices in one of Ganeti's formats: `[0, 2]` or `[[0, {}]]`. */
 const indices: Param<readonly number[]> = {
   expected: 'a list of disk indices from 0 to 15 (size and mode cannot be changed)',
   required: false,
@@ -49,9 +49,9 @@ const parse = parser({
 
 interface RecreateParams {
   readonly instance: string;
-  /** Empty: all that are gone. */
+  /** The indices of the disks to re-create. An empty list means all missing disks. */
   readonly disks: readonly number[];
-  /** null: where they were. Otherwise the nodes for them; none: they are chosen. */
+  /** The nodes for the new disks. Null keeps the current nodes, and an empty list lets placement choose. */
   readonly nodes: readonly string[] | null;
 }
 
@@ -75,7 +75,7 @@ export const instanceRecreateDisks: Opcode<RecreateParams> = {
   locks: (given, state) =>
     given.nodes === null ? instanceLocks(state, given.instance) : moveLocks(state, given.instance, null),
   async run(ctx: RunContext, given) {
-    if (given.nodes !== null) return makeElsewhere(ctx, given.instance, given.nodes);
+    if (given.nodes !== null) return recreateElsewhere(ctx, given.instance, given.nodes);
     const facts = await ctx.learn('facts', () => checked(ctx, given));
     await awaitDown(ctx, facts);
     const lost = await lostDisks(ctx, facts, given.disks);
@@ -92,7 +92,7 @@ export const instanceRecreateDisks: Opcode<RecreateParams> = {
   },
 };
 
-async function makeElsewhere(ctx: RunContext, ref: string, nodes: readonly string[]): Promise<null> {
+async function recreateElsewhere(ctx: RunContext, ref: string, nodes: readonly string[]): Promise<null> {
   const plan = await ctx.learn('place', () => {
     const instance = needInstance(ctx.state, ref);
     const facts = instanceFacts(ctx.state, ref);
@@ -145,7 +145,10 @@ function checked(ctx: RunContext, { instance, disks }: RecreateParams): Instance
   );
 }
 
-/** @throws OpError where one that was named is there, or none is gone */
+/**
+ * Returns the disks that are missing on the node.
+ * @throws OpError if a requested disk still exists, or if no disk is missing.
+ */
 async function lostDisks(
   ctx: RunContext,
   facts: InstanceFacts,

@@ -1,7 +1,8 @@
 /**
- * Gives an instance with mirrored disks other second copies: on another node, or anew where they are. What
- * counts until they are up to date is the owner's copies alone; a guest that runs goes on meanwhile, and its
- * host brings them up to date. The former node keeps its replicas until then (docs/internals/deletion.md).
+ * Replaces the secondary replicas of an instance's mirrored disks, either on another node or by re-creating
+ * them on the same node. Until the new replicas are in sync, only the primary replicas are valid. A running
+ * guest keeps running, and its host resyncs the new replicas. The former secondary node keeps its replicas
+ * until then (docs/internals/deletion.md).
  */
 
 import { isReplicated, listTemplates } from '../../../config/disk-templates.ts';
@@ -43,7 +44,8 @@ const parse = parser({
   remote_node: nullable(name),
   remote_node_uuid: nullable(name),
   iallocator: nullable(built_in_allocator),
-  // All of an instance's disks have their second copies on one node.
+  // The secondary replicas of all disks of an instance are on the same node, so they are always replaced
+  // together.
   disks: optional(listOf(integer(0, 15), 16), []),
   ignore_ipolicy: optional(flag, false),
   early_release: optional(flag, false),
@@ -55,32 +57,32 @@ const remove_timeout_ms = 120_000;
 interface ReplaceParams {
   readonly instance: string;
   readonly mode: 'replace_new_secondary' | 'replace_on_secondary' | 'replace_on_primary' | 'replace_auto';
-  /** null with `replace_new_secondary`: one is chosen. */
+  /** The new secondary node. If it is null in mode `replace_new_secondary`, placement chooses a node. */
   readonly node: string | null;
   readonly ignore_ipolicy: boolean;
   /** Former replicas are deleted at once, including those that were kept before. */
   readonly early_release: boolean;
   /**
-   * Submitted because the host of the second copy is lost, or cannot write it: not done any more if that is
-   * over.
+   * True if the job was submitted as a repair, because the secondary node is lost or cannot write its
+   * replica. The job does nothing if that problem has gone away.
    */
   readonly skein_repair: boolean;
 }
 
 interface Plan {
   readonly facts: InstanceFacts;
-  /** null: there are no second copies. */
+  /** The current secondary node, or null if there are no secondary replicas. */
   readonly from: string | null;
   readonly to: { readonly uuid: string; readonly name: string };
-  /** What placement has to say of it; '' or absent: nothing. */
+  /** A warning from placement about the new node. It is '' or undefined if there is none. */
   readonly warning?: string;
-  /** What it breaks of the policy of another group, and is not to be stopped by. */
+  /** A warning about violations of the target group's instance policy that are ignored. */
   readonly ignored?: string | null;
-  /** Former replicas are kept. Absent in the log of an older version. */
+  /** Whether the former replicas are kept. Undefined in plans that an older version recorded. */
   readonly keeps?: boolean;
-  /** The UUIDs of the disks of which `to` has kept a replica that becomes the secondary again. */
+  /** The UUIDs of the disks for which the node `to` has a kept replica that becomes the secondary again. */
   readonly reused?: readonly string[];
-  /** `to` has kept a replica that must be deleted first. */
+  /** Whether the node `to` has a kept replica that must be deleted first. */
   readonly deletes_kept?: boolean;
 }
 
@@ -177,7 +179,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     if (in_place) await removeFormer(ctx, plan);
     await makeCopies(ctx, new_disks, to.uuid);
     if (!in_place) await needLastReplica(ctx, facts, facts.owner.node);
-    // From here on the former copy counts no more.
+    // After this commit, the former replica is no longer valid.
     await ctx.commit('second', [
       {
         type: 'mirror-secondary',
@@ -206,8 +208,9 @@ function hasFailedVolume({ ports }: RunContext, { owner, disks }: Instance): boo
 }
 
 /**
- * As long as the former files are there, and until the new ones are, the log knows of no second copy: what
- * the guest's host copied to a file that is removed would be taken for what the new one has.
+ * Removes the old replicas from the node that will get the new ones. From before the old files are deleted
+ * until the new ones exist, the configuration has no secondary replica. Otherwise data that was resynced to a
+ * deleted file would count as present in the new file.
  */
 async function removeFormer(ctx: RunContext, { facts, to, keeps }: Plan): Promise<void> {
   const { uuid, name: instance, owner } = facts;
@@ -216,9 +219,10 @@ async function removeFormer(ctx: RunContext, { facts, to, keeps }: Plan): Promis
   await ctx.commit('without', [
     { type: 'mirror-secondary', time: ctx.wall(), uuid, if_epoch: owner.epoch, node: null, ...keep },
   ]);
-  // Canceled now it would be left without.
+  // Canceling the job now would leave the instance without a secondary replica.
   ctx.pointOfNoReturn();
-  // Its host removes them, and says so, as it does when it was lost meanwhile.
+  // The node deletes its stale replicas by itself and records that it has done so, just as after it returns
+  // from being lost.
   const isGone = () =>
     (ctx.state.get('instances', uuid)?.disks ?? []).every(
       (disk) => ctx.state.get('disks', disk)?.mirror?.stale?.includes(to.uuid) !== true,
@@ -268,7 +272,8 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
   const named = given.node === null ? null : needNode(ctx.state, given.node);
   const reusedOn = (node: string): readonly string[] =>
     disks.filter((disk) => isReusable(disk, node)).map(({ uuid }) => uuid);
-  // One that has not removed yet what it had might remove what is made.
+  // Nodes that still have an old replica are excluded, because their pending deletion could remove the new
+  // replica.
   const holders = [...new Set([facts.owner.node, ...facts.disks.flatMap(({ others = [] }) => others)])];
   const taken = holders.filter((node) => reusedOn(node).length === 0);
   const is_taken = named !== null && taken.includes(named.uuid);
@@ -296,7 +301,10 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
   };
 }
 
-/** The resync overwrites a kept replica, so its node is chosen only if no other one will do. */
+/**
+ * Chooses the new secondary node. A resync overwrites a kept replica, so a node with a kept replica is chosen
+ * only if no other node is suitable.
+ */
 async function pickNode(
   ctx: RunContext,
   instance: Instance,

@@ -1,7 +1,7 @@
 /**
- * Compares the copies of an instance's mirrored disks, byte by byte, while its guest runs, and fails naming
- * what differs. It mends nothing: which copy is wrong no comparison tells. (Ours; Ganeti has nothing like
- * it.)
+ * Compares the replicas of an instance's mirrored disks byte by byte while its guest runs, and fails with the
+ * ranges that differ. It repairs nothing, because a comparison cannot tell which replica is wrong. Ganeti has
+ * no such opcode.
  */
 
 import { isReplicated, listTemplates } from '../../../config/disk-templates.ts';

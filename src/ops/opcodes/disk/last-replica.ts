@@ -1,4 +1,4 @@
-/** Guards the changes after which only one node has an instance's disks in sync. */
+/** A check for changes after which only one node has up-to-date replicas of an instance's disks. */
 
 import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -6,9 +6,10 @@ import { OpError } from '../../types.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
 
 /**
- * Asks that node just before the change, because a dead host looks healthy until the failover timeout has
- * passed. The change must be the next recorded step, or a new leader would not ask again.
- * @throws OpError if it is down
+ * Probes the node with the last replica just before the change, because a dead host looks healthy until the
+ * failover timeout has passed. The change must be the next recorded step, or a new leader would not probe
+ * again.
+ * @throws OpError if the node is down.
  */
 export async function needLastReplica(ctx: RunContext, { name }: InstanceFacts, node: string): Promise<void> {
   if (await ctx.probe(node)) return;

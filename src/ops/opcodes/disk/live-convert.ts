@@ -20,9 +20,9 @@ const mustStop = ({ name }: InstanceFacts, why: string): OpError =>
     because('instance-running', { instance: name }),
   );
 
-/** Refuses what the configuration alone rules out. */
+/** Refuses a live conversion that is impossible according to the configuration, without asking any node. */
 export function checkLiveConversion(state: StateView, facts: InstanceFacts, template: string): void {
-  // Such a guest is fenced in another way, and its replicas are set up before it starts.
+  // A guest with replicated disks is fenced differently, and its replicas are set up before it starts.
   const replicated = [facts.disk_template, template].find(isReplicated);
   if (replicated !== undefined) throw mustStop(facts, `disk template ${replicated} is replicated`);
   if (clusterOf(state).feature_level < 3)
@@ -67,7 +67,8 @@ export async function convertLive(
         throw error;
       },
     );
-  // The guest may still be writing to the old disks too, so no other node may remove them.
+  // If the `settle` step failed, the guest may still be writing to the old disks too, so no other node may
+  // remove them.
   if (problem_after === null) await removeFormer(ctx, former, node, []);
   else await ctx.log(`node ${facts.node_name} will remove the old disks later: ${problem_after}`, 'warning');
 }

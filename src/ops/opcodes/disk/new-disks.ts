@@ -1,7 +1,8 @@
 /**
- * Disks that are to take the place of an instance's: made before any instance has them, complete when one log
- * entry gives them to it. Each host that makes or has any is told of the former and the new ones, so that it
- * removes by itself whichever no instance has when the job is over.
+ * Plans and creates disks that replace an instance's current disks. They belong to no instance while they are
+ * created, and are complete when one Raft log entry assigns them to the instance. Each host involved is told
+ * about both the old and the new disks. After the job, it can therefore delete by itself the disks that no
+ * instance has.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -22,8 +23,8 @@ import { diskHomeOf } from './sub-directory.ts';
 export type NewDisk = Extract<Command, { type: 'instance-disks' }>['disks'][number];
 
 /**
- * Requests for disks like those of the instance.
- * @param params for each, on top of those that it takes over
+ * Returns requests for disks like those of the instance.
+ * @param params Parameters for each new disk, in addition to those that it takes over from the old disk.
  */
 export function requestsLike(
   state: StateView,
@@ -42,9 +43,10 @@ export function requestsLike(
 }
 
 /**
- * Plans disks with the sizes, names and parameters of the instance's own. For use inside `learn`.
- * @param second the uuid of the secondary node
- * @param params for each new disk, on top of those that it takes over
+ * Plans disks with the sizes, names and parameters of the instance's current disks. Call it inside
+ * `ctx.learn`.
+ * @param second The UUID of the secondary node.
+ * @param params Parameters for each new disk, in addition to those that it takes over from the old disk.
  */
 export function planNewDisks(
   ctx: RunContext,
@@ -73,7 +75,7 @@ export function planNewDisks(
   return disks;
 }
 
-/** As the hosts are told of them. */
+/** Converts the disks to the format in which they are sent to the hosts. */
 export function placed(instance_name: string, disks: readonly NewDisk[]): readonly PlacedDisk[] {
   return disks.map((disk, index) => ({
     template: disk.dev_type,
@@ -82,9 +84,10 @@ export function placed(instance_name: string, disks: readonly NewDisk[]): readon
 }
 
 /**
- * Makes them on `node`, and empty second copies on `second`. The second ones first: where the node finds them
- * there too, both have the same storage.
- * @param former what is copied to them, each to its own; null: they are empty, or that one is
+ * Creates the disks on `node`, and empty secondary replicas on `second`. The secondary replicas are created
+ * first: if `node` then sees them too, the two nodes share their storage, which the storage check refuses.
+ * @param former For each new disk, the disk whose data is copied to it. A null element leaves that disk
+ * empty, and null instead of the list leaves all disks empty.
  */
 export async function makeNewDisks(
   ctx: RunContext,

@@ -16,10 +16,11 @@ function mark(
 }
 
 /**
- * Marks the secondary replicas out of sync and blocks every start, runs `write`, and allows starts again if
- * that succeeded. The old data is lost from here on, so the caller first runs `refuseUnlessDown` and
- * `awaitDown`, and checks its source.
- * @param by completes "… has not finished", such as `the rollback to snapshot monday`
+ * Marks the secondary replicas as out of sync and blocks every start, runs `write`, and allows starts again
+ * if that succeeded. The old data is lost from here on, so the caller must first run `refuseUnlessDown` and
+ * `awaitDown`, and check the source of the new data.
+ * @param by The name of the operation, such as `the rollback to snapshot monday`. It is used in the message
+ * "… has not finished".
  */
 export async function overwriteDisks(
   ctx: RunContext,
@@ -33,7 +34,7 @@ export async function overwriteDisks(
   await endOverwrite(ctx, facts);
 }
 
-/** Declares the disks complete. */
+/** Records that the disks are complete, so that the instance may start again. */
 export async function endOverwrite(ctx: RunContext, facts: InstanceFacts): Promise<void> {
   await mark(ctx, 'overwrite-end', facts, null);
 }

@@ -8,14 +8,18 @@ import { OpError } from '../../types.ts';
 import { checkDiskRanges, checkLike, mergeParams } from '../common/param-check.ts';
 import { checkDrbdParams } from './drbd-disks.ts';
 
-/** With an example of each, which gives its type. */
+/**
+ * Returns the parameters that a disk of this template may have. Each has an example value, which determines
+ * its type.
+ */
 function allowedFor(template: string): Params {
   const { params, own_params } = templateOf(template);
   return { ...params, ...own_params, ...storageParam(template), ...no_limits };
 }
 
 /**
- * The fields of a disk request other than `standard`. Ganeti's clients send null for those that are not set.
+ * Returns the fields of a disk request that are not listed in `standard`. Null values are dropped, because
+ * Ganeti's clients send null for fields that are not set.
  */
 export function readOwnParams(
   what: string,
@@ -30,8 +34,8 @@ export function readOwnParams(
 }
 
 /**
- * Refuses a misspelled field before a job exists. Until then the template is not certain: it may be the
- * cluster's default, or another name for a template.
+ * Refuses a misspelled field before a job is created. It accepts the fields of all templates, because the
+ * template is not certain yet: it may be the cluster's default, or an alias.
  */
 export function refuseUnknownFields(what: string, template: string | null, given: Params = {}): void {
   if (template === null ? 'provider' in given : templateOf(template).any_params) return;
@@ -60,8 +64,8 @@ export function checkOwnParams(what: string, template: string, given: Params = {
 }
 
 /**
- * What a new disk stores: its own parameters, and the inherited ones that must not change under an existing
- * volume.
+ * Returns the parameters that a new disk stores: its own, and the inherited ones that must not change while
+ * the volume exists.
  */
 export function paramsToStore(template: string, own: Params, inherited: Params): Params | undefined {
   const fixed = (templateOf(template).fixed_params ?? []).flatMap((key) =>
@@ -89,7 +93,8 @@ export function changeOwnParams(
   const removed = Object.keys(changes).filter((key) => changes[key] === 'default' && key in params);
   const without = (set: Params): Params =>
     Object.fromEntries(Object.entries(set).filter(([key]) => !removed.includes(key)));
-  // A disk can lose a parameter that it kept from its former template.
+  // Removed parameters are not checked, so that a disk can drop a parameter that it kept from its former
+  // template.
   const after = { ...without(params), ...checkOwnParams(what, dev_type, without(changes)) };
   const fixed = Object.keys(changes).find((key) => isFixed(dev_type, key) && after[key] !== params[key]);
   if (fixed !== undefined)
@@ -109,7 +114,10 @@ export function carriedParams(
   );
 }
 
-/** Whether the parameter selects storage or credentials. Any that only a storage provider knows may do so. */
+/**
+ * Whether the parameter selects storage or credentials. Parameters that only a storage provider knows are
+ * assumed to do so.
+ */
 export function selectsStorage(template: string, key: string): boolean {
   const { storage_params = [], on_lvm } = templateOf(template);
   if (on_lvm !== undefined && templateOf(on_lvm).storage_params?.includes(key)) return true;
@@ -136,12 +144,18 @@ function needLevel(what: string, { feature_level }: Pick<Cluster, 'feature_level
   );
 }
 
-/** The log would refuse them too, but only after the volume has been created. */
+/**
+ * Refuses a disk's own parameters below feature level 3. The state machine would refuse them too, but only
+ * after the volume has been created.
+ */
 export function needLevelForParams(cluster: Cluster, params: Params | undefined): void {
   if (params !== undefined) needLevel(`a disk's own parameters (${Object.keys(params).join(', ')})`, cluster);
 }
 
-/** For the `diskparams` of the cluster or a group. An older agent would ignore the limits. */
+/**
+ * Refuses I/O limits in the `diskparams` of the cluster or a group below feature level 3, because an older
+ * agent would ignore them.
+ */
 export function needLevelForLimits(cluster: Cluster, diskparams: Cluster['diskparams'] | null): void {
   if (setsLimits(diskparams ?? {})) needLevel('I/O limits', cluster);
 }

@@ -1,18 +1,23 @@
 /**
- * Removes a disk that a lost node made on storage which other nodes reach too: on one of those, as a step of
- * the same op. Otherwise the file would stay for ever if the lost node were removed from the cluster before
- * it is back.
+ * Rolls back a disk that a lost node created on shared storage, by removing it through another node as a step
+ * of the same opcode. Otherwise the file would stay forever if the lost node were removed from the cluster
+ * before it returns.
  *
- * Safe, because evidence against the node is at hand, the same as ended a step of it: its lease is over, so
- * that it begins nothing that makes disks or starts guests, and installing programs and guarded guests have
- * ended or stand still. The path holds the disk's uuid, which nobody else is ever given: whatever is there is
- * this job's, and its instance goes with this very undo. So does the data of an unguarded guest that may run
- * on there: it is ended when its host is back. What a lost lease does not end is the making of the file
- * itself: a host that was frozen in it makes the file late, and removes it by itself when it is back as a
- * member (node/leftovers.ts).
+ * This is safe because there is fencing evidence against the lost node, the same evidence that ended its
+ * step:
+ * - Its lease has expired, so it no longer begins to create disks or start guests. Its OS installers and
+ *   HA-managed guests have ended or are paused.
+ * - The path contains the disk's UUID, which is never reused. Whatever is at that path belongs to this job,
+ *   and the same rollback removes its instance.
+ * - A guest that is not HA-managed may still run on the lost node. Its data is discarded too, and it is
+ *   killed when its host returns.
  *
- * Resumable by any leader: each try is a recorded step of its own, found again by its name; a file that is
- * not there is fine.
+ * An expired lease does not stop a file creation that is already under way. A host that froze during it
+ * creates the file late, and removes it by itself once it is a healthy member again
+ * (node/local/disks/leftovers.ts).
+ *
+ * Any leader can resume the removal. Each attempt is a separate recorded step, which is found again by its
+ * name. A missing file is not an error.
  */
 
 import { usesProviders } from '../../../config/disk-templates.ts';
@@ -26,7 +31,7 @@ import type { Session } from '../../engine/session.ts';
 import { callUndo } from '../../engine/undo-call.ts';
 import type { NodeVerbs, VerbName } from '../../verbs/node-verbs.ts';
 
-/** Nodes that are asked before it is given up. */
+/** The number of nodes that are tried before the removal is given up. */
 const nodes_tried = 3;
 
 function templatesToRemove({ undo }: Step): readonly string[] {
@@ -48,7 +53,10 @@ export function canUndoElsewhere(step: Step): boolean {
   );
 }
 
-/** null: the disk is removed, and that is recorded. Otherwise why not. */
+/**
+ * Returns null once the disk is removed and the removal is recorded. Otherwise returns the reason for the
+ * failure.
+ */
 export async function removeElsewhere(session: Session, step: Step): Promise<string | null> {
   for (;;) {
     const tries = stepsOfOp(session, step).filter((each) => each.name === nameOf(step));
@@ -60,28 +68,32 @@ export async function removeElsewhere(session: Session, step: Step): Promise<str
       if (open === null) return problemOf(session, tries);
       await finishTry(session, open);
     } catch (error) {
-      // The node was removed meanwhile; or the job is not ours any more, which the caller finds out too.
+      // Either the node was removed in the meantime, or this leader no longer runs the job. The caller
+      // detects the latter too.
       if (!(error instanceof CommandRefused)) throw error;
       return error.message;
     }
   }
 }
 
-/** No other step of the op is called so: it has the number of the one that it takes back. */
+/** The name is unique within the opcode, because it contains the number of the step that is undone. */
 const nameOf = (step: Step): string => `undo-${step.step}-elsewhere`;
 
 function stepsOfOp(session: Session, { job, op }: Step): readonly Step[] {
   return session.ports.state.list('steps').filter((each) => each.job === job && each.op === op);
 }
 
-/** Why the last try failed: from the log, since an earlier leader may have made it. */
+/**
+ * Returns why the last attempt failed. The reason comes from the recorded steps, because an earlier leader
+ * may have made the attempt.
+ */
 function problemOf(session: Session, tries: readonly Step[]): string {
   const last = tries.toSorted((a, b) => a.step - b.step).at(-1);
   if (last === undefined) return 'no other node in its group is healthy';
   return `${nodeName(session.ports.state, last.node)}: ${(last.result as { error: string }).error}`;
 }
 
-/** null: there is no node to ask. */
+/** Records the start of an attempt on another node. Returns null if no node is available. */
 async function beginTry(session: Session, step: Step, tries: readonly Step[]): Promise<Step | null> {
   const node = await findNode(session, step.node, new Set(tries.map((each) => each.node)));
   if (node === null) return null;
@@ -124,11 +136,14 @@ async function finishTry(session: Session, open: Step): Promise<void> {
     .finally(release);
 }
 
-/** The first by name of the lost node's group (storage may be shared within one only) that is well. */
+/**
+ * Returns the first healthy node, by name, in the lost node's group. Other groups are excluded because
+ * storage may be shared only within a group.
+ */
 async function findNode(session: Session, lost: string, asked: ReadonlySet<string>): Promise<Node | null> {
   const { ports } = session;
   const { lease_ms } = ports.state.get('cluster', cluster_key)!.ha;
-  const isHeard = ({ uuid }: Node): boolean => {
+  const isReachable = ({ uuid }: Node): boolean => {
     const age_ms = ports.live(uuid)?.age_ms ?? Number.POSITIVE_INFINITY;
     return age_ms <= lease_ms && ports.evidence(uuid) === null;
   };
@@ -141,6 +156,6 @@ async function findNode(session: Session, lost: string, asked: ReadonlySet<strin
       .filter((node) => node.vm_capable && !node.offline && node.health === 'member')
       .sort((a, b) => (a.name < b.name ? -1 : 1));
   };
-  await session.until(() => able().length === 0 || able().some(isHeard), lease_ms);
-  return able().find(isHeard) ?? null;
+  await session.until(() => able().length === 0 || able().some(isReachable), lease_ms);
+  return able().find(isReachable) ?? null;
 }

@@ -1,4 +1,4 @@
-/** Second copies of mirrored disks that are being made: when they count. */
+/** Waits for the secondary replicas of mirrored disks to be in sync, and explains why they are not. */
 
 import { isReplicated, usesDiskGate, usesDrbd } from '../../../config/disk-templates.ts';
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
@@ -11,23 +11,25 @@ import { cancelWanted } from '../../maintenance/hold.ts';
 import type { LiveNode } from '../../types.ts';
 
 export interface Behind {
-  /** After `instance web1: `. */
+  /** The reason, worded to follow a prefix such as `instance web1: `. */
   readonly text: string;
-  /** It runs, and should have been up to date by now. */
+  /** True if the wait timed out, so the replica should have been in sync by now. */
   readonly late: boolean;
 }
 
-/** A copy that is made more slowly is not waited for. */
-const least_mib_s = 4;
+/** The resync rate in MiB/s that the timeout assumes. A slower resync is not waited for. */
+const min_rate_mib_s = 4;
 const grace_ms = 600_000;
-/** A guest that has just been started is in its node's report by then. */
+/** This is long enough for a guest that has just been started to appear in its node's report. */
 const idle_ms = 5_000;
 
 /**
- * Resolves when an instance may be started from either copy (null), or with what keeps it from that.
- * @param name unique within the op
- * @param isEnough nobody waits any longer when this has been true for `enough_ms`
- * @param holds_lock the op has the instance's lock, for which the resync of a stopped instance waits
+ * Waits until an instance may be started from either replica. Resolves to null in that case, and otherwise to
+ * the reason why it may not.
+ * @param name A step name that is unique within the opcode.
+ * @param isEnough The wait ends when this has been true for `enough_ms`.
+ * @param holds_lock Whether the opcode holds the instance's lock. The resync of a stopped instance waits for
+ * that lock.
  */
 export function awaitSecondCopy(
   ctx: RunContext,
@@ -39,14 +41,14 @@ export function awaitSecondCopy(
 ): Promise<Behind | null> {
   return ctx.learn(`in-sync-${name}`, async () => {
     const size_mib = disksOf(ctx, uuid).reduce((sum, { size }) => sum + size, 0);
-    const timeout_ms = grace_ms + (size_mib / least_mib_s) * 1_000;
-    let told = '';
+    const timeout_ms = grace_ms + (size_mib / min_rate_mib_s) * 1_000;
+    let last_text = '';
     const isOver = (): boolean => {
       if (isInSync(ctx, uuid) || hindrance(ctx, uuid, holds_lock) !== null) return true;
       const text = waitingText(ctx, uuid);
-      // It is asked with every report of every node.
-      if (text !== told) ctx.progress({ text, done: null, total: null, unit: '', eta_s: null });
-      told = text;
+      // Only changes are sent as progress, because this function runs for every report of every node.
+      if (text !== last_text) ctx.progress({ text, done: null, total: null, unit: '', eta_s: null });
+      last_text = text;
       return false;
     };
     const end = await untilOrStuck(ctx, isOver, {
@@ -73,7 +75,7 @@ function disksOf({ state }: RunContext, uuid: string): readonly Disk[] {
 
 const isInSync = (ctx: RunContext, uuid: string): boolean => (nodesInSync(disksOf(ctx, uuid))?.size ?? 0) > 1;
 
-/** What its node says of those of its disks that are behind. */
+/** Returns what the instance's primary node reports about its disks that are out of sync. */
 function reported({ state, ports }: RunContext, uuid: string): NonNullable<LiveNode['mirrors']> {
   const { owner, disks = [] } = state.get('instances', uuid) ?? {};
   return ports.live(owner?.node ?? '')?.mirrors?.filter(({ disk }) => disks.includes(disk)) ?? [];
@@ -91,7 +93,7 @@ function waitingText(ctx: RunContext, uuid: string): string {
  */
 export const copiesNoDisks = (hypervisor: string): string => `hypervisor ${hypervisor} copies no disks`;
 
-/** Why its second copy will never be up to date, however long one waits; null: it may be. */
+/** Returns why the instance's secondary replica will never be in sync, or null if it may be. */
 export function neverCopied(ctx: RunContext, uuid: string): string | null {
   const text = copiesNoDisks(ctx.state.get('instances', uuid)?.hypervisor ?? '');
   return reported(ctx, uuid).some(({ problem }) => problem === text) ? text : null;
@@ -100,7 +102,7 @@ export function neverCopied(ctx: RunContext, uuid: string): string | null {
 const isStoppedMirror = ({ admin_state, disk_template }: Instance): boolean =>
   admin_state !== 'up' && usesDiskGate(disk_template);
 
-/** Why it is no use to wait; null: it is. */
+/** Returns why waiting for the resync is pointless, or null if waiting makes sense. */
 function hindrance(ctx: RunContext, uuid: string, holds_lock: boolean): string | null {
   const instance = ctx.state.get('instances', uuid);
   if (instance === undefined) return 'it was removed';
@@ -118,8 +120,9 @@ function hindrance(ctx: RunContext, uuid: string, holds_lock: boolean): string |
 }
 
 /**
- * Parameter `wait_for_sync`, at the end of an op that has done its work. The op has the instance's lock,
- * which a repair would wait for: so it gives up, with a warning, where nothing can be copied.
+ * Implements the parameter `wait_for_sync`, at the end of an opcode that has done its work. The opcode holds
+ * the instance's lock, which a repair would wait for. It therefore gives up with a warning if the resync
+ * cannot proceed.
  */
 export async function waitForSync(
   ctx: RunContext,
@@ -132,8 +135,8 @@ export async function waitForSync(
 }
 
 /**
- * Whether its guest runs if it should (DRBD does not need that), both hosts are there, and none has said that
- * it cannot.
+ * Whether a resync can proceed: the guest runs (DRBD and stopped instances do not need that), neither node is
+ * lost, and no problem has been reported.
  */
 export function canCopy(ctx: RunContext, uuid: string): boolean {
   const instance = ctx.state.get('instances', uuid);

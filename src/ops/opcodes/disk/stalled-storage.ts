@@ -6,7 +6,10 @@ import type { LiveNode } from '../../types.ts';
 
 type Report = Pick<LiveNode, 'guests' | 'stuck_guests'> | undefined;
 
-/** It is `killed` if the guest's process was killed, but cannot exit. */
+/**
+ * Returns why the guest is blocked by its primary node's storage, or undefined. `killed` means that the
+ * guest's process was killed but cannot exit.
+ */
 export function primaryStall(
   { uuid, owner, disk_template }: Instance,
   live: Report,

@@ -46,7 +46,7 @@ export function missingStateDisks(
   return missing.map((role) => stateDiskRequest(role, disks[0]?.params));
 }
 
-/** @param like the parameters of a disk whose storage it shares */
+/** @param like The parameters of a disk on whose storage the state disk is to be placed. */
 export function stateDiskRequest(role: DiskRole, like: Params = {}): DiskRequest {
   const placement = Object.entries(like).filter(([key]) => !isLimitName(key) && key !== 'spindles');
   return {

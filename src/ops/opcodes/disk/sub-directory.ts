@@ -1,6 +1,6 @@
 /**
- * An instance's `file_storage_dir`: a directory between the cluster's and its own. Only the paths of its
- * disks record it.
+ * Handles an instance's `file_storage_dir`, a subdirectory between the cluster's storage directory and the
+ * instance's own directory. It is recorded only in the paths of the instance's disks.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -9,21 +9,21 @@ import type { Disk, Instance } from '../../../config/model.ts';
 import { name, type Param } from '../../params.ts';
 import { clusterOf } from '../common/lookup.ts';
 
-/** The parameter. */
+/** The opcode parameter `file_storage_dir`. */
 export const sub_directory: Param<string> = {
   ...name,
   expected: 'the name of a subdirectory of the storage directory, such as ssd',
   read: (value) => (typeof value === 'string' && /^\w[\w.-]{0,254}$/.test(value) ? value : undefined),
 };
 
-/** What says where an instance's new disks go. */
+/** The facts that determine where an instance's new disks are stored. */
 export interface DiskHome extends Pick<Instance, 'uuid' | 'name'> {
   readonly sub_directory: string | null;
-  /** Absent for a new instance. */
+  /** The instance's first disk. Undefined for a new instance. */
   readonly first?: Disk;
 }
 
-/** Further disks go where its first one is. */
+/** Additional disks are stored in the same place as the instance's first disk. */
 export function diskHomeOf(state: StateView, instance: Instance): DiskHome {
   const first = state.get('disks', instance.disks[0] ?? '');
   const cluster = clusterOf(state);
@@ -38,7 +38,7 @@ export function diskHomeOf(state: StateView, instance: Instance): DiskHome {
   };
 }
 
-/** A warning, if a subdirectory was asked for and these new disks are not in it. */
+/** Returns a warning if a subdirectory was requested but the new disks are not in it. */
 export function unusedSubDirectory(
   wanted: string | null,
   disks: readonly Pick<Disk, 'logical_id'>[],

@@ -1,4 +1,7 @@
-/** Decides whether the volumes that Ganeti left can be a disk, and what its size is. Pure. */
+/**
+ * Decides whether volumes that are taken over from Ganeti are usable as a disk, and determines the disk's
+ * size. The functions are pure.
+ */
 
 import type { FoundVolume, ReplicaMetadata } from '../../../drivers/storage/takeover/types.ts';
 
@@ -15,8 +18,9 @@ function compareReplicas(primary: ReplicaMetadata, secondary: ReplicaMetadata): 
 export type Verdict = { readonly problem: string } | { readonly size: number; readonly is_behind: boolean };
 
 /**
- * The size is what the guest has seen under Ganeti: all of a volume, but only the device of a DRBD disk.
- * @param volumes on the primary node, and then on the secondary node if there is one
+ * Returns a problem, or the size that the guest saw under Ganeti. That is the size of the whole volume, or
+ * for a DRBD disk the size of the DRBD device.
+ * @param volumes The volume on the primary node, followed by the one on the secondary node if there is one.
  */
 export function judgeVolumes(ganeti_mib: number, volumes: readonly FoundVolume[]): Verdict {
   const [primary, secondary] = volumes.map(({ replica }) => replica);

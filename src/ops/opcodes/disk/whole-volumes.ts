@@ -1,4 +1,7 @@
-/** A guest uses all of a block device, but a copy takes only the recorded size of its disk. */
+/**
+ * Keeps the recorded size of a disk equal to the size of its block device. This matters because a guest uses
+ * the whole device, but a copy includes only the recorded size.
+ */
 
 import { templateOf, usesBlockDevices, volumeTemplate } from '../../../config/disk-templates.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';

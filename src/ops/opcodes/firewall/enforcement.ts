@@ -1,6 +1,6 @@
 /**
- * Lets a job wait until the hosts enforce its change of filters. They follow the state whether or not anyone
- * waits.
+ * Lets a job wait until the hosts enforce its change to NIC filters. The hosts apply the configuration
+ * whether or not a job waits.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -16,7 +16,8 @@ import { some } from '../cluster/defaults-check.ts';
 import { isLost, needNode } from '../common/lookup.ts';
 
 /**
- * A part of a job's recorded plan. It is empty if no host is concerned, as in the plans of earlier releases.
+ * The part of a job's recorded plan that lists the nodes to wait for. It is empty if no host is affected, and
+ * in the plans of earlier releases.
  */
 export interface Enforcers {
   readonly enforcers?: readonly string[];
@@ -32,7 +33,7 @@ export function enforcersOf(state: StateView, instances: readonly Instance[]): E
 }
 
 /** A change of a group's members also concerns the guests whose rules name that group. */
-function ofChange(
+function enforcersOfChange(
   state: StateView,
   instances: readonly Instance[],
   filters: readonly (readonly NicFilter[])[],
@@ -54,15 +55,18 @@ export function nicEnforcers(state: StateView, before: Instance, after: readonly
   const filters = [before.nics, after].map((nics) =>
     nics.map((nic) => ({ ...nicFilter(nic, networkOfNic(state, nic)), blocked: isBlocked(nic) })),
   );
-  return ofChange(state, [before], filters);
+  return enforcersOfChange(state, [before], filters);
 }
 
 export function networkEnforcers(state: StateView, before: Network, after: Network): Enforcers {
   const filters = [before, after].map((network) => [nicFilter({ nicparams: {} }, network)]);
-  return ofChange(state, state.find('instances', `network ${before.uuid}`), filters);
+  return enforcersOfChange(state, state.find('instances', `network ${before.uuid}`), filters);
 }
 
-/** Call it after the commit. The change stays in any case, so a host that fails only causes a warning. */
+/**
+ * Waits until the hosts enforce the change. Call it after the commit. The change is not rolled back, so a
+ * host that fails to apply it only causes a warning.
+ */
 export async function awaitEnforcement(ctx: RunContext, { enforcers }: Enforcers): Promise<void> {
   if (enforcers === undefined) return;
   ctx.pointOfNoReturn();

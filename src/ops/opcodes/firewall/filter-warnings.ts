@@ -24,7 +24,10 @@ function bounded(warnings: readonly string[]): readonly string[] {
   return more > 1 ? [...warnings.slice(0, max_warnings), `${more} similar warnings are not shown`] : warnings;
 }
 
-/** The NIC's groups, if it adds no address to them. */
+/**
+ * Returns the NIC's security groups if the NIC contributes no IP address to them, and otherwise an empty
+ * list.
+ */
 function groupsWithoutAddress(nic: Nic, network: Network | undefined): readonly string[] {
   const { groups, extra_sources } = nicFilter(nic, network);
   return nic.ip !== null || extra_sources.some((source) => addressValue(source) !== null) ? [] : groups;
@@ -40,7 +43,7 @@ function effectsOn(state: StateView, nic: Nic, network = networkOfNic(state, nic
   return [...(cut_off ? ['source checks drop its IP traffic'] : []), ...named.map(notMatched)];
 }
 
-/** @param before the NICs before a change; what was already true of them gets no second warning */
+/** @param before The NICs before a change. Problems that they already had are not reported again. */
 export function nicWarnings(
   state: StateView,
   { name, nics }: Pick<Instance, 'name' | 'nics'>,
@@ -54,7 +57,7 @@ export function nicWarnings(
   });
 }
 
-/** For a network as it will be after a change. */
+/** Returns warnings about the new problems that a change to a network causes for its NICs. */
 export function networkWarnings(state: StateView, after: Network): readonly string[] {
   const warnings = state.find('instances', `network ${after.uuid}`).flatMap(({ name, nics }) =>
     nics.flatMap((nic, index) => {
@@ -68,7 +71,9 @@ export function networkWarnings(state: StateView, after: Network): readonly stri
   return bounded(warnings);
 }
 
-/** For new rules, which may name groups as their peers. */
+/**
+ * Returns a warning for each NIC without an IP address in a security group that the new rules name as a peer.
+ */
 export function peerWarnings(state: StateView, rules: readonly string[]): readonly string[] {
   const warnings: string[] = [];
   for (const group of new Set(rules.flatMap((rule) => parseRule(rule).groups)))
@@ -81,7 +86,7 @@ export function peerWarnings(state: StateView, rules: readonly string[]): readon
 
 type WithParams = Pick<Nic, 'nicparams'>;
 
-/** For an import that replaces the NICs of the backup. */
+/** Warns of the filter settings that are lost when an import replaces the NICs of the backup. */
 export function replacedNicWarnings(
   saved: readonly WithParams[],
   given: readonly WithParams[],
@@ -95,7 +100,10 @@ export function replacedNicWarnings(
   });
 }
 
-/** For a clone, or for a backup that is restored under another name. */
+/**
+ * Warns of the `extra_sources` that a clone, or a backup that is restored under another name, inherits from
+ * its original.
+ */
 export function copiedSourceWarnings(nics: readonly WithParams[]): readonly string[] {
   return nics.flatMap(({ nicparams: { extra_sources } }, index) =>
     extra_sources
@@ -120,7 +128,10 @@ export function lostForwardWarnings(
   });
 }
 
-/** Hosts apply these settings at once, but a guest learns of them only when it renews its lease. */
+/**
+ * Warns of network changes that disrupt running guests. Hosts apply these settings at once, but a guest
+ * learns of them only when it renews its DHCP lease.
+ */
 export function runningGuestWarnings(state: StateView, before: Network, after: Network): readonly string[] {
   if (!state.find('instances', `network ${before.uuid}`).some(({ admin_state }) => admin_state === 'up'))
     return [];

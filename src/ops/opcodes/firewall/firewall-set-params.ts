@@ -26,7 +26,7 @@ const parse = parser({
 
 type Action = 'allow' | 'drop';
 
-/** The three are applied in this order. */
+/** A change to a list of rules. `replace`, `remove` and `add` are applied in this order. */
 interface ListChange {
   readonly replace: readonly string[] | null;
   readonly remove: readonly string[];

@@ -1,4 +1,4 @@
-/** What the opcodes on security groups share. */
+/** Parameters, hooks, locks and checks that the security group opcodes share. */
 
 import { entryCount, max_entries, max_rules, storedRules } from '../../../config/firewall/group-rules.ts';
 import type { LockRequest, SecurityGroup } from '../../../config/model.ts';
@@ -21,7 +21,11 @@ export function firewallLocks({ name }: { readonly name: string }): readonly Loc
   return [cluster_shared, { name: `firewall/${name}`, exclusive: true }];
 }
 
-/** A group that is too large already can be changed, as long as it does not grow. @throws OpError */
+/**
+ * Checks the number of peers and ports in a group's rules. A group that is already too large may be changed,
+ * as long as it does not grow.
+ * @throws OpError if the group would be too large.
+ */
 export function checkGroupSize(
   group: Pick<SecurityGroup, 'name' | 'allow' | 'drop'>,
   before?: SecurityGroup,

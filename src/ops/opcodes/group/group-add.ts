@@ -1,4 +1,4 @@
-/** Makes a node group: empty, with parameters and a policy of its own at once. */
+/** Creates an empty node group, optionally with its own parameters and instance policy. */
 
 import type { NodeGroup, Params } from '../../../config/model.ts';
 import { checkNewName } from '../../../config/validate.ts';

@@ -1,6 +1,6 @@
 /**
- * Puts nodes into a group. Instances stay on their nodes; one whose two copies would come to be in different
- * groups keeps the nodes from going, unless it is forced.
+ * Assigns nodes to a group. Instances stay on their nodes. Without `force`, the change is refused if the two
+ * replicas of an instance would end up in different groups.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -93,8 +93,9 @@ export const groupAssignNodes: Opcode<AssignParams> = {
 };
 
 /**
- * Names of instances with a copy on one of `nodes`, and copies in more than one group.
- * @param moved groups of nodes that are to change theirs
+ * Returns the names of the instances that have a replica on one of `nodes`, and whose replicas are in more
+ * than one group.
+ * @param moved The new group of each node that changes its group.
  */
 function splitInstances(
   state: StateView,

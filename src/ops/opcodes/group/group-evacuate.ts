@@ -1,7 +1,8 @@
 /**
- * Takes every instance of a node group into another, each by a job of its own. One after the other, and each
- * is placed when its turn comes: it then sees the room that those before it took. One that cannot go does not
- * keep the others. The job ends well only if nothing is left, not even a second copy.
+ * Moves every instance of a node group to another group, each in a separate job. The instances move one at a
+ * time, and each is placed just before its move, so that placement sees the capacity that the earlier moves
+ * used. An instance that cannot move does not block the others. The job succeeds only if nothing is left in
+ * the group, not even a secondary replica.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -39,7 +40,8 @@ export const groupEvacuate: Opcode<EvacuateParams> = {
   waits_for_jobs: true,
   parse,
   summary: (given) => summary('OP_GROUP_EVACUATE', given.group_name),
-  // Not the big lock: whoever waited for that would keep the moves from it.
+  // The job does not take the cluster lock. Otherwise a job that waits for that lock exclusively would block
+  // the moves that this job waits for.
   locks: ({ group_name }, state) => [
     { name: `evacuation/${findGroup(state, group_name)?.uuid ?? group_name}`, exclusive: true },
   ],
@@ -81,7 +83,9 @@ function isIn(state: StateView, instance: string, group: string): boolean {
   return state.get('nodes', state.get('instances', instance)?.owner.node ?? '')?.group === group;
 }
 
-/** Why an instance that runs elsewhere has not left the group; null: it has. */
+/**
+ * Explains that an instance still has a secondary replica in the group, or returns null if it has none there.
+ */
 function copyLeft(state: StateView, instance: string, group: string): string | null {
   const holder = (state.get('instances', instance)?.disks ?? [])
     .flatMap((uuid) => state.get('disks', uuid)?.mirror?.nodes ?? [])
@@ -92,7 +96,10 @@ function copyLeft(state: StateView, instance: string, group: string): string | n
     : null;
 }
 
-/** To the job that did it, or to why it was not done; null: it has left meanwhile. */
+/**
+ * Moves one instance. Resolves to the ID of the job that moved it, to the reason why it was not moved, or to
+ * null if it has already left the group.
+ */
 async function move(
   ctx: RunContext,
   given: EvacuateParams,

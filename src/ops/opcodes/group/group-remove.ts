@@ -1,4 +1,4 @@
-/** Removes a node group that has no nodes, and is not the last. */
+/** Removes a node group. The group must have no nodes, and must not be the last group. */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { groupHooks } from '../../hooks/declare-hooks.ts';

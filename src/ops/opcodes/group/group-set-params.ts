@@ -1,5 +1,5 @@
 /**
- * Changes parameters of a node group. Parameter sets are merged; the value `default` takes one setting back.
+ * Changes parameters of a node group. Parameter sets are merged, and the value `default` resets one setting.
  */
 
 import type { Command } from '../../../config/commands.ts';

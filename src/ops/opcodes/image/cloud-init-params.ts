@@ -14,8 +14,8 @@ const hasNetworkSettings = (state: StateView): boolean =>
   levelHas(clusterOf(state).feature_level, 'the network settings of cloud-init');
 
 /**
- * Only for a guest whose first boot is still to come. In any other, the administrator may have edited the
- * files that cloud-init wrote.
+ * Makes cloud-init configure the network at every boot by default. Use it only for a guest that has not
+ * booted yet, because in any other guest the administrator may have edited the files that cloud-init wrote.
  */
 export function withNetworkDefault(state: StateView, osparams: Params): Params {
   return usesCloudInit(osparams) && hasNetworkSettings(state)
@@ -23,7 +23,10 @@ export function withNetworkDefault(state: StateView, osparams: Params): Params {
     : osparams;
 }
 
-/** Drops what a downgrade drops, so that a backup from before the downgrade can be restored. */
+/**
+ * Drops the same parameters that a downgrade of the feature level drops, so that a backup from before the
+ * downgrade can be restored.
+ */
 export function withoutNewerParams(state: StateView, osparams: Params): Params {
   const { [network]: _network, ...older } = osparams;
   return hasNetworkSettings(state) ? osparams : older;

@@ -26,7 +26,8 @@ const givenIn = (params: Params, names: readonly string[]): readonly string[] =>
   names.filter((name) => params[name] && params[name] !== 'default');
 
 /**
- * A pool assigns its address only when the change is committed. Until then, any address of that pool serves.
+ * Returns a placeholder address for a NIC that requests one from a pool. The pool assigns the real address
+ * only when the change is committed, and for the warnings any address in its range will do.
  */
 function sampleAddress(ip: string, network: Network | undefined): string {
   if (!ip.startsWith('pool')) return ip;
@@ -93,7 +94,8 @@ function* withoutVolume(given: Params): Iterable<string> {
 }
 
 /**
- * @param from_image whether it is installed without an OS definition, whose scripts could set the addresses
+ * @param from_image Whether the guest is installed without an OS definition, whose scripts could otherwise
+ * set the addresses.
  */
 export function* creationWarnings(
   state: StateView,
@@ -111,9 +113,10 @@ export function* creationWarnings(
     yield 'without cloud-init, the guest is not told its IP addresses; set them in the guest or in your DHCP server';
 }
 
-/** For an instance whose disks are a copy of another's. */
+/** Yields the warnings for an instance whose disks are a copy of another instance's disks. */
 export function* copyWarnings(state: StateView, guest: Guest): Iterable<string> {
-  // Skein's own DHCP server knows guests by their MAC addresses.
+  // Skein's own DHCP server identifies guests by their MAC addresses, so a copied machine ID does no harm
+  // there.
   if (guest.nics.every(({ ip, network }) => ip !== null && state.get('networks', network ?? '')?.dhcp))
     return;
   const { osparams } = guest;
@@ -129,7 +132,8 @@ export function* copyWarnings(state: StateView, guest: Guest): Iterable<string> 
 function howToApply(before: Guest, { name, osparams }: Guest): string {
   if (osparams[when] !== 'every-boot')
     return `cloud-init sets the network only at the first boot of ${name}; after that, change it in the guest, or set -O ${when}=every-boot`;
-  // cloud-init reads the request for updates only after it has dealt with the network.
+  // Switching to `every-boot` takes two starts, because cloud-init reads that setting only after it has
+  // configured the network.
   const twice = usesCloudInit(before.osparams) && before.osparams[when] !== 'every-boot';
   return `cloud-init applies the new network settings at the ${twice ? 'second start from now' : 'next start'} (skein instance reboot ${name})`;
 }
@@ -153,7 +157,7 @@ export function* changeWarnings(
   yield howToApply(before, after);
 }
 
-/** @param given the OS parameters of the request, which last only for that job */
+/** @param given The OS parameters of the request. They apply only to that job, and are not stored. */
 export function* reinstallWarnings(
   { name, osparams }: Guest,
   given: Params,

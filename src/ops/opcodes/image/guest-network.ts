@@ -17,7 +17,7 @@ export interface Resolver {
 
 export type GuestNic = Pick<NicSpec, 'mac' | 'ip' | 'more_ips' | 'mode' | 'link' | 'network'> & {
   readonly mtu?: number | undefined;
-  /** Its network with all settings. */
+  /** The NIC's network as it is stored in the configuration, with all its settings. */
   readonly stored_network?: Network;
   readonly resolver?: Resolver;
 };
@@ -41,7 +41,10 @@ export interface GuestInterface {
 /** The `via` of a route that needs no gateway. */
 export const on_link = '0.0.0.0';
 
-/** The host of a routed NIC answers for the first by proxy ARP, and has the second on the NIC's tap. */
+/**
+ * The gateways for routed NICs. The host answers for the IPv4 address by proxy ARP, and has the IPv6 address
+ * on the NIC's tap device.
+ */
 const host_gateway = '169.254.1.1';
 const host_gateway6 = 'fe80::1';
 
@@ -66,7 +69,8 @@ function addressFor(
     if (length === null) return null;
     return { ip, prefix_length: length, routes: [], ...(gateway && mode !== 'routed' && { gateway }) };
   }
-  // The host does not answer for IPv6 neighbors, so even the guest's own network is behind the gateway.
+  // The host does not proxy IPv6 neighbor discovery, so even the guest's own subnet must be routed through
+  // the gateway.
   if (is_v6)
     return {
       ip,
@@ -81,19 +85,27 @@ function addressFor(
 
 const ipsOf = ({ ip, more_ips }: GuestNic): readonly string[] => [ip ?? [], more_ips ?? []].flat();
 
-/** A further NIC without a DHCP server would delay every boot. In mode `user`, QEMU is the server. */
+/**
+ * Only the first NIC uses DHCP, because another NIC without a DHCP server would delay every boot. A NIC in
+ * mode `user` may always use it, because QEMU is its server.
+ */
 const mayUseDhcp = ({ mode }: GuestNic, index: number): boolean => index === 0 || mode === 'user';
 
-/** Removes the gateways and name servers that private networks do not give to this guest. */
+/**
+ * Removes the gateways and name servers that private networks withhold from this guest, because they would
+ * lead nowhere.
+ */
 export function withoutDeadEnds<T extends GuestNic>(nics: readonly T[]): readonly T[] {
-  // A NIC that cloud-init leaves unconfigured is no way out. The host of a routed NIC is one, even without a
-  // gateway.
+  // Collects the NICs through which the guest could reach other networks. A NIC that cloud-init leaves
+  // unconfigured does not count. A routed NIC counts even without a gateway, because its host routes the
+  // traffic.
   const configured = nics.flatMap((nic, index): Attachment | [] => {
     const addresses = ipsOf(nic).filter((ip) => addressFor(nic, ip, false) !== null);
     if (nic.link === communication_link || (addresses.length === 0 && !mayUseDhcp(nic, index))) return [];
     return { network: nic.mode === 'routed' ? undefined : nic.stored_network, addresses };
   });
-  // A server that knows only instances is better than none.
+  // A private network's name server is removed only if the guest has another one, because a server that
+  // resolves only instance names is better than none.
   const has_other_server =
     configured.some(({ addresses }) => addresses.length === 0) ||
     nics.some(
@@ -135,8 +147,8 @@ export function guestNetwork(given: readonly GuestNic[]): readonly GuestInterfac
     const addresses = ipsOf(nic)
       .flatMap((ip) => addressFor(nic, ip, has_gateway) ?? [])
       .map(withRoutes);
-    // Skein's name server is outside the subnet of a network that is not private, and the default route may
-    // use another NIC.
+    // For a network that is not private, Skein's name server is outside the subnet. It needs its own route,
+    // because the default route may use another NIC.
     const [server] = nic.resolver?.servers ?? [];
     const first = addresses[0];
     if (first && !first.gateway && server?.startsWith('169.254.'))

@@ -44,8 +44,8 @@ type AddParams = ReturnType<typeof parse>;
 const isUsable = (node: Node): boolean => !node.offline && node.health === 'member';
 
 /**
- * The node that fetches the image, and then those that copy it. Nodes with few images come first, then older
- * members.
+ * Returns the node that fetches the image, followed by the nodes that copy it. Nodes with few images are
+ * preferred, and then nodes that joined earlier.
  */
 function chooseNodes({ state }: RunContext, given: AddParams): readonly string[] {
   const { image_name, node_name, copies, project } = given;

@@ -1,6 +1,6 @@
 /**
- * Removes an image from the catalog, and its files from every node that answers. Disks that were made from it
- * are copies.
+ * Removes an image from the catalog, and its files from every reachable node. Disks that were created from
+ * the image are independent copies, and are not affected.
  */
 
 import { os_image_param, os_iso_params } from '../../../config/instances/os-parameters.ts';

@@ -1,4 +1,4 @@
-/** Checks what an instance's OS parameters ask of the image catalog and of cloud-init. */
+/** Validates the OS parameters with which an instance uses the image catalog and cloud-init. */
 
 import { isIP } from 'node:net';
 import type { StateView } from '../../../config/api.ts';

@@ -1,6 +1,6 @@
 /**
- * Instance communication: one more NIC, known by its name, in a network that every node group is connected
- * to.
+ * Implements Ganeti's instance communication: an extra NIC, which is recognized by its name, in a network
+ * that every node group is connected to.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -16,7 +16,10 @@ import type { DeviceChange } from './modify/device-changes.ts';
 
 const prefix = 'ganeti:communication:';
 
-/** By the prefix alone: its instance may have been renamed. */
+/**
+ * Whether this is the communication NIC. Only the name's prefix is compared, because the instance may have
+ * been renamed.
+ */
 export const communicates = ({ name }: Pick<Nic, 'name'>): boolean => name?.startsWith(prefix) === true;
 
 function nicFields(state: StateView, instance_name: string): Record<string, unknown> {
@@ -29,7 +32,7 @@ function nicFields(state: StateView, instance_name: string): Record<string, unkn
   );
 }
 
-/** The NICs of a new instance, with that one last unless it is among them. */
+/** Returns the NICs of a new instance with the communication NIC appended, unless they already include it. */
 export function withCommunication(
   state: StateView,
   name: string,
@@ -43,7 +46,10 @@ export function withCommunication(
   return [...nics, readNic(nicFields(state, name), nics.length)];
 }
 
-/** What gives it to an instance, or takes it; nothing where that is so already. */
+/**
+ * Returns the changes that add or remove an instance's communication NIC. The list is empty if nothing needs
+ * to change.
+ */
 export function communicationChanges(
   state: StateView,
   { name, nics }: Instance,
@@ -54,7 +60,7 @@ export function communicationChanges(
   return had.length > 0 ? [] : [{ verb: 'add', which: -1, fields: nicFields(state, name) }];
 }
 
-/** Connects a group to the network; both by uuid. */
+/** Returns the command that connects a node group to the communication network. Both are given by UUID. */
 export function connection(time: number, uuid: string, group: string): Command {
   return {
     type: 'network-connect',
@@ -66,8 +72,8 @@ export function connection(time: number, uuid: string, group: string): Command {
 }
 
 /**
- * Makes the network if there is none of that name, and connects the groups that are not. For use inside
- * `learn`.
+ * Returns the commands that create the communication network if it does not exist, and connect all groups
+ * that are not connected yet. Call it inside `ctx.learn`.
  */
 export function networkCommands(ctx: RunContext, name: string): readonly Command[] {
   const time = ctx.wall();

@@ -1,4 +1,4 @@
-/** How to get to the console of a guest that runs, in the form that Ganeti's clients act on. */
+/** Describes how to connect to the console of a running guest, in the format that Ganeti's clients expect. */
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Instance, Params } from '../../../config/model.ts';
 
@@ -14,14 +14,14 @@ export type ConsoleData = { readonly instance: string } & (
   | { readonly kind: 'msg'; readonly message: string }
 );
 
-/** That of display 0. */
+/** The TCP port of VNC display 0. */
 const vnc_base_port = 5900;
 
 /**
- * As in Ganeti the serial console comes first, and a screen is named by what it is bound to. Any node brings
- * one to the serial console; the guest's own is named.
- * @param hvparams filled
- * @param port of its screen, as its host told
+ * As in Ganeti, the serial console is preferred, and a graphical console is identified by its bind address.
+ * The serial console is reachable through any node, but the result names the guest's own node.
+ * @param hvparams The hypervisor parameters, including the defaults.
+ * @param port The port of the graphical console, as reported by the guest's host.
  */
 export function consoleData(
   { name: instance, hypervisor }: Pick<Instance, 'name' | 'hypervisor'>,

@@ -1,6 +1,7 @@
 /**
- * An OS definition that has `create_untrusted` is not run on the host: the new instance is booted once from
- * the cluster's `install_image`, which fetches the definition over the NIC of instance communication.
+ * Installs an OS in a helper guest. An OS definition that has `create_untrusted` is not run on the host.
+ * Instead, the new instance is booted once from the cluster's `install_image`, which fetches the definition
+ * through the instance communication NIC.
  */
 
 import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';
@@ -15,22 +16,26 @@ import type { Plan } from './create/create-plan.ts';
 import { sealedOsParams } from './os-check.ts';
 import { checkHelperImage } from './os-image.ts';
 
-/** Ganeti's. */
+/** These default timeouts are the same as Ganeti's. */
 const default_startup_s = 300;
 const default_shutdown_s = 7_200;
 
 export interface HelperPlan {
   readonly helper: { readonly id: string; readonly image: string };
-  /** uuid of the NIC that it is served on. */
+  /** The UUID of the NIC on which the OS definition is served to the helper guest. */
   readonly nic: string;
 }
 
-/** For use inside `learn`, before anything is made. @throws OpError where no helper can install */
+/**
+ * Plans the helper guest. Call it inside `ctx.learn`, before anything is created.
+ * @throws OpError if a helper guest cannot install the instance.
+ */
 export function planHelper(ctx: RunContext, { instance, nics, hvparams, reserved }: Plan): HelperPlan {
   const { install_image: image, instance_communication_network } = clusterOf(ctx.state);
   const lacks = (what: string) =>
     wrongInput(`OS ${instance.os} is installed by a helper guest (create_untrusted), which ${what}`);
-  // Were it undone, the next commit would start a second guest of this uuid under epoch 1.
+  // If the job were rolled back after the helper had run, the next commit would start a second guest with
+  // this UUID under epoch 1.
   if (reserved) throw lacks('cannot install a forthcoming instance; use --no-install');
   if (!image) throw lacks('needs an image; set one: gnt-cluster modify --install-image IMAGE');
   if (!instance_communication_network)
@@ -50,7 +55,7 @@ export function planHelper(ctx: RunContext, { instance, nics, hvparams, reserved
   return { helper: { id: ctx.draw.uuid(), image }, nic: nic.uuid };
 }
 
-/** Its guest is down before and after. */
+/** Runs the helper guest that installs the OS. The instance is stopped before and after the call. */
 export async function installByHelper(
   ctx: RunContext,
   { uuid, name, hypervisor, primary_node, os }: Plan['instance'],

@@ -1,6 +1,7 @@
 /**
- * Plans the making of a forthcoming instance, as it was reserved. Its disks get uuids of their own with each
- * try: what one that failed has left on a lost host is a leftover like any other, and never taken for them.
+ * Plans the creation of a forthcoming instance with the settings that were reserved. Each attempt uses new
+ * disk UUIDs. Disks that a failed attempt left on a lost host are therefore ordinary leftovers, and are never
+ * mistaken for the instance's disks.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -38,7 +39,10 @@ import { descriptionOf, type Plan } from './create/create-plan.ts';
 import { osParamTexts } from './os-check.ts';
 import { osImageIn } from './os-image.ts';
 
-/** For use inside `learn`. The OS and its parameters may be given only now. */
+/**
+ * Call it inside `ctx.learn`. The request may specify the OS and its parameters even if the reservation did
+ * not.
+ */
 export async function planCommit(ctx: RunContext, given: CreateParams): Promise<Plan> {
   const { state } = ctx;
   const cluster = clusterOf(state);
@@ -51,7 +55,7 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
       'wrong_state',
     );
   const had = found.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
-  refuseOtherwise(state, given, found, dataDisks(had));
+  refuseDifferences(state, given, found, dataDisks(had));
   refuseRecovered(found);
   const node = needUsableNode(needNode(state, found.owner.node));
   const second = had[0]?.mirror?.nodes[1] ?? null;
@@ -92,8 +96,9 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
 }
 
 /**
- * A backup gives a reservation its data, and its OS if that has none.
- * @throws OpError where the disks do not hold it
+ * Adapts an import into a forthcoming instance. The backup provides the data, and also the OS if the
+ * reservation has none.
+ * @throws OpError if the reserved disks are too few or too small for the backup.
  */
 export function intoReserved(state: StateView, asked: CreateParams, backup: InstanceBackup): CreateParams {
   const found = needInstance(state, asked.name);
@@ -124,10 +129,13 @@ export function intoReserved(state: StateView, asked: CreateParams, backup: Inst
   };
 }
 
-/** @throws OpError for a reservation that must not be entered anew */
+/**
+ * @throws OpError if the reservation predates a cluster recovery, and so must not be added to the
+ * configuration again.
+ */
 export function refuseRecovered(found: Instance): void {
-  // Only a recovery names epochs of one. The entries that it lost may have made it, and started a guest under
-  // epoch 1.
+  // A forthcoming instance gets `last_epoch` only from a cluster recovery. The Raft log entries that were
+  // lost may have created the instance and started a guest under epoch 1.
   if (found.last_epoch !== undefined)
     throw new OpError(
       'OpPrereqError',
@@ -136,7 +144,9 @@ export function refuseRecovered(found: Instance): void {
     );
 }
 
-/** What `instance-add` takes of it; not that it is forthcoming. */
+/**
+ * Returns the fields of the instance that the `instance-add` command takes, without the `forthcoming` flag.
+ */
 export function asEntered(instance: Instance): Plan['instance'] {
   const { uuid, name, tags, primary_node, os, hypervisor, hvparams, beparams, osparams } = instance;
   const { osparams_private, admin_state, admin_state_source, disk_template, disks, nics } = instance;
@@ -161,8 +171,11 @@ export function asEntered(instance: Instance): Plan['instance'] {
   };
 }
 
-/** Ganeti's clients say everything once more. @throws OpError where that is not what was reserved */
-function refuseOtherwise(
+/**
+ * Compares the request with the reservation, because Ganeti's clients repeat all settings when they commit.
+ * @throws OpError if a setting differs from the reserved one.
+ */
+function refuseDifferences(
   state: StateView,
   given: CreateParams,
   found: Instance,

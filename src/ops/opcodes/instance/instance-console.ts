@@ -1,4 +1,4 @@
-/** Tells how to get to a guest's console, in the form that Ganeti's clients act on. */
+/** Returns how to connect to a guest's console, in the format that Ganeti's clients expect. */
 import { fillHvParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';
@@ -31,7 +31,8 @@ export const instanceConsole: Opcode<string> = {
       );
     const live = ports.live(owner.node);
     const guest = live?.guests.find((each) => each.uuid === uuid);
-    // Whoever has just begun to lead knows nothing yet: the node has the last word.
+    // A new leader may have no report from the node yet. In that case the request passes, and the node
+    // decides when the client connects.
     if (live !== undefined && guest === undefined) {
       const status = admin_state === 'up' ? 'ERROR_down' : `ADMIN_${admin_state}`;
       throw new OpError('OpExecError', `instance ${name} is not running (state ${status})`);

@@ -1,6 +1,6 @@
 /**
- * Everything about one instance, in the form that Ganeti's OP_INSTANCE_QUERY_DATA answers: names, order and
- * nesting are those that its clients read. Pure.
+ * Describes an instance in the result format of Ganeti's OP_INSTANCE_QUERY_DATA. Names, order and nesting are
+ * those that Ganeti's clients expect. The functions are pure.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -14,9 +14,9 @@ import { spindlesOf } from '../../planning/pool-space.ts';
 import type { LiveNode } from '../../types.ts';
 
 /** Ganeti's `LDS_OKAY`. */
-const disk_is_well = 1;
+const disk_state_okay = 1;
 
-/** @param live what a node said last; null: only the configuration is asked for */
+/** @param live Returns a node's latest report. It is null if only the configuration was requested. */
 export function instanceData(
   state: StateView,
   cluster: Cluster,
@@ -58,7 +58,7 @@ export function instanceData(
   };
 }
 
-/** Of mirrored disks: who has the other copy. */
+/** Returns the secondary nodes of the instance's mirrored disks. */
 function secondNodes({ owner }: Instance, disks: readonly Disk[]): readonly string[] {
   const nodes = disks.flatMap(({ mirror }) => mirror?.nodes ?? []);
   return [...new Set(nodes)].filter((uuid) => uuid !== owner.node);
@@ -71,7 +71,9 @@ function runState({ uuid, admin_state }: Instance, node: LiveNode | undefined): 
   return admin_state === 'up' ? 'down' : admin_state;
 }
 
-/** A tuple: name, uuid, ip, mac, mode, link, vlan, network, what the network is. */
+/**
+ * Returns a tuple of name, UUID, IP address, MAC address, mode, link, VLAN, network UUID and network object.
+ */
 function nicData(
   state: StateView,
   cluster: Cluster,
@@ -108,8 +110,8 @@ function diskData(
 }
 
 /**
- * A tuple: path, major, minor, sync percent, estimated seconds, is degraded, state. null: its node says
- * nothing.
+ * Returns a tuple of path, major, minor, sync percentage, estimated seconds, degraded flag and state. Returns
+ * null if the node has sent no report.
  */
 function diskStatus(
   { uuid, size, mirror, dev_type, logical_id }: Disk,
@@ -129,6 +131,6 @@ function diskStatus(
     percent,
     behind ? left_s : null,
     degraded,
-    disk_is_well,
+    disk_state_okay,
   ];
 }

@@ -1,7 +1,7 @@
 /**
- * Disks and NICs that an instance gets, loses, or has otherwise from now on. New disks are made before one
- * log entry has them be the instance's; those that it loses are removed after that. A guest that runs has let
- * go of those before, and gets what is new after it (device-plug.ts).
+ * Adds, removes and modifies the disks and NICs of an instance. New disks are created first, one Raft log
+ * entry then commits the change, and removed disks are deleted last. For a running guest, devices are
+ * unplugged before that entry and plugged in after it (device-plug.ts).
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -77,54 +77,66 @@ export interface DeviceChanges {
   readonly conflicts_check: boolean;
 }
 
-/** What is to be done; plain data. */
+/** The planned device changes. The plan is recorded, so it is plain data. */
 export interface DevicePlan {
   readonly facts: InstanceFacts;
-  /** All that it has from then on; null: they stay as they are. */
+  /** All disks and NICs of the instance after the change. Each list is null if it does not change. */
   readonly disks: readonly NewDisk[] | null;
   readonly nics: readonly Nic[] | null;
-  /** Those that are to be made, and those that go. */
+  /** The disks to create (`made`) and the disks to delete (`removed`). */
   readonly made: readonly NewDisk[];
   readonly removed: readonly PlacedDisk[];
-  /** The UUIDs of the mirrored disks among `made` that are hotplugged without any data. Absent: none. */
+  /**
+   * The UUIDs of the mirrored disks in `made` that are hotplugged without any data. Undefined if there are
+   * none.
+   */
   readonly empty?: readonly string[];
-  /** The volumes that disks among `made` adopt instead, by the disks' UUIDs. Absent: none. */
+  /**
+   * The existing volumes that disks in `made` adopt instead of being created, by disk UUID. Undefined if
+   * there are none.
+   */
   readonly adopted?: Readonly<Record<string, string>>;
-  /** Those that come and go with their data. Absent: none. */
+  /** The disks that are attached or detached with their data. Undefined if there are none. */
   readonly handed?: Required<Pick<Extract<Command, { type: 'disks-set' }>, 'attach' | 'detach'>>;
   /**
-   * Of a mirrored instance they are copied (apply-detached.ts): the disks that are made to be the detached
-   * ones. Absent: none.
+   * The disks that are created to become the detached disks, because a mirrored disk is detached by copying
+   * it (apply-detached.ts). Undefined if there are none.
    */
   readonly loose?: readonly NewDisk[];
-  /** What those, and those that are made for attached ones, are filled from, by their uuids. */
+  /**
+   * The source disk of each copy, by the copy's UUID. This covers the `loose` disks and the mirrored copies
+   * of attached disks.
+   */
   readonly sources?: Readonly<Record<string, PlacedDisk>>;
-  /** uuid of the node of the second copies; null: there are none. */
+  /** The UUID of the secondary node, or null if the instance has no secondary replicas. */
   readonly second: string | null;
-  /** What its host is to be asked for, of the NICs that are new or changed. */
+  /** The links of new or changed NICs, which the host must check. */
   readonly links: readonly NicLink[];
-  /** The same for NICs of which only the rate limits or filters change. Absent: none. */
+  /** Like `links`, for NICs of which only the rate limits or filters change. Undefined if there are none. */
   readonly limited?: readonly NicLink[];
   readonly report: readonly (readonly [string, unknown])[];
   readonly when: Plugging['when'];
   /**
-   * uuids of what a guest that runs is to lose before, and to get after the entry. A NIC that changes is
-   * both.
+   * The UUIDs of the devices to unplug from a running guest before the commit. `coming` lists the devices to
+   * plug in after it. A changed NIC can be in both lists.
    */
   readonly leaving: readonly string[];
-  /** NICs that change and stay: their cables are pulled before. Absent in an older log. */
+  /**
+   * The NICs that change but stay plugged in. Their links are taken down before the commit. Undefined in
+   * plans of older releases.
+   */
   readonly cables?: readonly string[];
   readonly coming: readonly string[];
   /**
-   * What a guest that runs keeps until its next start, instead of `removed` and `handed.detach`. Absent:
-   * nothing.
+   * The devices that a running guest keeps until its next start. This is used instead of `removed` and
+   * `handed.detach`. Undefined if there are none.
    */
   readonly retire?: Pick<Extract<Command, { type: 'devices-retire' }>, 'disks' | 'nics'>;
 }
 
 /**
- * For use inside `learn`. null: nothing changes.
- * @param hvparams the instance's own after the change, which may need new state disks
+ * Plans the device changes, or returns null if nothing changes. Call it inside `ctx.learn`.
+ * @param hvparams The instance's own hypervisor parameters after the change, which may need new state disks.
  */
 export function planDevices(
   ctx: RunContext,
@@ -135,11 +147,12 @@ export function planDevices(
 ): DevicePlan | null {
   const adds_state = needsStateDisk(ctx.state, instance, hvparams);
   if (given.disks.length + given.nics.length === 0 && !adds_state) return null;
-  // A reservation has no data to give away, and would lose what it was given when it is made.
+  // A forthcoming instance cannot attach or detach disks. It has no data to detach, and would lose an
+  // attached disk when it is created.
   const hands = given.disks.some(({ verb }) => verb === 'attach' || verb === 'detach');
   const facts = (hands ? instanceFacts : factsOfAny)(ctx.state, instance.uuid);
   if (when === 'down' && !keepsDevices(given)) refuseUnlessDown(facts);
-  const had = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []).map(withoutBirth);
+  const had = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []).map(asNewDisk);
   const { node } = instance.owner;
   const second = had.flatMap(({ mirror }) => mirror?.nodes ?? []).find((uuid) => uuid !== node) ?? null;
   const disks =
@@ -172,14 +185,17 @@ export function planDevices(
     'lose a disk',
     lost.map(({ spec }) => spec.uuid),
   );
-  // It cannot be unplugged, and a running guest has it open even if it is not in use.
+  // A state disk cannot be unplugged, and a running guest has it open even if it is not in use.
   if (stateDisks(had).some(({ uuid }) => disks !== null && !kept.has(uuid))) refuseUnlessDown(facts);
   const isDetached = (disk: string): boolean => disks?.detach.some(({ uuid }) => uuid === disk) === true;
   const removed = later ? [] : lost.filter(({ spec }) => !isDetached(spec.uuid));
   const lost_nics = nics === null ? [] : instance.nics.filter((nic) => !hasAsIs(nics.after, nic));
   if (nics !== null) checkFilters(ctx.state, { ...instance, nics: nics.after });
   const modeOf = (nic: Nic): string => fillNicParams(clusterOf(ctx.state), nic, group).mode;
-  /** Whether the guest may keep it: to it, only what is at the other end of the cable is another. */
+  /**
+   * Whether the NIC can stay plugged in, because from the guest's point of view only the other end of the
+   * cable changes.
+   */
   const stays = (nic: Nic): boolean => {
     const after = new_nics.find(({ uuid }) => uuid === nic.uuid);
     const switched = ['bridged', 'openvswitch'].includes(modeOf(nic));
@@ -220,15 +236,16 @@ export function planDevices(
   return handing;
 }
 
-/** Whether `nic` is among them, and a guest would see no difference. */
+/** Whether `nics` contains a NIC that looks the same as `nic` to the guest. */
 function hasAsIs(nics: readonly Nic[], nic: Nic): boolean {
   const seen = (each: Nic) => ({ ...each, name: null, nicparams: withoutTraffic(each.nicparams) });
   return nics.some((each) => isDeepStrictEqual(seen(each), seen(nic)));
 }
 
-function withoutBirth({ serial_no: _serial, ctime: _born, mtime: _changed, ...disk }: Disk): NewDisk {
+function asNewDisk({ serial_no: _serial, ctime: _born, mtime: _changed, ...disk }: Disk): NewDisk {
   if (disk.mirror === undefined) return disk;
-  // A command cannot carry these marks, and `disks-set` leaves the replicas of an existing disk as they are.
+  // A command cannot contain these flags. Dropping them is safe, because `disks-set` does not change the
+  // replicas of an existing disk.
   const { kept: _kept, activated: _activated, doubted: _doubted, ...mirror } = disk.mirror;
   return { ...disk, mirror };
 }
@@ -299,7 +316,7 @@ function changeDisks(
         check(disk);
         const copy = mirrored ? planCopy(disk_template, disk) : null;
         attach.push({ uuid: disk.uuid, if_serial: disk.serial_no, ...(copy && { copy: copy.uuid }) });
-        const device = copy ?? { ...withoutBirth(disk), instance: instance.uuid, iv_name: `disk/${index}` };
+        const device = copy ?? { ...asNewDisk(disk), instance: instance.uuid, iv_name: `disk/${index}` };
         return { device, shown: { size: disk.size, mode: disk.mode } };
       }
       const request = readDisk(fields, index);
@@ -355,7 +372,8 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
       return { device, shown: { mac, ip, mode, link, network } };
     },
     modify(nic, fields, index) {
-      // Who repeats what a NIC was made with does not mean its guest to get another one.
+      // `auto` is refused because a client may be repeating the NIC's creation parameters, without wanting a
+      // new MAC address.
       if (fields.mac === 'auto')
         throw wrongInput(
           `nic ${index}: mac=auto is only valid for a new NIC; give an address, or use mac=generate`,
@@ -384,7 +402,8 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
 }
 
 /**
- * What a NIC keeps under a change: in another network neither its address nor how it reached the former one.
+ * Returns the fields that a NIC keeps when it is modified. If it moves to another network, it loses its IP
+ * addresses and its connection settings.
  */
 function fieldsOf({ state }: RunContext, nic: Nic, fields: Readonly<Record<string, unknown>>) {
   const { mac, network, nicparams } = nic;
@@ -407,7 +426,7 @@ export async function fitDevices(ctx: RunContext, plan: DevicePlan): Promise<Dev
   return { ...plan, made: plan.made.map(withSize), disks: disks.map(withSize) };
 }
 
-/** Up to the entry that {@link deviceCommands} is a part of. */
+/** Runs the steps that come before the Raft log entry with {@link deviceCommands}. */
 export async function prepareDevices(ctx: RunContext, plan: DevicePlan): Promise<void> {
   const { facts, made, removed, second, loose = [], sources = {} } = plan;
   if (facts.forthcoming || (plan.disks === null && plan.nics === null)) return;
@@ -458,7 +477,7 @@ export function deviceCommands(
   ];
 }
 
-/** After it. */
+/** Runs the steps that come after the Raft log entry with {@link deviceCommands}. */
 export async function clearDevices(ctx: RunContext, plan: DevicePlan): Promise<void> {
   if (plan.facts.forthcoming) return;
   if (plan.removed.length > 0) {

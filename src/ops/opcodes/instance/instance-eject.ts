@@ -18,7 +18,7 @@ function planEject({ state }: RunContext, ref: string) {
   const { uuid, name, hypervisor, owner, admin_state } = instance;
   if (!hypervisorHas(hypervisor, 'media'))
     throw wrongInput(`the hypervisor ${hypervisor} cannot eject a CD-ROM`);
-  // An older host could not receive a guest with an empty drive.
+  // A host with an older release could not receive the migration of a guest with an empty drive.
   if (!levelHasCommand(cluster.feature_level, 'image-add'))
     throw wrongInput('ejecting a CD-ROM needs feature level 3; run skein cluster upgrade');
   const { [os_iso_param]: _iso, [os_iso2_param]: _iso2, ...osparams } = instance.osparams;

@@ -1,6 +1,6 @@
 /**
- * Tells everything about instances. Reads what this leader knows: nothing waits for it, and it waits for
- * nothing.
+ * Returns detailed information about instances. It reads only what the leader already knows and takes no
+ * locks, so it neither waits for other jobs nor blocks them.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';
@@ -10,18 +10,18 @@ import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf, needInstance } from '../common/lookup.ts';
 import { instanceData } from './instance-data.ts';
 
-/** The answer is kept with the job, on every node. */
-const most_instances = 1_000;
+/** The number is limited because the result is stored with the job, on every node. */
+const max_instances = 1_000;
 
 const parse = parser({
   instances: optional(listOf(name, 100_000), []),
   static: optional(flag, false),
-  // One index of the log is read: nothing changes meanwhile.
+  // No locks are needed, because everything is read from one consistent version of the configuration.
   use_locking: { ...optional(flag, false), unused: true },
 });
 
 interface QueryParams {
-  /** Empty: all. */
+  /** The instances to query. An empty list means all instances. */
   readonly instances: readonly string[];
   readonly static: boolean;
 }
@@ -31,7 +31,7 @@ export const instanceQueryData: Opcode<QueryParams> = {
   version: 1,
   rights: {
     public: false,
-    // The route makes this list, not the client.
+    // The remote API's route builds this list, not the client, so the cast is safe.
     permit: (check, op) => ({
       ...op,
       instances: (op['instances'] as unknown[]).map((word) => check.pinned('instance', 'read', word)),
@@ -44,10 +44,10 @@ export const instanceQueryData: Opcode<QueryParams> = {
     const { instances: refs } = given;
     const cluster = clusterOf(state);
     const found = refs.length === 0 ? state.list('instances') : refs.map((ref) => needInstance(state, ref));
-    if (found.length > most_instances)
+    if (found.length > max_instances)
       throw new OpError(
         'OpPrereqError',
-        `too many instances (${found.length}): one job can query at most ${most_instances}`,
+        `too many instances (${found.length}): one job can query at most ${max_instances}`,
         'wrong_input',
       );
     const live = given.static ? null : ports.live;

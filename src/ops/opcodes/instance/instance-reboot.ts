@@ -1,7 +1,7 @@
 /**
- * Reboots an instance, with Ganeti's meanings: `hard` and `full` shut it down in order and start it with its
- * present parameters; `soft` does not wait for it and keeps those it runs with, by a reset. One that does not
- * run is started.
+ * Reboots an instance, with Ganeti's reboot types. `hard` and `full` shut the guest down cleanly and start it
+ * with its current parameters. `soft` resets the guest without a shutdown, so it keeps the parameters that it
+ * was started with. An instance that is not running is started.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';
@@ -66,7 +66,7 @@ export const instanceReboot: Opcode<RebootParams> = {
           'wrong_state',
         );
       }
-      // With the time: numbers of jobs may come again after a recovery.
+      // The key includes the time, because job IDs may be reused after a cluster recovery.
       const key = `${ctx.job}.${ctx.op}@${ctx.wall()}`;
       return { ...found, key, guard_changes: guardWouldChange(ctx.state, found.uuid, ctx.wall()) };
     });
@@ -81,7 +81,7 @@ export const instanceReboot: Opcode<RebootParams> = {
     }
     if (given.reboot_type !== 'soft') await checkRestart(ctx, facts);
     else await checkDryStart(ctx, facts);
-    // Half a reboot must go on to a running guest, never back.
+    // An interrupted reboot must continue until the guest runs again, and is never rolled back.
     ctx.pointOfNoReturn();
     if (given.reboot_type === 'soft') {
       const args = { instance: uuid, name, hypervisor, key };

@@ -1,6 +1,6 @@
 /**
- * Writes the image of a stopped instance and runs the create script of its OS definition: what was on its
- * disks is lost. The parameters given are for this installation only; those of the instance stay as they are.
+ * Reinstalls a stopped instance by writing its OS image and running the create script of its OS definition.
+ * The data on its disks is lost. The given OS parameters apply only to this installation, and are not stored.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';
@@ -36,7 +36,7 @@ const parse = parser({
 
 interface ReinstallParams {
   readonly instance: string;
-  /** null: the one that it has. */
+  /** The OS to install, or null for the instance's current OS. */
   readonly os_type: string | null;
   readonly force_variant: boolean;
   readonly osparams: Readonly<Record<string, string>>;
@@ -123,7 +123,7 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
       if (incomplete) await endOverwrite(ctx, facts);
       return null;
     }
-    // It stays: from here on its disks hold this one, or a part of it.
+    // The new OS is recorded without an undo, because from here on the disks contain at least a part of it.
     if (changes_os)
       await ctx.commit('os', [
         { type: 'instance-set', time: ctx.wall(), uuid, if_epoch: owner.epoch, changes: { os } },

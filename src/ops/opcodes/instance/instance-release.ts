@@ -1,4 +1,7 @@
-/** Stops an instance and forgets it without deleting a volume, so that Ganeti can start it again. */
+/**
+ * Hands an instance back to Ganeti. It stops the instance and removes it from the configuration without
+ * deleting any volume, so that Ganeti can start it again.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -25,7 +28,10 @@ import { releaseRetired } from './retired-devices.ts';
 const parse = parser({
   ...instance_ref,
   shutdown_timeout: optional(integer(0, 86_400), 120),
-  /** The UUID of the primary node that the caller has compared with Ganeti's. */
+  /**
+   * The UUID of the expected primary node, which the caller has compared with Ganeti's configuration. The
+   * release is refused if the instance has moved.
+   */
   if_node: nullable(name),
 });
 
@@ -49,13 +55,16 @@ function needReleasable(state: StateView, facts: InstanceFacts, if_node: string 
   if (if_node !== null && if_node !== facts.owner.node) refuse(`it has moved to node ${facts.node_name}`);
   for (const node of nodesOf(facts).map((uuid) => needNode(state, uuid)))
     if (node.offline || isLost(node)) refuse(`node ${node.name} is down or offline`);
-  // Ganeti's DRBD would choose the direction of a resync without knowing what the Raft log says.
+  // The replicas must be in sync, because under Ganeti, DRBD would choose the direction of a resync without
+  // knowing which replica Skein has recorded as current.
   const mirrors = facts.disks.flatMap(({ spec }) => state.get('disks', spec.uuid)?.mirror ?? []);
   if (mirrors.some(({ in_sync, own_failed }) => in_sync.length < 2 || own_failed))
     refuse('its replicas are not in sync; wait for the resync');
 }
 
-/** The guest keeps its addresses, so no other instance may get them. */
+/**
+ * Reserves the instance's IP addresses. The guest keeps them under Ganeti, so no other instance may get them.
+ */
 function reserveAddresses(ctx: RunContext, uuid: string): readonly Command[] {
   return needInstance(ctx.state, uuid).nics.flatMap((nic) => {
     const reserve = addressesOf(nic);
@@ -95,7 +104,8 @@ export const instanceRelease: Opcode<ReleaseParams> = {
       return [forget, ...reserveAddresses(ctx, uuid)];
     });
     ctx.pointOfNoReturn();
-    // The nodes would bring a DRBD device up again as long as its disk is in the configuration.
+    // The devices are released only now, because the nodes would bring a DRBD device up again as long as its
+    // disk is in the configuration.
     const disks = facts.disks.map(({ template, spec }) => ({ template, spec }));
     for (const [at, node] of nodesOf(facts).entries()) {
       const options = { tolerate_lost: true };

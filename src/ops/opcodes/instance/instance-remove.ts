@@ -1,6 +1,6 @@
 /**
- * Removes an instance: stopped first, then its disks, its configuration last, so that whatever goes wrong in
- * between it is still listed and can be removed again.
+ * Removes an instance. The guest is stopped first, then the disks are deleted, and the configuration entry is
+ * removed last. If anything fails in between, the instance is still listed and the removal can be repeated.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -63,7 +63,7 @@ export const instanceRemove: Opcode<RemoveParams> = {
     if (facts.admin_state !== 'offline') await commitAdminState(ctx, facts, 'down');
     const { uuid, name, hypervisor, owner } = facts;
     const guest = { instance: uuid, name, hypervisor };
-    // In one step, since whoever typed it waits for each.
+    // Stopping and cleaning up are one step, because each additional step makes the user wait longer.
     const stop = { ...guest, timeout_ms: given.shutdown_timeout * 1000, cleanup: true };
     const stopped = await ctx.step('stop', owner.node, 'instance.stop', stop, { tolerate_lost: true });
     if (stopped === null) {
@@ -80,7 +80,7 @@ export const instanceRemove: Opcode<RemoveParams> = {
       await ctx.log(text, 'warning');
       ctx.pointOfNoReturn();
     } else {
-      // A guest that lost a disk is not given back.
+      // There is no rollback from here on, because the instance may already have lost a disk.
       ctx.pointOfNoReturn();
       await releaseRetired(ctx, facts, 'stopped-');
       await removeEverything(ctx, facts, stopped.cleaned === true, given.ignore_failures);
@@ -115,7 +115,9 @@ async function removeFromConfig(ctx: RunContext, { uuid, owner }: InstanceFacts)
   await ctx.commit('remove', [{ type: 'instance-remove', time: ctx.wall(), uuid, if_epoch: owner.epoch }]);
 }
 
-/** Removes an instance whose guest was stopped and is not to come back: after the op's point of no return. */
+/**
+ * Removes an instance whose guest has been stopped for good. Call it after the opcode's point of no return.
+ */
 export async function removeStopped(
   ctx: RunContext,
   facts: InstanceFacts,
@@ -140,7 +142,7 @@ async function removeEverything(
       await ctx.log(`could not remove ${what}: ${error.message}`, 'warning');
     }
   };
-  // It has ended; what a lost node keeps of it are sockets and logs.
+  // A lost node is tolerated here, because the guest has ended and only its sockets and logs would remain.
   if (!cleaned)
     await attempt('the guest', () =>
       ctx.step(
@@ -164,7 +166,10 @@ async function removeEverything(
 
 const second_copies_timeout_ms = 60_000;
 
-/** Their hosts remove them by themselves: the log says that they are of no use before anything is removed. */
+/**
+ * Marks the secondary replicas as stale in the configuration before anything is deleted, and waits for their
+ * hosts to delete them.
+ */
 async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts, skip_lost: boolean): Promise<void> {
   const { uuid, name, owner } = facts;
   const time = ctx.wall();
@@ -201,10 +206,13 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts, skip_lo
   await announceRemoval(ctx, facts.disks, dead ?? []);
 }
 
-/** Nodes that are asked instead of one that is lost. */
-const most_others = 3;
+/** If a node cannot delete a disk on shared storage, at most this many other nodes are asked to do it. */
+const max_substitutes = 3;
 
-/** Whether a lost node has removed it nobody knows: where others reach it, one of them does. */
+/**
+ * Deletes one disk. If its node fails, it is unknown whether the disk is gone, so for shared storage another
+ * node deletes it.
+ */
 async function removeDisk(
   ctx: RunContext,
   node: string,
@@ -221,7 +229,7 @@ async function removeDisk(
       ctx.state
         .list('nodes')
         .filter(({ uuid }) => uuid !== node && ctx.ports.live(uuid) !== undefined)
-        .slice(0, most_others)
+        .slice(0, max_substitutes)
         .map(({ uuid }) => uuid),
     );
     let failure = error;
@@ -238,7 +246,10 @@ async function removeDisk(
   }
 }
 
-/** Whoever removes an instance because its node is down may not know that it can be rescued. */
+/**
+ * Returns a hint that another node still has a replica, or ''. A user who removes an instance because its
+ * node is down may not know that it can be rescued.
+ */
 function replicaAdvice(state: StateView, { uuid, name, owner }: InstanceFacts): string {
   const mirrors =
     state.get('instances', uuid)?.disks.flatMap((disk) => state.get('disks', disk)?.mirror ?? []) ?? [];

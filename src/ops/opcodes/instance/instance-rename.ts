@@ -1,6 +1,6 @@
 /**
- * Gives a stopped instance another name. Its disks stay where they are, in a directory that has the former
- * name: nothing is moved that could get lost, and the change is one entry of the log.
+ * Renames a stopped instance. Its disks stay in the directory with the former name, so no data is moved that
+ * could get lost, and the change is a single Raft log entry.
  */
 
 import { usesProviders } from '../../../config/disk-templates.ts';
@@ -51,7 +51,7 @@ export const instanceRename: Opcode<RenameParams> = {
     const { has_os, ...facts } = await ctx.learn('facts', () => {
       const found = factsOfAny(ctx.state, instance);
       refuseUnlessDown(found);
-      // To the name that it has: only its OS definition is told again.
+      // Renaming to the current name is allowed. It only runs the rename script of the OS definition again.
       if (new_name !== found.name && findInstance(ctx.state, new_name) !== undefined)
         throw new OpError('OpPrereqError', `instance ${new_name} already exists`, 'already_exists');
       const { os } = ctx.state.get('instances', found.uuid)!;
@@ -96,7 +96,10 @@ export function runRenameScript(
   );
 }
 
-/** As in Ganeti it has its new name, whatever its host and the OS definition make of that. */
+/**
+ * Turns a failure into a warning. As in Ganeti, the instance keeps its new name even if its host or the OS
+ * rename script fails.
+ */
 async function orWarn(ctx: RunContext, what: string, act: () => Promise<unknown>): Promise<void> {
   try {
     await act();

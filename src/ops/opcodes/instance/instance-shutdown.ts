@@ -1,6 +1,6 @@
 /**
- * Stops an instance. The wish comes first (admin state `down`), so that nobody starts it again meanwhile; it
- * stays even if the guest cannot be stopped now.
+ * Stops an instance. The admin state `down` is recorded first, so that nothing restarts the guest in the
+ * meantime. The state remains even if the guest cannot be stopped now.
  */
 
 import type { Command } from '../../../config/commands.ts';
@@ -39,7 +39,10 @@ interface ShutdownParams {
   readonly timeout: number;
   readonly no_remember: boolean;
   readonly admin_state_source: 'admin' | 'user' | null;
-  /** It has ended by itself: recorded as down, unless somebody has started it again meanwhile. */
+  /**
+   * True if the guest has shut down by itself. The instance is then recorded as down, unless it has been
+   * started again in the meantime.
+   */
   readonly skein_if_ended: boolean;
 }
 
@@ -93,7 +96,10 @@ export const instanceShutdown: Opcode<ShutdownParams> = {
   },
 };
 
-/** Its node is asked: a report may be older than the job that has just started it. */
+/**
+ * Asks the node whether the guest runs, because the node's last report may be older than a job that has just
+ * started it.
+ */
 async function runs(ctx: RunContext, { owner, uuid, hypervisor }: InstanceFacts): Promise<boolean> {
   const asked = { instance: uuid, hypervisor };
   const said = await ctx.step('runs', owner.node, 'instance.state', asked, { tolerate_lost: true });
@@ -101,8 +107,9 @@ async function runs(ctx: RunContext, { owner, uuid, hypervisor }: InstanceFacts)
 }
 
 /**
- * A new epoch leaves only the owner's replicas in sync, so the instance could not leave its dead node. No
- * guest runs in that epoch, so these commands, in the same log entry, put the other replicas back.
+ * A new epoch marks only the owner's replicas as in sync, so the instance could not leave its dead node. No
+ * guest runs in that epoch, so these commands mark the other replicas as in sync again, in the same Raft log
+ * entry.
  */
 function keepInSync(ctx: RunContext, uuid: string): readonly Command[] {
   const instance = needInstance(ctx.state, uuid);
@@ -116,9 +123,9 @@ function keepInSync(ctx: RunContext, uuid: string): readonly Command[] {
 }
 
 /**
- * The node is lost: its guests count as stopped, but one that its keeper froze would be resumed when the node
- * comes back and finds it still its own. Under a new epoch the node ends it instead. Of an earlier boot
- * nothing is left to be ended.
+ * Ensures that a guest on a lost node stays stopped. If the node's keeper has only paused the guest, it would
+ * resume it when the node returns and still owns the instance. A new epoch makes the node kill the guest
+ * instead. This is not needed if the node has rebooted since it became the owner.
  */
 async function endWithNode(ctx: RunContext, facts: InstanceFacts): Promise<void> {
   const { uuid, owner, node_boot, proof } = await ctx.learn('after-loss', () => {
@@ -127,7 +134,8 @@ async function endWithNode(ctx: RunContext, facts: InstanceFacts): Promise<void>
   });
   if (owner.boot === node_boot) {
     const text = `node ${facts.node_name} was lost when job ${ctx.job} stopped it`;
-    // Of a node that was not seen since a recovery the log takes nothing less.
+    // For a node that has not been seen since a cluster recovery, the state machine accepts only a manual
+    // fence confirmation (`word`) or proof that the power is off.
     const evidence: Evidence =
       proof?.kind === 'word' || proof?.kind === 'power' ? proof : { kind: 'stopped', text };
     const end: Command = {

@@ -1,6 +1,6 @@
 /**
- * The disks and NICs of a new instance, read from Ganeti's dictionaries. Pure; whatever must be drawn (uuids,
- * MACs) comes in.
+ * Parses Ganeti's dictionaries for the disks and NICs of a new instance, and plans these devices. The
+ * functions are pure: the caller supplies the randomness for UUIDs and MAC addresses.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -27,20 +27,28 @@ export interface DiskRequest {
   readonly size_mib: number;
   readonly mode: 'rw' | 'ro';
   readonly name: string | null;
-  /** The existing volume that it adopts. Its size is 0 until the node has been asked. */
+  /**
+   * The existing volume that the disk adopts. `size_mib` is 0 until the node has reported the volume's size.
+   */
   readonly adopt?: string;
   /** All other fields; {@link planDisks} checks them against the template. */
   readonly params?: Params;
   /** Only state disks have it. Users cannot set it. */
   readonly role?: DiskRole;
-  /** The beginning of its UUID, so that a guest recognizes it (`diskSerial`). Users cannot set it. */
+  /**
+   * The prefix of the new disk's UUID. It keeps the serial number by which a guest recognizes the disk
+   * (`diskSerial`). Users cannot set it.
+   */
   readonly serial?: string;
 }
 
 export interface NicRequest {
-  /** null: drawn. */
+  /** The MAC address, or null to generate a random one. */
   readonly mac: string | null;
-  /** Some may be {@link isWish wishes}. */
+  /**
+   * The IP addresses. An entry may also be a request for an address from the pool, such as `pool` (see
+   * {@link isWish}).
+   */
   readonly ips: readonly string[];
   /**
    * The user has not chosen `ips`, so a network with DHCP or an overlay gives an address of each family
@@ -57,33 +65,35 @@ export interface NicRequest {
 export const max_disks = 16;
 export const max_nics = 8;
 
-const word = (description: string) => ({ type: ['string', 'null'], description });
+const nullableString = (description: string) => ({ type: ['string', 'null'], description });
 
-/** JSON Schemas of what {@link readDisk} takes. */
+/** The JSON Schemas of the fields that {@link readDisk} accepts. */
 export const disk_fields = {
   size: { type: ['integer', 'string'], description: 'A number of MiB, or a size such as 512m or 10g' },
   mode: { enum: ['rw', 'ro', null] },
-  name: word('A name that can be used instead of the index'),
-  adopt: word('An existing logical volume or block device to use, with its data and size'),
+  name: nullableString('A name that can be used instead of the index'),
+  adopt: nullableString('An existing logical volume or block device to use, with its data and size'),
 };
 
-/** JSON Schemas of what {@link readNic} takes. */
+/** The JSON Schemas of the fields that {@link readNic} accepts. */
 export const nic_fields = {
-  mac: word('An address, or auto'),
-  ip: word('An address, none, pool, pool4 or pool6; separate several with +'),
-  mode: word('bridged, routed, openvswitch or user'),
-  link: word('Bridge, switch or routing table'),
-  bridge: word('Old name for link'),
+  mac: nullableString('An address, or auto'),
+  ip: nullableString('An address, none, pool, pool4 or pool6; separate several with +'),
+  mode: nullableString('bridged, routed, openvswitch or user'),
+  link: nullableString('Bridge, switch or routing table'),
+  bridge: nullableString('Old name for link'),
   vlan: { type: ['string', 'integer', 'null'], description: 'Such as .10 (untagged) or :20:30 (tagged)' },
-  rate_in: word('Limit of the traffic to the guest, such as 100mbit; none, or default'),
-  rate_out: word('Limit of the traffic from the guest'),
-  firewall: word('Security groups, separated by +, or none'),
-  missing_firewall: word('Security groups that the NIC waits for while it drops all traffic, or none'),
+  rate_in: nullableString('Limit of the traffic to the guest, such as 100mbit; none, or default'),
+  rate_out: nullableString('Limit of the traffic from the guest'),
+  firewall: nullableString('Security groups, separated by +, or none'),
+  missing_firewall: nullableString(
+    'Security groups that the NIC waits for while it drops all traffic, or none',
+  ),
   source_check: {
     type: ['string', 'boolean', 'null'],
     description: 'Whether the guest may send only from its own addresses: yes, no or default',
   },
-  extra_sources: word(
+  extra_sources: nullableString(
     'Further MAC addresses, IP addresses and prefixes to send from, separated by +, or none',
   ),
   max_connections: {
@@ -91,10 +101,13 @@ export const nic_fields = {
     description: 'Limit of the tracked connections, from 256 to 262144, or default',
   },
   name: disk_fields.name,
-  network: word('Name or UUID of a network, which sets mode, link and vlan'),
+  network: nullableString('Name or UUID of a network, which sets mode, link and vlan'),
 };
 
-/** JSON Schema of a disk or a NIC. Ganeti's clients send null for fields that there are not. */
+/**
+ * Returns the JSON Schema of a disk or a NIC. Unknown fields may be null, because Ganeti's clients send null
+ * for fields that Skein does not have.
+ */
 export const deviceSchema = (properties: object) => ({
   type: 'object',
   properties,
@@ -103,8 +116,9 @@ export const deviceSchema = (properties: object) => ({
 });
 
 /**
- * Only the outer shape; the fields are read by {@link readDisk} and {@link readNic}, whose errors name them.
- * @param fields JSON Schemas of them
+ * A parameter that is a list of objects. Only that shape is checked here. {@link readDisk} and
+ * {@link readNic} parse the fields, so that their errors can name the invalid field.
+ * @param fields The JSON Schemas of the objects' fields.
  */
 export function dicts(most: number, fields?: object): Param<readonly Record<string, unknown>[]> {
   return {
@@ -193,7 +207,9 @@ export function readNic(given: Record<string, unknown>, index: number): NicReque
   };
 }
 
-/** `10.0.0.5`, or several: `pool+2001:db8::5`. */
+/**
+ * Parses one address, such as `10.0.0.5`, or several that are separated by `+`, such as `pool+2001:db8::5`.
+ */
 function readAddresses(what: string, value: unknown, in_network: boolean): readonly string[] {
   const ips = textOrNull(`${what}: ip`, value)?.toLowerCase().split('+') ?? [];
   for (const ip of ips) {
@@ -217,10 +233,9 @@ function readAddresses(what: string, value: unknown, in_network: boolean): reado
 }
 
 /**
- * Disks as they will be in the configuration; their paths are known before they exist, so that undo can name
- * them.
- * @param nodes of mirrored disks: the instance's, then the one of the second copy; null: they are not
- * mirrored
+ * Returns the disks as they will be stored in the configuration. Their paths are determined before the disks
+ * exist, so that an undo step can name them.
+ * @param nodes The primary and the secondary node of mirrored disks, or null if the disks are not mirrored.
  */
 export function planDisks(
   state: StateView,
@@ -283,7 +298,7 @@ export function planDisks(
   });
 }
 
-/** A MAC address that no NIC has, and that is not among those `drawn` before; it is added to them. */
+/** Returns a random MAC address that no NIC has and that is not in `drawn`, and adds it to `drawn`. */
 export function drawMac(state: StateView, prefix: string, drawn: Set<string>, random: () => number): string {
   for (let attempt = 0; attempt < 1_000; attempt++) {
     const pairs = Array.from({ length: 3 }, () =>

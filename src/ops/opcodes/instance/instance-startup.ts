@@ -1,5 +1,6 @@
 /**
- * Starts an instance on the node that owns it, or on another if that one is dead. It may be running already.
+ * Starts an instance on its primary node, or on another node if the primary is dead. It is not an error if
+ * the instance is already running.
  */
 
 import { halfWritten } from '../../../config/disks/overwrite.ts';
@@ -37,7 +38,7 @@ const parse = parser({
   hvparams: optional(params, {}),
   beparams: optional(params, {}),
   no_remember: optional(flag, false),
-  /** Says that the repair decider submitted it; the engine keeps slots for those. */
+  /** True if automatic repair submitted the job. The job engine reserves slots for such jobs. */
   skein_repair: { ...optional(flag, false), unused: true },
   startup_paused: optional(flag, false),
   shutdown_timeout: { ...optional(integer(0, 86_400), 120), unused: true },
@@ -100,8 +101,8 @@ export const instanceStartup: Opcode<StartupParams> = {
       }
       const incomplete = halfWritten(needInstance(ctx.state, found.uuid));
       if (incomplete !== null) throw new OpError('OpPrereqError', incomplete, 'wrong_state');
-      checkForOnce(ctx, found.uuid, given);
-      // What is up has its room.
+      checkTemporaryParams(ctx, found.uuid, given);
+      // An instance that is marked as up already has its capacity reserved, so it needs no admission.
       if (found.admin_state === 'down' && !found.node_offline)
         await admitStart(ctx, needInstance(ctx.state, found.uuid), !bringsBack(ctx));
       const guard_changes =
@@ -130,8 +131,8 @@ export const instanceStartup: Opcode<StartupParams> = {
 };
 
 /**
- * Whether a repair, a promotion, an undrain or maintenance has submitted the job. The copies of a rehearsal
- * are new guests.
+ * Whether the job restarts an existing guest for a repair, a promotion, an undrain or maintenance. A
+ * rehearsal does not count, because its copies are new guests.
  */
 function bringsBack({ state, job, op }: RunContext): boolean {
   const { ops = [], reason = [] } = state.get('jobs', jobKey(job)) ?? {};
@@ -141,10 +142,10 @@ function bringsBack({ state, job, op }: RunContext): boolean {
 }
 
 /**
- * Room is kept, here and for a failover, for what the configuration says: one start may take less, never
- * more.
+ * Checks the parameters that apply to this start only. They may lower the instance's size but never raise it,
+ * because capacity on this node and for a failover is reserved for the configured size.
  */
-function checkForOnce({ state }: RunContext, uuid: string, given: StartupParams): void {
+function checkTemporaryParams({ state }: RunContext, uuid: string, given: StartupParams): void {
   const { beparams } = given;
   if (Object.keys({ ...beparams, ...given.hvparams }).length === 0) return;
   const cluster = clusterOf(state);

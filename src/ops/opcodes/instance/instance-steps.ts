@@ -1,6 +1,6 @@
 /**
- * What several opcodes do with an instance: give it its node's present boot, start, stop, change its admin
- * state.
+ * Steps that several instance opcodes share: renewing the ownership before a start, starting and stopping the
+ * guest, and changing the admin state.
  */
 
 import type { Command } from '../../../config/commands.ts';
@@ -11,10 +11,11 @@ import type { InstanceFacts } from '../common/lookup.ts';
 import { releaseRetired, releaseUnused } from './retired-devices.ts';
 
 /**
- * An owner is good for one boot, and whether its keeper guards the guest is good for one epoch: after a
- * restart of the node, or when it is to be guarded otherwise, the instance needs a new epoch before it is
- * started. `guard_changes` only of an instance that is down: a guest of the old epoch is ended. Answers the
- * epoch in force.
+ * Gives the instance a new epoch if it needs one before a start, and returns the current epoch. Ownership is
+ * valid for one boot of the node, and whether the guest is HA-managed is fixed for one epoch. A new epoch is
+ * therefore needed after the node has restarted or released the guest, or if the HA status changes.
+ * @param guard_changes Whether the HA status changes. Pass true only for a stopped instance, because a guest
+ * of the old epoch is killed.
  */
 export async function ownForStart(
   ctx: RunContext,
@@ -64,7 +65,7 @@ export function setAdminState(
   };
 }
 
-/** Commits an admin state unless it is that already; undone, it is again what it was. */
+/** Commits an admin state unless the instance already has it. A rollback restores the previous state. */
 export async function commitAdminState(
   ctx: RunContext,
   facts: InstanceFacts,
@@ -92,7 +93,7 @@ export async function startGuest(
   await releaseUnused(ctx, facts, node);
 }
 
-/** Answers false when the node was lost instead. */
+/** Stops the guest. Returns false if the node was lost before it could do that. */
 export async function stopGuest(
   ctx: RunContext,
   facts: InstanceFacts,

@@ -1,7 +1,7 @@
 /**
- * Takes an instance over from Ganeti, on the volumes that it has there. The instance enters the configuration
- * only in the last step, after the checks. Until then no loop, repair or other job knows its disks, and a
- * failure has nothing to undo.
+ * Takes an instance over from Ganeti, keeping its existing volumes. The instance is added to the
+ * configuration only in the last step, after the checks. Until then no background loop, repair or other job
+ * knows its disks, and a failure has nothing to undo.
  */
 
 import { isTakenInPlace, usesDrbd } from '../../../config/disk-templates.ts';
@@ -30,7 +30,7 @@ const parse = parser({
   /** A DRBD disk comes without its secret, because everyone who may list jobs can read their parameters. */
   object: added_object,
   osparams_private: nullable(paramsByName),
-  /** The node that is Ganeti's master, and its name there. */
+  /** `master` is the Skein node that is Ganeti's master, and `master_name` is its name in Ganeti. */
   master: name,
   master_name: name,
   /** The version of Ganeti's record from which `object` was made. */

@@ -1,11 +1,17 @@
-/** For ops that change what a guest must not be running with: its disks' content, their place, its name. */
+/**
+ * Checks that an instance is stopped, for opcodes that change the content or location of its disks, or its
+ * name.
+ */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 import { releaseRetired } from './retired-devices.ts';
 
-/** What the configuration says. @throws OpError unless it is to be down, on a node that can be asked */
+/**
+ * Checks the configuration only.
+ * @throws OpError if the instance is marked as up, or if its node is offline.
+ */
 export function refuseUnlessDown({ name, admin_state, node_name, node_offline }: InstanceFacts): void {
   if (admin_state === 'up')
     throw new OpError(
@@ -22,8 +28,8 @@ export function refuseUnlessDown({ name, admin_state, node_name, node_offline }:
 }
 
 /**
- * What its node says: somebody may have started it without having that remembered.
- * @throws OpError if it runs
+ * Asks the node whether the guest is really stopped, because it may have been started with `no_remember`.
+ * @throws OpError if the guest runs, or if the node is down.
  */
 export async function awaitDown(ctx: RunContext, facts: InstanceFacts): Promise<void> {
   const { uuid, name, hypervisor, owner, node_name } = facts;

@@ -1,4 +1,7 @@
-/** What speaks against the networks and addresses of an instance's NICs, before anything is changed. */
+/**
+ * Validates the networks, addresses, filters and rate limits of an instance's NICs before anything is
+ * changed.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { checkNicFilters, type FilterView } from '../../../config/firewall/check-filters.ts';
@@ -15,8 +18,9 @@ import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';
 import { asOpError } from '../common/refusals.ts';
 
 /**
- * Whether an address is another instance's is seen when the NICs are entered.
- * @param conflicts_check also refuse what is reserved, and addresses of a network that the NIC is not in
+ * Checks the NICs' networks and addresses. A conflict with another instance's address is detected later, when
+ * the NICs are committed.
+ * @param conflicts_check Also refuses reserved addresses, and addresses of a network that the NIC is not in.
  */
 export function checkNics(
   state: StateView,
@@ -62,7 +66,10 @@ export function checkFilters(
 
 type Limited = Pick<Nic, 'nicparams' | 'network'>;
 
-/** QEMU's own network has no interface on the host that could be limited. */
+/**
+ * Whether the NIC has a rate limit in mode `user`. QEMU's user-mode network has no interface on the host that
+ * could be limited.
+ */
 function cannotLimit(
   cluster: Pick<Cluster, 'nicparams'>,
   group: Pick<NodeGroup, 'networks'> | null,
@@ -82,7 +89,8 @@ export function checkNicRates(
     throw wrongInput(
       'a NIC in mode user cannot have a rate limit; add rate_in=none,rate_out=none, or use another mode',
     );
-  // The log would refuse it too, but only after disks have been created or the NIC has been unplugged.
+  // The state machine would refuse this too, but only after disks have been created or the NIC has been
+  // unplugged.
   if (cluster.feature_level < 3 && nics.some(({ nicparams }) => namesRates(nicparams)))
     throw new OpError(
       'OpPrereqError',
@@ -101,7 +109,10 @@ function lacksRoute(
   return routed && addressesOf(nic).length === 0;
 }
 
-/** New defaults of the cluster must leave every instance able to start. @throws OpError `wrong_input` */
+/**
+ * Checks that every instance can still start with the cluster's new NIC defaults.
+ * @throws OpError `wrong_input`
+ */
 export function checkNicDefaults(state: StateView, defaults: Pick<Cluster, 'nicparams'>): void {
   const cluster = { ...clusterOf(state), nicparams: defaults.nicparams };
   for (const instance of state.list('instances')) {
@@ -112,7 +123,7 @@ export function checkNicDefaults(state: StateView, defaults: Pick<Cluster, 'nicp
       throw wrongInput(
         `NIC ${limited} of instance ${name} would have a rate limit in mode user, which is not possible; set its rate_in and rate_out to none first`,
       );
-    // Without a group: a NIC in a network inherits no mode from the cluster.
+    // The group is not needed here, because a NIC in a network does not inherit its mode from the cluster.
     const at = nics.findIndex((nic) => lacksRoute(defaults, null, hypervisor, nic));
     if (at >= 0)
       throw wrongInput(

@@ -1,12 +1,13 @@
 /** Warns of a graphical console that anyone on the network can use. Pure. */
 import type { Params } from '../../../config/model.ts';
 
-/** Loopback, or the directory of a Unix socket. */
+/** Matches a local bind address: loopback, or the directory of a Unix socket. */
 const local = /^(127\.|::1$|lo$|\/)/;
 
 /**
- * @param filled hypervisor parameters with the defaults filled in
- * @param changed only a change to the graphical console's own parameters is warned of
+ * @param filled The hypervisor parameters, including the defaults.
+ * @param changed The parameters that were changed. There is a warning only if they include a VNC or SPICE
+ * parameter.
  */
 export function openScreenWarning(filled: Params, changed: Params = filled): string | null {
   if (!Object.keys(changed).some((name) => /^(vnc|spice)_/.test(name))) return null;

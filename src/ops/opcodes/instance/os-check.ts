@@ -1,18 +1,24 @@
-/** Whether an OS definition can be installed where an instance is, asked before anything is changed. */
+/**
+ * Checks that an OS definition can be installed on an instance's node before anything is changed, and
+ * prepares the parameters for its scripts.
+ */
 import type { Params } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 
-/** OS parameters as their scripts take them; null: not given. */
+/** Converts OS parameters to the strings that OS scripts get. Parameters with the value null are left out. */
 export function osParamTexts(given: Params): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(given).flatMap(([key, value]) => (value === null ? [] : [[key, String(value)]])),
   );
 }
 
-/** As the last part of the arguments of `os.create`: what is sealed, later sets before earlier ones. */
+/**
+ * Merges the encrypted OS parameters into the `secrets` argument of `os.create`. Later sets override earlier
+ * ones.
+ */
 export function sealedOsParams(...sets: readonly (Params | null)[]): {
   readonly secrets?: Readonly<Record<string, string>>;
 } {
@@ -20,18 +26,22 @@ export function sealedOsParams(...sets: readonly (Params | null)[]): {
   return Object.keys(secrets).length === 0 ? {} : { secrets };
 }
 
-/** What a node must have of `NAME+VARIANT`. */
+/**
+ * Returns the OS that a node must have for `NAME+VARIANT`. With `force_variant`, the variant does not have to
+ * exist.
+ */
 export function neededOs(os: string, force_variant: boolean): string {
   return force_variant ? os.replace(/\+[\w.-]+$/, '') : os;
 }
 
-/** As Ganeti does it: the node tries, and fails. */
+/** As in Ganeti, a node's problem with the OS is an execution error, not a prerequisite error. */
 export function osRefused(node_name: string, problem: string): OpError {
   return new OpError('OpExecError', `node ${node_name}: ${problem}`);
 }
 
 /**
- * Of a reinstallation, where the OS definition has `create_untrusted`. Ganeti has no helper for that either.
+ * The error for a reinstallation with an OS definition that has `create_untrusted`. Ganeti does not use a
+ * helper guest for reinstallations either.
  */
 export function onlyAtCreation(os: string): OpError {
   return wrongInput(
@@ -39,7 +49,7 @@ export function onlyAtCreation(os: string): OpError {
   );
 }
 
-/** @throws OpError unless the node of the instance has it, and may run it */
+/** @throws OpError unless the instance's node has the OS definition and may run its scripts. */
 export async function checkOs(ctx: RunContext, facts: InstanceFacts, os: string): Promise<void> {
   const { hypervisor, disk_template, owner, node_name, name } = facts;
   const { problems, os_problem, os_untrusted } = await ctx.step('check', owner.node, 'node.check', {

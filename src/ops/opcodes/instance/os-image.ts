@@ -1,4 +1,4 @@
-/** An instance's own OS parameter `os-image`: an image that is written to its first disk. */
+/** Handles an instance's OS parameter `os-image`, which names an image that is written to its first disk. */
 import { changesRoot } from '../../../config/hypervisors/kvm-values.ts';
 import { os_image_param, own_os_params } from '../../../config/instances/os-parameters.ts';
 import type { Params } from '../../../config/model.ts';
@@ -7,14 +7,14 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { type Param, shorten, wrongInput } from '../../params.ts';
 import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 
-/** Without a password: whoever may read the configuration reads it. */
+/** URLs with credentials are not accepted, because anyone who may read the configuration would see them. */
 const isUrl = (text: string): boolean => /^https?:\/\/[^\s/@]+(\/\S*)?$/.test(text) && URL.canParse(text);
 
 /** Whether an image is given by a path or a URL, and not by its name in the catalog. */
 export const isImageLocation = (text: string): boolean =>
   isUrl(text) || (text !== '' && checkDirectory(text) === null);
 
-/** Where a raw disk image is, for the node that needs it. */
+/** The opcode parameter for the location of a raw disk image, as seen from the node that needs it. */
 export const image_source: Param<string> = {
   expected:
     'the absolute path of a raw disk image on the node, an http or https URL without credentials, or "" for none',
@@ -24,8 +24,8 @@ export const image_source: Param<string> = {
 };
 
 /**
- * @throws OpError for a URL that QEMU could not read: each new connection needs the host's resolver and
- * authorities
+ * @throws OpError if the image is a URL and QEMU runs in a chroot. Each new connection needs the host's DNS
+ * configuration and CA certificates.
  */
 export function checkHelperImage(setting: string, image: string, instance: string, hvparams: Params): void {
   if (isUrl(image) && changesRoot(hvparams))
@@ -33,8 +33,9 @@ export function checkHelperImage(setting: string, image: string, instance: strin
 }
 
 /**
- * The image that OS parameters name; '': none.
- * @throws OpError for what is no image, and for one among the `sealed`
+ * Returns the image that the OS parameters name, or '' if there is none.
+ * @throws OpError if the value is not a valid image, or if it is among the `sealed` (private or secret)
+ * parameters.
  */
 export function osImageIn(open: Params | null, ...sealed: readonly (Params | null | undefined)[]): string {
   if (sealed.some((set) => (set?.[os_image_param] ?? null) !== null))
@@ -47,7 +48,7 @@ export function osImageIn(open: Params | null, ...sealed: readonly (Params | nul
   );
 }
 
-/** Does nothing for the image ''. */
+/** Writes an image to a disk. It does nothing if the image is ''. */
 export async function writeOsImage(
   ctx: RunContext,
   node: string,
@@ -60,7 +61,8 @@ export async function writeOsImage(
 }
 
 /**
- * No script runs over the image of a new instance, so a parameter such as an SSH key does not reach its disk.
+ * Warns of OS parameters that have no effect. No script runs when an instance is created from an image, so a
+ * parameter such as an SSH key does not reach its disk.
  */
 export async function warnOfUnreadParams(
   ctx: RunContext,

@@ -1,6 +1,7 @@
 /**
- * Frees the disks and NICs that were taken from an instance for its next start, once no guest uses them
- * (src/config/instances/apply-retired.ts). An instance without any costs no step.
+ * Frees retired disks and NICs once no guest uses them. A device is retired if its removal was deferred until
+ * the instance's next start (src/config/instances/apply-retired.ts). No step is recorded for an instance
+ * without retired devices.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Instance, Nic } from '../../../config/model.ts';
@@ -10,10 +11,13 @@ import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts } from '../common/lookup.ts';
 import { announceRemoval, removeFormer } from '../disk/former-disks.ts';
 
-/** After its guest is known to have ended. @param prefix of its steps, unique within the op */
+/**
+ * Frees the retired devices. Call it only after the guest is known to have stopped.
+ * @param prefix A prefix for the step names that is unique within the opcode.
+ */
 export async function releaseRetired(ctx: RunContext, facts: InstanceFacts, prefix: string): Promise<void> {
   if (facts.retired === undefined) return;
-  // An earlier part of this op may have done it.
+  // The facts are read again, because an earlier part of this opcode may already have freed the devices.
   const { retired, owner, uuid } = await ctx.learn(`${prefix}facts`, () =>
     instanceFacts(ctx.state, facts.uuid),
   );
@@ -25,7 +29,8 @@ export async function releaseRetired(ctx: RunContext, facts: InstanceFacts, pref
 }
 
 /**
- * After a start, which does nothing to a guest that runs already: so its node is asked what the guest has.
+ * Frees the retired devices after a start, unless the guest still uses them. The node is asked, because a
+ * start has no effect on a guest that is already running.
  */
 export async function releaseUnused(ctx: RunContext, facts: InstanceFacts, node: string): Promise<void> {
   const { uuid: instance, name, hypervisor, retired } = facts;
@@ -44,12 +49,15 @@ export async function releaseUnused(ctx: RunContext, facts: InstanceFacts, node:
   if (!in_use) await releaseRetired(ctx, facts, 'started-');
 }
 
-/** Whether DNS answers with a retired address. That must end as soon as a hotplug has replaced the NIC. */
+/**
+ * Whether Skein's DNS still returns the address of a retired NIC. That must end as soon as a hotplug has
+ * replaced the NIC.
+ */
 export function servesRetiredNic(state: StateView, { retired }: Instance): boolean {
   return retired?.nics.some(({ network }) => state.get('networks', network ?? '')?.dhcp) ?? false;
 }
 
-/** Whether a guest's NIC has the addresses that this one reserves. */
+/** Whether the guest's NIC `running` is `nic`, with the same addresses and network. */
 export function isRunningAs(nic: Nic, running: NicSpec): boolean {
   return (
     nic.uuid === running.uuid &&

@@ -1,4 +1,4 @@
-/** Whether a guest could start on its own node, found out without starting it. */
+/** Checks whether a guest could start on its own node, without starting it. */
 
 import type { StateView } from '../../../config/api.ts';
 import { levelHas } from '../../../config/levels.ts';
@@ -14,11 +14,17 @@ import { joinProblems, needsOn, problemsOn } from '../move/target-check.ts';
 
 export type DryStartArgs = NodeVerbs['takeover.dry-start']['args'];
 
-/** A leader of an earlier release could not resume a job that has these steps. */
+/**
+ * Whether the feature level allows steps that try settings on a node. A leader of an earlier release could
+ * not resume a job that has these steps.
+ */
 export const mayTrySettings = (state: StateView): boolean =>
   levelHas(clusterOf(state).feature_level, 'steps that try new settings');
 
-/** The arguments are recorded, so they leave out the OS parameters, which are large or secret. */
+/**
+ * Returns the arguments of a dry start. They are recorded in the Raft log, so they leave out the OS
+ * parameters, which are large or secret.
+ */
 export function dryStartArgs({
   osparams_private: _secret,
   owner_log: _log,
@@ -28,8 +34,8 @@ export function dryStartArgs({
 }
 
 /**
- * Says that the instance would not fit even if the node were empty; null if it would, or if the node has not
- * reported.
+ * Returns a message if the instance would not fit even on the empty node. Returns null if it would fit, or if
+ * the node has not reported its memory.
  */
 export function exceedsHost(
   { state, ports }: Pick<RunContext, 'state' | 'ports'>,
@@ -43,10 +49,10 @@ export function exceedsHost(
 }
 
 /**
- * In a dry run, makes the checks of a failover on the guest's own node. A real start finds the same problems
- * by itself, and has stopped nothing that it would have to start again.
- * @param once the parameters for this start only
- * @throws OpError
+ * In a dry run, runs the checks of a failover on the guest's own node. A real start skips them, because it
+ * finds the same problems by itself and has stopped nothing that it would have to start again.
+ * @param once The parameters for this start only.
+ * @throws OpError if the guest could not start.
  */
 export async function checkDryStart(
   ctx: RunContext,

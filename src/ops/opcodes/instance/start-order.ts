@@ -1,4 +1,7 @@
-/** Starts instances by priority, and waits for those that ask for it. */
+/**
+ * Starts instances in the order of their priority. If an instance has a start wait, the next priority starts
+ * only after it is ready or the wait has expired.
+ */
 
 import { startGroups, startWaitS } from '../../../config/ha/start-order.ts';
 import { awaitChild, submitChildren } from '../../engine/child-jobs.ts';
@@ -7,7 +10,7 @@ import { OpError } from '../../types.ts';
 
 export interface StartResult {
   readonly uuid: string;
-  /** Null if it has started, even if it was not ready in time. */
+  /** Why the instance did not start. Null if it has started, even if it was not ready in time. */
   readonly problem: string | null;
 }
 
@@ -19,7 +22,10 @@ interface Guest {
 
 const starts_at_a_time = 16;
 
-/** The guests boot side by side, so their timeouts all count from `since_s`. */
+/**
+ * Waits until a guest is ready. The guests of one priority boot in parallel, so their timeouts all count from
+ * `since_s`.
+ */
 async function awaitGuest(ctx: RunContext, step: string, guest: Guest, since_s: number): Promise<void> {
   const { uuid, name, wait_s } = guest;
   const { node, timeout_s } = await ctx.learn(`${step}-node`, () => ({
@@ -35,9 +41,9 @@ async function awaitGuest(ctx: RunContext, step: string, guest: Guest, since_s: 
 }
 
 /**
- * Each start is a job of its own, so the op must be declared with `waits_for_jobs` and hold no lock on the
- * instances. A failure does not hold up the others.
- * @param name unique within the op
+ * Each start is a separate job, so the calling opcode must be declared with `waits_for_jobs` and hold no lock
+ * on the instances. A failed start does not block the others.
+ * @param name A step name that is unique within the opcode.
  */
 export async function startInOrder(
   ctx: RunContext,

@@ -1,7 +1,7 @@
 /**
- * Takes a stopped instance off a dead host, as the first part of its start or its removal. A start also
- * leaves an outdated primary replica. The plan and the change of owner are those of a failover without
- * options, so they need the same evidence and never use a replica that is out of sync.
+ * Moves a stopped instance off a dead host, as the first part of its start or its removal. A start also moves
+ * an instance whose primary replica is outdated. The plan and the change of owner are those of a failover
+ * without options, so they need the same evidence and never use a replica that is out of sync.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -27,7 +27,10 @@ import { firstAble, needsOn, type PassedOver, problemsOn } from './target-check.
 
 const step = 'leave-host';
 
-/** A leader of an earlier release could not resume a job that has these steps. */
+/**
+ * Whether the feature level allows these steps. A leader of an earlier release could not resume a job that
+ * has them.
+ */
 export const handlesDeadHosts = (state: StateView): boolean =>
   levelHas(clusterOf(state).feature_level, 'starting or removing an instance whose host is dead');
 
@@ -35,8 +38,8 @@ const disksOf = (state: StateView, { disks }: Instance) =>
   disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
 
 /**
- * The instance, if it is stopped, if its host may be dead, and if its disks are not local. Repair looks after
- * running ones.
+ * Returns the instance if it is stopped, its node is lost or offline, and its disks are not local. Running
+ * instances are handled by automatic repair.
  */
 function findStranded(state: StateView, ref: string): Instance | undefined {
   const instance = findInstance(state, ref);
@@ -51,7 +54,7 @@ function findStranded(state: StateView, ref: string): Instance | undefined {
 export const locksToLeave = (state: StateView, ref: string): readonly LockRequest[] =>
   findStranded(state, ref) ? moveLocks(state, ref, null) : instanceLocks(state, ref);
 
-/** A node that can delete its disks, however full it is. */
+/** Returns a node that can delete the instance's disks. Its free capacity does not matter. */
 function heirOf(state: StateView, instance: Instance): Node | undefined {
   const holders = nodesInSync(disksOf(state, instance));
   const { group } = needNode(state, instance.owner.node);
@@ -74,7 +77,7 @@ function hasOutdatedPrimary(state: StateView, ref: string): boolean {
 function mustLeave({ state, ports, job }: RunContext, ref: string, purpose: Purpose): boolean {
   if (purpose === 'start' && hasOutdatedPrimary(state, ref)) return true;
   const instance = findStranded(state, ref);
-  // A job that asked for its locks before the host died does not have those of the other nodes.
+  // A job that requested its locks before the host died does not hold the locks of the other nodes.
   if (instance === undefined || nodesNotHeld(state, job).length > 0) return false;
   const { node } = instance.owner;
   if (!isLost(needNode(state, node)) && ports.evidence(node, instance.uuid) === null) return false;
@@ -82,8 +85,8 @@ function mustLeave({ state, ports, job }: RunContext, ref: string, purpose: Purp
 }
 
 /**
- * It records no step for any other instance. If the rest of the opcode fails, the instance stays stopped on
- * its new node.
+ * Fails the instance over if it must leave its node, and otherwise records no step. If the rest of the opcode
+ * fails, the instance stays stopped on its new node.
  */
 export async function failOverIfStranded(ctx: RunContext, ref: string, purpose: Purpose): Promise<void> {
   const { state } = ctx;

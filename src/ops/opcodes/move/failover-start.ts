@@ -29,31 +29,38 @@ import {
   type Target,
 } from './target-check.ts';
 
-/** A guest that three nodes cannot start is most likely at fault itself. Going back is not counted. */
-const most_starts = 3;
+/**
+ * If three nodes cannot start a guest, the guest itself is most likely at fault. Returning to the former node
+ * is allowed beyond this limit.
+ */
+const max_starts = 3;
 
 /** Older agents may still launch a guest after its start step has failed, so their stop proves nothing. */
 const late_start_guard_level = 3;
 
 export interface Arrival {
-  /** As they were before the failover. */
+  /** The facts about the instance before the failover. */
   readonly facts: InstanceFacts;
   readonly target: Target;
   readonly epoch: number;
   readonly passed: PassedOver;
-  /** This job stopped the guest on its former node, which could therefore run it. */
+  /** True if this job stopped the guest on its former node, which shows that this node can run it. */
   readonly was_stopped: boolean;
   readonly by: 'repair' | 'named' | 'placement';
 }
 
 interface Next {
-  /** Whose choice it is, for the placement of other jobs. */
+  /**
+   * The instance for which the target was chosen. Placement needs it to account for the choice in other jobs.
+   */
   readonly facts: Pick<InstanceFacts, 'uuid' | 'owner'>;
   readonly target: Target;
   readonly needs: Needs;
 }
 
-/** Whether its repair policy lets a repair choose another node for it. For use inside `learn`. */
+/**
+ * Whether the instance's repair policy lets a repair choose another node for it. Call it inside `ctx.learn`.
+ */
 export function repairMayMove({ state, wall }: RunContext, uuid: string): boolean {
   const instance = needInstance(state, uuid);
   const { node } = instance.owner;
@@ -63,7 +70,10 @@ export function repairMayMove({ state, wall }: RunContext, uuid: string): boolea
   return isProtected(clusterOf(state), instance, disks, groupOfNode(state, node), wall(), owner);
 }
 
-/** @throws OpError if it runs nowhere, or not where it was asked to go */
+/**
+ * @throws OpError if the guest could not start on any node, if it had to return to its former node, or if it
+ * runs on another node than the one that the user named.
+ */
 export async function startSomewhere(ctx: RunContext, arrival: Arrival): Promise<void> {
   const { facts, by } = arrival;
   const passed = [...arrival.passed];
@@ -71,8 +81,8 @@ export async function startSomewhere(ctx: RunContext, arrival: Arrival): Promise
   let { target, epoch } = arrival;
 
   async function nextAble(): Promise<Target | null> {
-    while (passed.length < most_targets + most_starts) {
-      const may_go_on = failures.length < most_starts;
+    while (passed.length < most_targets + max_starts) {
+      const may_go_on = failures.length < max_starts;
       const next = await ctx.learn(replanStep(passed.length), () =>
         pickNext(ctx, arrival, passed, may_go_on),
       );
@@ -121,8 +131,8 @@ function asOpError(error: unknown): OpError {
 }
 
 /**
- * Where a node was named, going back comes first; otherwise it comes last. Without a `target`: no node is
- * left.
+ * Chooses the next node to try. If the user named the target, the former node is tried first, and otherwise
+ * last. The result has no `target` if no node is left.
  */
 async function pickNext(
   ctx: RunContext,
@@ -149,13 +159,17 @@ async function pickNext(
   }
   if (target === null) return {};
   const { uuid, name, boot } = target;
-  // Placement has counted the memory, or the guest had it a moment ago.
+  // Memory is not checked again, because placement has counted it, or the guest used it on this node a moment
+  // ago.
   const needs = needsOn(state, facts.uuid, uuid, Number.POSITIVE_INFINITY);
   const { owner } = needInstance(state, facts.uuid);
   return { facts: { uuid: facts.uuid, owner }, target: { uuid, name, boot }, needs };
 }
 
-/** Its former node, even if that is drained: the guest is better off there than down. */
+/**
+ * Returns the guest's former node if it is usable. A drained node is accepted, because running there is
+ * better than being down.
+ */
 function wayBack({ state, ports }: RunContext, { uuid, owner }: InstanceFacts): Target | null {
   const node = state.get('nodes', owner.node);
   if (node === undefined || node.offline || node.returns !== undefined) return null;
@@ -166,7 +180,10 @@ function wayBack({ state, ports }: RunContext, { uuid, owner }: InstanceFacts): 
   return copies === null || copies.has(node.uuid) ? node : null;
 }
 
-/** Answers the new epoch. @throws OpError unless `from` has said that nothing of the guest runs there */
+/**
+ * Transfers the instance to the next node, and returns the new epoch.
+ * @throws OpError unless the node `from` confirms that the guest does not run there.
+ */
 async function handOver(
   ctx: RunContext,
   { uuid, name, hypervisor }: InstanceFacts,

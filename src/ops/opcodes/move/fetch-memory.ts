@@ -1,7 +1,7 @@
 /**
- * The end of a post-copy migration: the guest runs on its new node, and what it still lacks of its memory is
- * fetched from its former process. If that is not to be had any more the guest is lost: it is started again
- * from its disks, under an epoch of its own, and the job fails, to say so.
+ * Finishes a post-copy migration. The guest already runs on its new node, and the rest of its memory is
+ * fetched from its former process. If that memory is no longer available, the guest is lost. It is then
+ * restarted from its disks under a new epoch, and the job fails to report this.
  */
 import type { Owner } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -9,12 +9,12 @@ import { OpError } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 import { startGuest } from '../instance/instance-steps.ts';
 
-/** An owner, and its node's name. */
+/** One side of the migration: the owner record and the name of its node. */
 export interface Side extends Owner {
   readonly name: string;
 }
 
-/** What a step has answered, or why it failed. */
+/** Returns the result of a step, or the reason why it failed. */
 async function outcomeOf<T>(
   step: Promise<T>,
 ): Promise<
@@ -28,7 +28,9 @@ async function outcomeOf<T>(
   }
 }
 
-/** Of a guest that this job has sent, and that has gone on. */
+/**
+ * Transfers the remaining memory of a guest that this job has migrated and that has resumed on the target.
+ */
 export async function fetchMemory(
   ctx: RunContext,
   facts: InstanceFacts,
@@ -37,12 +39,12 @@ export async function fetchMemory(
   const { uuid, name, hypervisor } = facts;
   const args = { instance: uuid, epoch: from.epoch };
   const { failure: why } = await outcomeOf(ctx.step('send-rest', from.node, 'instance.send-rest', args));
-  // Its host has something to put away; and where sending has failed the last of it may have come all the
-  // same.
+  // The target is always asked. It has to clean up, and even after a failed transfer all memory may have
+  // arrived.
   const asked = await outcomeOf(
     ctx.step('is-whole', to.node, 'instance.is-whole', { instance: uuid, epoch: to.epoch }),
   );
-  // Whatever comes now, nothing is sent any more.
+  // The migration ends here in every case, because no more memory is sent.
   await ctx.commit('sent', [{ type: 'migration-end', time: ctx.wall(), uuid, job: ctx.job }]);
   if (why === null || asked.value?.whole === true) return;
   if (asked.failure !== null)

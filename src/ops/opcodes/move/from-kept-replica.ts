@@ -1,6 +1,6 @@
 /**
- * The checks of `failover --from-kept-replica` (docs/runbooks/kept-replica.md). Automatic repair never asks
- * for it.
+ * The checks for `failover --from-kept-replica` (docs/runbooks/kept-replica.md). Automatic repair never uses
+ * this option.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -19,7 +19,10 @@ export interface KeptSource {
   readonly added: readonly string[];
 }
 
-/** While the node with the current replica is up, the other replica is resynced instead. */
+/**
+ * Whether `node` has an out-of-sync replica and the node with the current replica is lost. As long as the
+ * current replica is reachable, the other one is resynced instead.
+ */
 function isLastReplica(state: StateView, { disks, owner }: Instance, node: Node): boolean {
   return (
     levelHas(clusterOf(state).feature_level, 'a failover to a replica that is out of sync') &&

@@ -1,6 +1,6 @@
 /**
- * Takes an instance to another node group: chooses a node there, and leaves the way to the job that it makes.
- * Mirrored disks go one copy after the other.
+ * Moves an instance to another node group. It chooses a node there, and submits a separate job for the move.
+ * Mirrored disks move one replica at a time.
  */
 
 import { isLocal, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
@@ -38,9 +38,9 @@ const parse = parser({
 
 interface ChangeGroupParams {
   readonly instance: string;
-  /** null, or none: any but its own. */
+  /** The allowed target groups. Null or an empty list means any group except the current one. */
   readonly target_groups: readonly string[] | null;
-  /** Stopped and started, though it could be migrated. */
+  /** If true, the guest is stopped and restarted even if it could be migrated. */
   readonly force_failover?: boolean;
   readonly early_release: boolean;
 }
@@ -69,7 +69,7 @@ export const instanceChangeGroup: Opcode<ChangeGroupParams> = {
       (passed) => planChangeOfGroup(ctx, given, passed),
     );
     await ctx.log(`moving instance ${plan.instance} to node ${plan.node} in group ${plan.group}`);
-    // What was submitted is not taken back.
+    // A submitted job is not rolled back.
     ctx.pointOfNoReturn();
     const jobs = await submitChildren(ctx, 'move', [plan.op], `change of group, job ${ctx.job}`);
     return { jobs: jobs.map((id) => [true, id] as const) };
@@ -82,13 +82,13 @@ interface Plan {
   readonly group: string;
   readonly facts: { readonly name: string };
   readonly target: Target;
-  /** null: no guest is to run there. */
+  /** What the target node must provide, or null if the guest will not run there. */
   readonly needs: Needs | null;
-  /** Of one job. */
+  /** The opcode or opcodes of the job that moves the instance. */
   readonly op: OpInput | readonly OpInput[];
 }
 
-/** Where it goes, and by what job; for use inside `learn`. */
+/** Chooses the target node and the opcodes that move the instance there. Call it inside `ctx.learn`. */
 export async function planChangeOfGroup(
   ctx: RunContext,
   given: ChangeGroupParams,
@@ -130,7 +130,10 @@ export async function planChangeOfGroup(
   };
 }
 
-/** @throws OpError unless there are some, and `own` is none of them */
+/**
+ * Returns the groups that the instance may move to.
+ * @throws OpError if there is no other group, or if `wanted` includes `own`.
+ */
 export function targetGroups(
   { state }: RunContext,
   own: NodeGroup,
@@ -147,7 +150,7 @@ export function targetGroups(
   return groups;
 }
 
-/** In one group. */
+/** Chooses one or two nodes, which are in the same group. */
 export async function chooseNodes(
   { state, ports }: RunContext,
   instance: Instance,
@@ -156,7 +159,7 @@ export async function chooseNodes(
   passed: PassedOver = [],
 ): Promise<readonly [Node, second?: Node]> {
   const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
-  // A copy that is there, or not removed yet, would be in the way of the new one.
+  // Nodes with a current or stale replica are excluded, because it would conflict with the new replica.
   const holders = new Set(
     disks.flatMap(({ mirror }) => [...(mirror?.nodes ?? []), ...(mirror?.stale ?? [])]),
   );
@@ -175,7 +178,7 @@ export async function chooseNodes(
       admission: 'off',
       check_policy: true,
     },
-    // The job that takes it there keeps the room.
+    // No capacity is reserved here. The job that moves the instance reserves it.
     () => null,
   );
   const [first, second] = (answer.nodes ?? []).map(({ node }) => needNode(state, node));
@@ -185,8 +188,8 @@ export async function chooseNodes(
 }
 
 /**
- * Its second copy goes to `target`, then the guest does, and then what is left behind is made anew on
- * `second`.
+ * Returns the opcodes that move a mirrored instance. The secondary replica moves to `target`, then the guest
+ * moves there, and then the replica on the former primary node is replaced by one on `second`.
  */
 function opsFor(
   how: HowItMoves,

@@ -1,13 +1,16 @@
 /**
- * Moves an instance's ownership to another node and starts it there. For disks that every node reaches,
- * mirrored ones (to the node whose copy is in sync), or none. The target is asked first whether it could
- * start the guest.
+ * Moves an instance's ownership to another node and starts it there. This works for instances with shared
+ * disks, with mirrored disks (to the node whose replica is in sync), or without disks. The target is first
+ * asked whether it could start the guest.
  *
- * Never: an owner change without evidence that the guest does not and will not run under the old epoch.
- * Either the source has stopped it (evidence `stopped`, a recorded step), or its boot has ended (`boot`), or
- * the source is lost, by the evidence of *this* leader at the moment of the proposal, while it grants that
- * node no lease (docs/internals/fencing.md, rule 4 for the leader). Evidence of an earlier leader does not
- * count: the node may have come back to life under the new one.
+ * The owner never changes without evidence that the guest does not and will not run under the old epoch. One
+ * of the following must hold:
+ * - The source node has stopped the guest in a recorded step (evidence `stopped`).
+ * - The source node has rebooted (evidence `boot`).
+ * - The source node is lost according to the evidence of *this* leader at the moment of the proposal, while
+ *   the leader grants that node no lease (docs/internals/fencing.md, rule 4 for the leader).
+ *
+ * Evidence of an earlier leader does not count, because the node may have returned under the new leader.
  */
 
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
@@ -70,7 +73,8 @@ const parse = parser({
   iallocator: { ...nullable(built_in_allocator), unused: true },
   skein_repair: optional(flag, false),
   skein_cause: repair_cause,
-  // Ours: by default it does what its name says.
+  // Ganeti does not have this parameter. It is true by default, because a failover normally restarts the
+  // guest.
   allow_restart: optional(flag, true),
   skein_from_kept: optional(flag, false),
 });
@@ -81,20 +85,23 @@ export interface FailoverParams {
   readonly target: string | null;
   readonly ignore_ipolicy: boolean;
   /**
-   * The word for a second copy that is doubted since a recovery; one that is known to be behind is never
-   * taken.
+   * Confirms the use of a secondary replica that may be out of date since a cluster recovery (`doubted`). It
+   * never allows a replica that is known to be out of sync.
    */
   readonly ignore_consistency: boolean;
   readonly cleanup?: boolean;
   /** The target's kept replica becomes the primary one, and later writes are given up. */
   readonly skein_from_kept?: boolean;
-  /** Submitted by the repair decider, not by a person. */
+  /** True if automatic repair submitted the job, and not a person. */
   readonly skein_repair: boolean;
-  /** Why repair takes the guest from a node that is alive. */
+  /** The reason why automatic repair moves the guest off a node that is still alive. */
   readonly skein_cause?: RepairCause | null;
-  /** false: refused for an instance that is to run, which would be stopped and started elsewhere. */
+  /**
+   * If false, the failover is refused for an instance that is marked as up, because its guest would be
+   * restarted.
+   */
   readonly allow_restart: boolean;
-  /** The target of an instance that is about to be removed, which needs no room there. */
+  /** The target node for an instance that is about to be removed, and so needs no capacity there. */
   readonly heir?: Node;
 }
 
@@ -102,20 +109,21 @@ export interface Plan {
   readonly facts: InstanceFacts;
   readonly target: { readonly uuid: string; readonly name: string; readonly boot: number };
   readonly source: 'rebooted' | 'lost' | 'ask';
-  /** What placement has to say of it; '' or, in an older log, absent: nothing. */
+  /** A warning from placement. It is '' if there is none, and undefined in plans of older releases. */
   readonly warning?: string;
-  /** What of the policy it breaks where it goes, and is not to be stopped by. */
+  /** A warning about violations of the target group's instance policy that are ignored, or null. */
   readonly ignored: string | null;
-  /** It goes on from doubted copies. */
+  /** Set if the instance continues from replicas that may be out of date since a cluster recovery. */
   readonly doubted?: true;
-  /** It continues from a kept replica, which lacks these disks. */
+  /** Set if the instance continues from a kept replica. It lists the disks that this replica lacks. */
   readonly added_since_kept?: readonly string[];
-  /** What the target must have. Absent: the guest is not to run. */
+  /** What the target node must provide. Undefined if the guest will not be started. */
   readonly needs?: Needs;
-  /** Another node will do if the target lacks something. */
+  /** Whether another node may be chosen if the target fails its check. */
   readonly may_choose?: boolean;
   /**
-   * A mirrored guest moves to a secondary that is in sync. With `if_hung`, hung storage is the only reason.
+   * Set if a mirrored guest moves to a secondary that is in sync. `if_hung` means that hung storage is the
+   * only reason for the move.
    */
   readonly to_secondary?: { readonly if_hung: boolean };
 }
@@ -166,7 +174,7 @@ export const instanceFailover: Opcode<FailoverParams> = {
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     const owner = await changeOwner(ctx, plan, given);
-    // The log says who owns it now; going back would be another failover.
+    // The new owner is recorded now. Going back would need another failover, so there is no rollback.
     ctx.pointOfNoReturn();
     await ctx.log(`instance ${facts.name} now belongs to node ${target.name} (epoch ${owner.epoch})`);
     if (facts.admin_state !== 'up') return null;
@@ -178,7 +186,10 @@ export const instanceFailover: Opcode<FailoverParams> = {
   },
 };
 
-/** @param passed the nodes that could not take the guest; if there are any, a named target is among them */
+/**
+ * @param passed The nodes that could not take the guest. If the list is not empty, it includes the named
+ * target, so another node is chosen.
+ */
 export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: PassedOver): Promise<Plan> {
   const { state } = ctx;
   const given = passed.length === 0 ? asked : { ...asked, target: null };
@@ -208,12 +219,12 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
   const kept =
     given.skein_from_kept && named !== null ? keptSource(state, instance, needNode(state, named)) : null;
   const doubted = kept ? null : doubtedCopy(instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []));
-  const on_word = doubted !== null && (named ?? doubted) === doubted;
-  if (on_word && unseenNodes(state.get('meta', meta_key)?.recovery).has(facts.owner.node))
+  const needs_confirmation = doubted !== null && (named ?? doubted) === doubted;
+  if (needs_confirmation && unseenNodes(state.get('meta', meta_key)?.recovery).has(facts.owner.node))
     return planOnConfirmation(ctx, given, facts, doubted);
-  // The owner is there, and its copy has failed.
+  // This handles the case that the owner is reachable, but its replica has failed.
   const choice = kept ? null : openChoice(state, instance);
-  const chosen = choice !== null && on_word && given.ignore_consistency;
+  const chosen = choice !== null && needs_confirmation && given.ignore_consistency;
   if (choice !== null && !chosen) throw new OpError('OpPrereqError', choice, 'wrong_state');
   const holder = kept ? named : chosen ? doubted : null;
   const undecided =
@@ -234,7 +245,8 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
   const difference = compared?.differs
     ? `${compared.text}, so the guest gets the data of node ${target.name}`
     : '';
-  // A guest that is down already is not kept down by a stricter count of memory than that of placement.
+  // If the guest is already down, the target's memory check is skipped, so that a stricter count than
+  // placement's does not keep it down.
   const held_mib = source === 'ask' && !did_not_start ? 0 : Number.POSITIVE_INFINITY;
   // The age of a replica that the administrator has chosen does not matter, and prepareKeptDisks checks that
   // it exists.
@@ -262,8 +274,8 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
 }
 
 /**
- * The nodes that a repair may not choose. One with a named target has locked no other node, and may use those
- * that are free.
+ * Returns the nodes that a repair may not choose. A repair with a named target has locked no other node, so
+ * it may use any node that no other job has locked.
  */
 function leftOut(
   ctx: RunContext,
@@ -300,7 +312,10 @@ async function chooseTarget(
   return pickTarget(ctx, instance, target, rebooted, named === null ? [...passed, ...left_out] : passed);
 }
 
-/** After a recovery it takes two words: that the owner is off, and that the copy on node `holder` will do. */
+/**
+ * Plans a failover from a node that has not been seen since a cluster recovery. The administrator must
+ * confirm both that this node is off, and that the replica on node `holder` is acceptable.
+ */
 async function planOnConfirmation(
   ctx: RunContext,
   given: FailoverParams,
@@ -332,8 +347,9 @@ async function planOnConfirmation(
 }
 
 /**
- * In its own group an instance may stay as it is. Answers what of the policy of another group it breaks, if
- * that is to be ignored (a repair is not held up by a policy), and throws otherwise.
+ * Checks the instance policy of the target's group. A move within the same group is not checked. Violations
+ * throw an error, unless `ignore` is set, in which case they are returned as a warning. Repairs set `ignore`,
+ * because a policy must not block them.
  */
 export function policyOfMove(
   ctx: RunContext,
@@ -369,8 +385,8 @@ export async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverPa
       },
     }),
   });
-  // The target of a stopped instance has not been checked. It is asked now, and again after each wait for the
-  // source.
+  // The target of a stopped instance has not been checked yet. It is probed now, and again after each wait
+  // for the source node.
   async function needTarget(): Promise<void> {
     if (facts.admin_state !== 'up' && isReplicated(facts.disk_template))
       await needLastReplica(ctx, facts, target.uuid);
@@ -400,8 +416,9 @@ export async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverPa
 }
 
 /**
- * Waits for this leader's own evidence, and proposes on it while the node is barred from leases.
- * @param guard runs before each attempt, and throws to prevent the change
+ * Waits until this leader has its own evidence that the node is down. Then commits the change while the node
+ * is barred from renewing its lease.
+ * @param guard Runs before each attempt, and throws to prevent the change.
  */
 export async function commitOnLoss(
   ctx: RunContext,
@@ -411,8 +428,8 @@ export async function commitOnLoss(
   guard?: () => Promise<void>,
 ): Promise<Owner> {
   const { ha } = clusterOf(ctx.state);
-  const patience_ms = 2 * horizonMs(ha, loggedLease(ha, ctx.state.get('nodes', source))) + 30_000;
-  const end_ms = ctx.now_ms() + patience_ms;
+  const timeout_ms = 2 * horizonMs(ha, loggedLease(ha, ctx.state.get('nodes', source))) + 30_000;
+  const end_ms = ctx.now_ms() + timeout_ms;
   const isProven = () => ctx.ports.evidence(source, facts.uuid) !== null;
   for (;;) {
     if (guard) await guard();
@@ -421,7 +438,8 @@ export async function commitOnLoss(
       const done = await ctx.commitNow('owner', () => {
         if (!isProven()) return null;
         release = ctx.ports.barLease(source);
-        // A renewal may have been answered up to the bar; none can be from here on.
+        // The evidence is read again, because a lease may have been renewed just before the bar. From here on
+        // no renewal is possible.
         const evidence = ctx.ports.evidence(source, facts.uuid);
         return evidence && [change(evidence)];
       });

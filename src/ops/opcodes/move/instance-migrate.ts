@@ -1,14 +1,19 @@
 /**
- * Moves a running guest to another node without stopping it (docs/internals/fencing.md). Disks that are files
- * of its node go along; those that every node reaches stay where they are; with mirrored ones it goes to
- * where the other copy is, and the two change their roles.
+ * Live-migrates a running guest to another node (docs/internals/fencing.md). Local disks are copied with it,
+ * and shared disks stay where they are. A guest with mirrored disks moves to its secondary node, and the two
+ * replicas swap roles.
  *
- * The order is what keeps it from running twice. The log has the migration before anything is sent; the
- * instance is given to the copy in the very entry that records that the guest stands still and all of its
- * state is sent; the copy goes on under that entry only. What fails before is taken back in this order: the
- * copy ends, the migration is over in the log, and only then does the guest go on where it was.
+ * The order of the steps keeps the guest from running twice:
+ * - The migration is recorded in the Raft log before anything is sent.
+ * - The ownership changes in the same entry that records that the guest is paused and all of its state is
+ *   sent.
+ * - The receiving process on the target resumes only after that entry.
  *
- * With post-copy part of the memory follows (fetch-memory.ts): from that same entry on there is no way back.
+ * An earlier failure is rolled back in this order: the receiving process is ended, the end of the migration
+ * is recorded, and only then does the guest resume on the source.
+ *
+ * With post-copy, part of the memory is sent after the change of ownership (fetch-memory.ts), and there is no
+ * way back from that entry on.
  */
 
 import { isLocal, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
@@ -67,22 +72,26 @@ const parse = parser({
   live: nullable(flag),
   target_node: nullable(name),
   target_node_uuid: nullable(name),
-  // Memory is not taken from a guest that moves.
+  // Ignored. Whether a guest is ballooned down for a migration is decided in migration-memory.ts.
   allow_runtime_changes: { ...optional(flag, true), unused: true },
   ignore_ipolicy: optional(flag, false),
   cleanup: optional(flag, false),
   iallocator: { ...nullable(built_in_allocator), unused: true },
   allow_failover: optional(flag, false),
-  // Its job runs in a slot of repair.
+  // If true, the job runs in one of the slots that are reserved for repairs.
   skein_repair: { ...optional(flag, false), unused: true },
   skein_cause: repair_cause,
-  // The copy runs the very machine that the guest runs, or does not start.
+  // Ignored, because the target either runs exactly the same virtual machine as the source, or refuses to
+  // start it.
   ignore_hvversions: { ...optional(flag, false), unused: true },
 });
 
-/** Where little differs this takes a moment. */
+/**
+ * How long to wait for the former primary replica to be in sync after a migration. This takes only a moment
+ * if little data differs.
+ */
 const second_timeout_ms = 30_000;
-/** By then a node's report has a guest that runs there. */
+/** The time after which a node's report includes a guest that has started there. */
 const reported_ms = 5_000;
 const copied_timeout_ms = 10 * 60 * 1000;
 
@@ -92,40 +101,49 @@ interface MigrateParams {
   readonly target: string | null;
   readonly ignore_ipolicy: boolean;
   readonly cleanup: boolean;
-  /** Stopped and started elsewhere where it cannot be migrated. */
+  /** If true, a guest that cannot be migrated is stopped and restarted on the target. */
   readonly allow_failover: boolean;
-  /** Why repair moves the guest, if its target must be checked for that. */
+  /**
+   * The reason why automatic repair moves the guest. It is set only if the target must be checked for that
+   * cause.
+   */
   readonly skein_cause?: RepairCause | null;
 }
 
 interface Plan {
   readonly facts: InstanceFacts;
   readonly target: { readonly uuid: string; readonly name: string; readonly boot: number };
-  /** They are its node's own, and go along. */
+  /** Whether the disks are local to the source node, and are copied with the guest. */
   readonly with_disks: boolean;
-  /** They are on the other node already. */
+  /** Whether the disks are mirrored, so that the target already has a replica. */
   readonly mirrored: boolean;
-  /** uuids of the disks that the target must see. */
+  /** The UUIDs of the shared disks that the target must be able to access. */
   readonly shared_disks?: readonly string[];
   readonly memory_mib: number;
-  /** `memory_mib` is less than its maximum, because its balloon works. */
+  /**
+   * Set if `memory_mib` is less than the guest's maximum memory, because its balloon works and it can be
+   * shrunk.
+   */
   readonly shrinks?: true;
   readonly nics: readonly NicLink[];
   readonly limits: MigrationLimits;
   readonly port: number;
   readonly warning: string;
-  /** What of the policy it breaks where it goes, and is not to be stopped by. */
+  /** A warning about violations of the target group's instance policy that are ignored, or null. */
   readonly ignored: string | null;
 }
 
-/** Instead of a plan: why it cannot be migrated, and a failover will do. */
-interface Instead {
+/**
+ * The result of planning if a failover replaces the migration. `failover` is the reason why the guest cannot
+ * be migrated.
+ */
+interface FailoverInstead {
   readonly failover: string;
-  /** The instance is up: its guest boots again. */
+  /** True if the instance is marked as up, so that the failover reboots its guest. */
   readonly restarts?: boolean;
 }
 
-/** Instead of a plan: its node's last report lacks the guest. */
+/** The result of planning if the node's last report does not include the guest. */
 interface Unreported {
   readonly unreported: InstanceFacts;
 }
@@ -172,7 +190,7 @@ export const instanceMigrate: Opcode<MigrateParams> = {
       epoch: owner.epoch,
       disks: first.with_disks ? heldDisks(first.facts) : [],
     };
-    // Undone last: by then the copy is gone and the migration is over in the log.
+    // This step is undone last. By then the receiving process has ended, and so has the recorded migration.
     const described = await ctx.step('describe', owner.node, 'instance.describe', named, {
       undo: { verb: 'instance.stay', args: stay },
     });
@@ -190,11 +208,11 @@ export const instanceMigrate: Opcode<MigrateParams> = {
   },
 };
 
-/** The result tells whoever asked for a migration that the guest was restarted. */
+/** Runs a failover instead of the migration. Its result tells the client that the guest was restarted. */
 async function failOverInstead(
   ctx: RunContext,
   { instance, target, ignore_ipolicy }: MigrateParams,
-  { failover, restarts }: Instead,
+  { failover, restarts }: FailoverInstead,
 ): Promise<{ readonly restarted: string } | null> {
   await ctx.log(`${failover}; failing over instead`, restarts ? 'warning' : 'message');
   await instanceFailover.run(ctx, {
@@ -210,11 +228,11 @@ async function failOverInstead(
 }
 
 /**
- * A report may be older than the job that has just brought the guest there: only the node can say that it
- * does not run.
+ * Plans the migration. If the node's report lacks the guest, the node is asked directly, because the report
+ * may be older than the job that has just brought the guest there.
  */
-async function learnPlan(ctx: RunContext, given: MigrateParams): Promise<Plan | Instead> {
-  const first = await ctx.learn('plan', async (): Promise<Plan | Instead | Unreported> => {
+async function learnPlan(ctx: RunContext, given: MigrateParams): Promise<Plan | FailoverInstead> {
+  const first = await ctx.learn('plan', async (): Promise<Plan | FailoverInstead | Unreported> => {
     await untilCopied(ctx, given.instance, 0);
     const facts = instanceFacts(ctx.state, given.instance);
     if (cannotMigrate(ctx, facts) === null && isUnreported(ctx, facts)) return { unreported: facts };
@@ -231,7 +249,11 @@ async function learnPlan(ctx: RunContext, given: MigrateParams): Promise<Plan | 
   });
 }
 
-async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): Promise<Plan | Instead> {
+async function makePlan(
+  ctx: RunContext,
+  given: MigrateParams,
+  runs: boolean,
+): Promise<Plan | FailoverInstead> {
   const facts = instanceFacts(ctx.state, given.instance);
   const against =
     cannotMigrate(ctx, facts) ??
@@ -248,8 +270,8 @@ async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): P
       `instance ${facts.name} cannot be migrated: ${never}, so its secondary replica never syncs; use the disk template sharedfile or diskless with this hypervisor`,
       'wrong_state',
     );
-  // The guest's data would change under it, and the usual repair would then overwrite the replica that it had
-  // used.
+  // If the replicas differ, a migration would change the guest's data while it runs. The usual repair would
+  // then overwrite the replica that it had been using.
   const compared = comparisonProblem(ctx.state, needInstance(ctx.state, facts.uuid));
   // The replicas of DRBD can differ harmlessly, in pages that the guest changed while they were written.
   if (compared?.differs && usesDiskGate(facts.disk_template))
@@ -303,9 +325,9 @@ async function planMigration(
 }
 
 /**
- * After a reboot of the other host what was written meanwhile is on its way there. Only while the guest runs:
- * and the repair of one that has ended waits for this op's lock.
- * @param trusted_ms for so long it is taken to run, whatever is reported
+ * Waits until the secondary replicas are in sync, for example after a reboot of the secondary node. It waits
+ * only while the guest runs, because the repair of a guest that has ended needs this opcode's lock.
+ * @param trusted_ms For this long the guest is assumed to run, whatever its node reports.
  */
 async function untilCopied(ctx: RunContext, instance: string, trusted_ms: number): Promise<void> {
   const isOver = (by_reports: boolean): boolean => {
@@ -326,7 +348,10 @@ function alwaysFailsOver({ state }: RunContext, { uuid }: InstanceFacts): boolea
   return fillBeParams(clusterOf(state), needInstance(state, uuid)).always_failover;
 }
 
-/** Why the guest cannot be sent, though it could be started elsewhere; null: it can, if it runs. */
+/**
+ * Returns why the guest cannot be migrated, although a failover may be possible. Returns null if it can be
+ * migrated, provided that it runs.
+ */
 function cannotMigrate(ctx: RunContext, facts: InstanceFacts): string | null {
   const { name, owner, admin_state, hypervisor } = facts;
   if (admin_state !== 'up') return `instance ${name} is ${admin_state}`;
@@ -340,7 +365,8 @@ function cannotMigrate(ctx: RunContext, facts: InstanceFacts): string | null {
 
 function isUnreported(ctx: RunContext, { uuid, owner }: InstanceFacts): boolean {
   const live = ctx.ports.live(owner.node);
-  // A leader that has just begun knows nothing yet: the node itself has the last word.
+  // A new leader may have no report yet. The guest is then assumed to run, and the node refuses the migration
+  // if it does not.
   return live !== undefined && !live.guests.some((guest) => guest.uuid === uuid);
 }
 
@@ -352,18 +378,19 @@ function limitsOf(hvparams: Params, mode: MigrateParams['mode']): MigrationLimit
     live,
     capabilities: String(hvparams['migration_caps'] ?? '')
       .split(':')
-      // One that is to stand still all the time does.
+      // A non-live migration keeps the guest paused for the whole transfer, so it does not use post-copy.
       .filter((name) => name !== '' && (live || name !== postcopy_capability)),
   };
 }
 
 /**
- * Why all memory has to be there before the guest goes on, though post-copy is asked for; null: it has not,
- * or is not. What `receive` answers comes on top.
+ * Returns why post-copy cannot be used although it was requested. Returns null if it can be used, or was not
+ * requested. The target may give a further reason in the `receive` step.
  */
 function whyNoPostcopy({ limits, mirrored, with_disks }: Plan): string | null {
   if (!limits.capabilities.includes(postcopy_capability)) return null;
-  // Its former process would have to stay, and that host cannot follow as long as it has the copy open.
+  // With post-copy the source process would have to stay, and its host cannot become the secondary while that
+  // process has the replica open.
   if (mirrored) return 'its disks are mirrored, and the source node must become the secondary immediately';
   if (with_disks) return 'its disks are copied with it';
   return null;
@@ -417,7 +444,8 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
   );
   const limits = { ...plan.limits, capabilities };
   await ctx.log(`migrating instance ${facts.name} from node ${facts.node_name} to node ${target.name}`);
-  // Of this leader: one that takes over later does not know it.
+  // The time at which the `send` step ended. It is not recorded, so it stays null on a leader that takes over
+  // later.
   let sent_at_s: number | null = null;
   const sent = await ctx.step(
     'send',
@@ -447,12 +475,12 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
       },
     },
   );
-  // The log says who owns it now; going back would be another migration.
+  // The new owner is recorded now. Going back would need another migration, so there is no rollback.
   ctx.pointOfNoReturn();
-  const arrived = await goOn(ctx, plan, { node: target.uuid, boot: target.boot, epoch });
+  const arrived = await resumeOnTarget(ctx, plan, { node: target.uuid, boot: target.boot, epoch });
   const switch_ms = sent_at_s === null ? null : Math.round((ctx.wall() - sent_at_s) * 1000);
   if (sent.postcopy && arrived instanceof OpError) {
-    // It was started anew: no memory is needed.
+    // The guest was restarted on the target, so its remaining memory is not needed.
     await ctx.commit('without', [{ type: 'migration-end', time: ctx.wall(), uuid, job: ctx.job }]);
   } else if (sent.postcopy) {
     await ctx.log(
@@ -482,18 +510,19 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
   await ctx.log(
     `Migrated ${mib} MiB ${sent.postcopy ? 'before post-copy ' : ''}in ${seconds(sent.total_ms)}; downtime ${seconds(sent.stood_ms)}${then}. Instance ${facts.name} now runs on node ${target.name} (epoch ${epoch})`,
   );
-  // A replica that has failed is not back soon, and the wait would block repairs.
+  // There is no wait if a replica has failed. It will not be in sync soon, and the wait would block repairs.
   if (plan.mirrored) await awaitSecond(ctx, facts, sent.differs ? 0 : second_timeout_ms);
 }
 
-/** Its own disks, and those that its guest uses until its next start. */
+/** Returns the instance's disks, and the removed disks that its guest still uses until its next start. */
 function heldDisks({ disks, retired }: InstanceFacts): readonly PlacedDisk[] {
   return [...disks, ...(retired?.disks ?? []).map(({ template, spec }) => ({ template, spec }))];
 }
 
 /**
- * The hypervisor sends only the disks that the guest has. One that it gets at its next start is made anew on
- * the target, which will do if it was never changed since it was added; one that was attached has data.
+ * Refuses a migration that would lose data, because the hypervisor sends only the disks that the guest has. A
+ * disk that the guest gets at its next start is re-created empty on the target. That is fine for a disk that
+ * has not changed since it was added, but not for an attached disk, which has data.
  */
 async function refuseUnsentData(ctx: RunContext, facts: InstanceFacts, guest: GuestSpec): Promise<void> {
   const unsent = heldDisks(facts).filter(({ spec }) => !guest.disks.some(({ uuid }) => uuid === spec.uuid));
@@ -509,7 +538,7 @@ async function refuseUnsentData(ctx: RunContext, facts: InstanceFacts, guest: Gu
   });
 }
 
-/** The next one who moves it, or takes a host down, needs both copies. */
+/** Waits until both replicas are in sync again, because the next move or host shutdown needs both. */
 async function awaitSecond(
   ctx: RunContext,
   { uuid, name, node_name }: InstanceFacts,
@@ -521,7 +550,7 @@ async function awaitSecond(
       (ctx.state.get('instances', uuid)?.disks ?? []).every(
         (disk) => ctx.state.get('disks', disk)?.mirror?.in_sync.length !== 1,
       );
-    // 0: they did all the time, or do again by now.
+    // The result is 0 if the replicas stayed in sync or are already in sync again.
     if (hasBoth()) return 0;
     if (outdatedReplicas(ctx.state, needInstance(ctx.state, uuid)).length > 0) return null;
     return (await ctx.until(hasBoth, timeout_ms, `the replica on node ${node_name} to be in sync`))
@@ -557,10 +586,15 @@ function needsOf(
 }
 
 /**
- * The copy has the instance now. If its state is of no use after all it is started anew: it was stopped well.
- * Answers for how long its disks held it up; or, if it was restarted, why.
+ * Resumes the guest on the target, which now owns the instance. If the transferred state turns out to be
+ * unusable, the guest is restarted, which is safe because it has been stopped on the source. Returns how long
+ * the disks delayed the resume in ms, or the error that caused the restart.
  */
-async function goOn(ctx: RunContext, { facts, target }: Plan, { epoch }: Owner): Promise<number | OpError> {
+async function resumeOnTarget(
+  ctx: RunContext,
+  { facts, target }: Plan,
+  { epoch }: Owner,
+): Promise<number | OpError> {
   const { uuid, name: instance_name, hypervisor } = facts;
   const arrived = await ctx
     .step('arrive', target.uuid, 'instance.arrive', { instance: uuid, epoch })

@@ -1,11 +1,11 @@
 /**
- * Takes an instance whose disks are its node's own to another node: its guest is stopped, its disks are
- * copied, and it is started there if it ran. For those that are to run on meanwhile there is migration.
+ * Moves an instance with local disks to another node. The guest is stopped, the disks are copied, and the
+ * guest is started on the target if it was running. To keep the guest running, use a migration instead.
  *
- * The log has it as a migration: until the copies are complete the instance is the first node's, and
- * everything is taken back if anything fails, its guest started again; from the entry that gives it to the
- * other node on, that one's disks count, and the first ones are removed, by their host itself if that is lost
- * meanwhile (src/node/local/disks/leftovers.ts).
+ * The move is recorded as a migration. Until the copies are complete, the source node owns the instance, and
+ * any failure rolls everything back and restarts the guest there. From the Raft log entry that changes the
+ * owner, the target's disks are the valid ones and the source's disks are deleted. If the source is lost at
+ * that time, it deletes them by itself later (src/node/local/disks/leftovers.ts).
  */
 
 import { isLocal } from '../../../config/disk-templates.ts';
@@ -49,7 +49,7 @@ const parse = parser({
   shutdown_timeout: optional(integer(0, 86_400), 120),
   ignore_ipolicy: optional(flag, false),
   compress: compression,
-  // There is one copy of each disk, and it is the one that is read.
+  // Ignored, because a local disk has only one copy, so there is no consistency to check.
   ignore_consistency: { ...optional(flag, false), unused: true },
 });
 
@@ -99,11 +99,12 @@ export const instanceMove: Opcode<MoveParams> = {
     await needRecordedSizes(ctx, facts);
     await checkTarget(ctx, plan);
     const old_copies = await sendSnapshots(ctx, facts, target);
-    // The snapshots may have taken the space for the disks, and the guest must not be stopped in vain.
+    // The target is checked again, because the snapshots may have used up the space for the disks, and the
+    // guest must not be stopped in vain.
     if (old_copies.length > 0) await checkTarget(ctx, plan);
     await endGuest(ctx, facts, given.shutdown_timeout);
     const epoch = await copyDisks(ctx, plan, given.compress, old_copies);
-    // The log says who owns it now; going back would be another move.
+    // The new owner is recorded now. Going back would need another move, so there is no rollback.
     ctx.pointOfNoReturn();
     await ctx.log(`instance ${facts.name} now belongs to node ${target.name} (epoch ${epoch})`);
     const failure = await startThere(ctx, plan, epoch);
@@ -154,8 +155,8 @@ async function checkTarget(ctx: RunContext, { facts, target }: Plan): Promise<vo
 
 async function endGuest(ctx: RunContext, facts: InstanceFacts, timeout_s: number): Promise<void> {
   if (facts.admin_state !== 'up') return awaitDown(ctx, facts);
-  // Of a host that was restarted nothing runs, and nothing can be started there under the former boot's
-  // epoch.
+  // If the host has rebooted, the guest no longer runs, and a rollback cannot restart it under the epoch of
+  // the former boot.
   const restart_epoch = facts.owner.boot === facts.node_boot ? facts.owner.epoch : null;
   if (await stopGuest(ctx, facts, timeout_s, restart_epoch)) return;
   throw new OpError(
@@ -165,7 +166,7 @@ async function endGuest(ctx: RunContext, facts: InstanceFacts, timeout_s: number
   );
 }
 
-/** Answers the epoch under which the instance is the other node's. */
+/** Copies the disks and changes the owner. Returns the new epoch. */
 async function copyDisks(
   ctx: RunContext,
   { facts, target }: Plan,
@@ -173,8 +174,8 @@ async function copyDisks(
   old_copies: readonly OldCopy[],
 ): Promise<number> {
   const { uuid, name: instance_name, owner, disks } = facts;
-  // Asks nothing that is not known: its host keeps the undo, and removes its disks by it if they are of no
-  // use any more.
+  // The answer of this step is not needed. Its purpose is that the source host stores the undo, from which it
+  // later deletes the disks if they are no longer needed.
   await ctx.step(
     'hold',
     owner.node,
@@ -192,7 +193,7 @@ async function copyDisks(
   let copied_bytes = 0;
   for (const disk of disks) {
     const { uuid: disk_uuid, index } = disk.spec;
-    // Unlike `disk.remove` it looks whose the instance is.
+    // Unlike `disk.remove`, this undo first checks which node owns the instance.
     const undo = {
       verb: 'instance.unreceive',
       args: { instance: uuid, name: instance_name, epoch, disks: [disk] },
@@ -218,7 +219,10 @@ async function copyDisks(
   return (given as Owner).epoch;
 }
 
-/** null: it runs there, or is not to run. */
+/**
+ * Starts the guest on the target. Returns the error if that fails, and null if the guest runs or is not meant
+ * to run.
+ */
 async function startThere(ctx: RunContext, { facts, target }: Plan, epoch: number): Promise<OpError | null> {
   if (facts.admin_state !== 'up') return null;
   try {

@@ -1,7 +1,8 @@
 /**
- * Makes an instance anew whose data is lost for good with its node: empty disks on another one, its OS
- * definition installed there, then one log entry gives it both (docs/reference/repair.md, "Reinstallation").
- * Until then nothing of the instance has changed. What the lost node has of its disks nobody touches.
+ * Re-creates an instance whose data was permanently lost with its node. Empty disks are created on another
+ * node and the OS is installed on them. One Raft log entry then gives the instance the new node and disks
+ * (docs/reference/repair.md, "Reinstallation"). Until that entry the instance is unchanged. The old disks on
+ * the lost node are never touched.
  */
 
 import type { Command } from '../../../config/commands.ts';
@@ -38,16 +39,16 @@ import { cannotTake } from './target-check.ts';
 
 const parse = parser({ ...instance_ref, skein_repair: { ...optional(flag, true), unused: true } });
 
-/** What is to be an instance's on another node. */
+/** The plan for an instance's new node and new disks. */
 export interface NewPlace {
   readonly facts: InstanceFacts;
   readonly os: string;
-  /** For its first disk. Absent: none. */
+  /** The OS image for the first disk. Undefined if there is none. */
   readonly image?: string;
   readonly target: { readonly uuid: string; readonly name: string; readonly boot: number };
-  /** uuid of the node of the second copies; null: there are none. */
+  /** The UUID of the secondary node, or null if the disks are not mirrored. */
   readonly second: string | null;
-  /** What becomes of N+1; '' if it is no worse. */
+  /** A warning about the effect on N+1 redundancy, or '' if it does not get worse. */
   readonly warning: string;
   readonly disks: readonly NewDisk[];
   readonly memory_mib: number;
@@ -83,7 +84,8 @@ export const instanceRemake: Opcode<{ readonly instance: string }> = {
 };
 
 /**
- * Makes its disks, empty or with its OS, and then gives it all of it. Its former node has to be proven lost.
+ * Creates the new disks, empty or with the OS installed, and then gives the instance these disks and the new
+ * node. There must be evidence that the former node is lost.
  */
 export async function makeThere(ctx: RunContext, plan: NewPlace, install: boolean): Promise<Owner> {
   const { facts, target, second, disks } = plan;
@@ -126,8 +128,9 @@ async function makePlan(ctx: RunContext, ref: string): Promise<NewPlace> {
 }
 
 /**
- * For use inside `learn`.
- * @param nodes names or uuids: where its disks are to be, the first ones first; none: they are chosen
+ * Chooses the nodes and plans the disks. Call it inside `ctx.learn`.
+ * @param nodes The names or UUIDs of the primary and the secondary node. If the list is empty, placement
+ * chooses them.
  */
 export async function planPlace(
   ctx: RunContext,

@@ -1,7 +1,7 @@
 /**
- * Takes the snapshots of local disks along in a move or a migration. They are copied before the guest is
- * touched. The entry that changes the owner also gives up the old copies, so the owner has every snapshot at
- * every moment.
+ * Moves the snapshots of local disks along with an instance in a move or a migration. They are copied before
+ * the guest is affected. The Raft log entry that changes the owner also marks the old copies as stale, so the
+ * owner has every snapshot at every moment.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -20,7 +20,10 @@ export interface OldCopy {
   readonly node: string;
 }
 
-/** For use inside `learn`. @throws OpError if the instance has snapshots that cannot move */
+/**
+ * Call it inside `ctx.learn`.
+ * @throws OpError if the instance has snapshots that cannot be moved.
+ */
 export function needMovableSnapshots(state: StateView, facts: InstanceFacts): void {
   if (!movesSnapshots(facts.disk_template))
     refuseSnapshots(state, facts, `move its ${facts.disk_template} disks`);
@@ -55,15 +58,16 @@ export async function sendSnapshots(
 }
 
 /**
- * For the entry that changes the owner. The state refuses that entry if a snapshot would lose its last copy.
+ * Returns the commands that mark the old copies as stale, for the Raft log entry that changes the owner. The
+ * state machine refuses that entry if a snapshot would lose its last copy.
  */
 export function dropOldCopies(ctx: RunContext, old: readonly OldCopy[]): readonly Command[] {
   return old.map(({ snapshot, node }) => setCopy(ctx, snapshot, node, 'stale'));
 }
 
 /**
- * This comes before the removal of the old disks, with which LVM would remove the same snapshots at the same
- * time.
+ * Waits until the old snapshot copies are deleted. Call it before the old disks are removed, or LVM would try
+ * to remove the same snapshots at the same time.
  */
 export async function awaitOldCopies(ctx: RunContext, old: readonly OldCopy[]): Promise<void> {
   if (old.length === 0) return;

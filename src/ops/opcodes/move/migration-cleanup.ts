@@ -1,11 +1,11 @@
 /**
- * `cleanup` of a migration or a failover. A failover is one entry of the log: only migrations leave
- * something.
+ * Implements the `cleanup` option of a migration or a failover. Only a migration can leave something behind,
+ * because a failover is a single Raft log entry.
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceFacts, needInstance } from '../common/lookup.ts';
 
-/** What a job left behind that could not take all of it back. */
+/** Ends a migration that its job could not roll back completely. The instance stays on its current node. */
 export async function cleanUp(ctx: RunContext, ref: string): Promise<null> {
   const { facts, job } = await ctx.learn('plan', () => {
     const instance = needInstance(ctx.state, ref);

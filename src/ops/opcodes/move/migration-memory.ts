@@ -1,6 +1,6 @@
 /**
- * The memory that a live migration needs on its target. A guest whose balloon works is shrunk to what is free
- * there.
+ * Computes the memory that a live migration needs on its target. A guest with a working balloon is shrunk to
+ * fit the target's free memory.
  */
 import type { Instance } from '../../../config/model.ts';
 import { fillBeParams } from '../../../config/params.ts';
@@ -8,7 +8,10 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { leastMemory } from '../../planning/ballooning.ts';
 import { clusterOf, type InstanceFacts } from '../common/lookup.ts';
 
-/** For use inside `learn`. */
+/**
+ * Returns the memory that the target must have free, and whether the guest can shrink to it. Call it inside
+ * `ctx.learn`.
+ */
 export function migrationMemory(
   { state, ports }: RunContext,
   instance: Instance,
@@ -21,7 +24,10 @@ export function migrationMemory(
   return shrinks ? { memory_mib: least_mib, shrinks } : { memory_mib: maxmem };
 }
 
-/** It needs no undoing, because the source node gives the memory back if the guest stays. */
+/**
+ * Shrinks the guest before it is sent. The step needs no undo, because the source node gives the memory back
+ * if the guest stays.
+ */
 export async function shrinkForMigration(
   ctx: RunContext,
   { uuid, owner }: InstanceFacts,

@@ -1,6 +1,7 @@
 /**
- * `modify --new-primary`. Ganeti only rewrites its configuration; here an owner changes on evidence alone, so
- * this is the failover of an instance that is down, and no `force` makes it less.
+ * Implements `modify --new-primary`. Ganeti only rewrites its configuration. In Skein an owner changes only
+ * with evidence that the guest is stopped, so this runs a failover of the stopped instance. `force` does not
+ * skip that requirement.
  */
 
 import { isLocal } from '../../../config/disk-templates.ts';
@@ -10,7 +11,7 @@ import { instanceFacts, needNode } from '../common/lookup.ts';
 import { instanceFailover } from './instance-failover.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
 
-/** @throws OpError if it is to run or runs, or `target` does not have its data */
+/** @throws OpError if the instance is marked as up or still runs, or if `target` does not have its data. */
 export async function changePrimary(
   ctx: RunContext,
   ref: string,

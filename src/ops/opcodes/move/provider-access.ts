@@ -1,6 +1,6 @@
 /**
- * A provider may lock a volume to one node, so it is told when two nodes need it for a migration, and when
- * that ends.
+ * Tells an external storage provider when two nodes need a volume for a migration, and when that ends. A
+ * provider may otherwise lock the volume to one node.
  */
 
 import { usesDrbd, usesProviders } from '../../../config/disk-templates.ts';

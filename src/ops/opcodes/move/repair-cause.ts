@@ -1,6 +1,6 @@
 /**
- * The checks of a repair that takes a guest from a node that is alive. The job may have waited, so it makes
- * sure that the cause still holds, and that the guest would be better off on its target.
+ * The checks for a repair that moves a guest off a node that is still alive. The job may have waited in the
+ * queue, so they verify that the cause still applies, and that the guest would be better off on its target.
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { nullable, oneOf } from '../../params.ts';

@@ -1,6 +1,6 @@
 /**
- * Gives a forthcoming instance other nodes. No host has anything of it, so it is entered anew, in one entry
- * and under epoch 1 again, which its making counts on.
+ * Moves a forthcoming instance to other nodes. No host has any data of it, so it is removed and added again
+ * in one Raft log entry. It thus has epoch 1 again, which its later creation relies on.
  */
 
 import type { Instance } from '../../../config/model.ts';
@@ -20,18 +20,24 @@ import { checkMoveInProject } from '../project/project-limits.ts';
 
 interface Move {
   readonly instance: string;
-  /** null: one is chosen; for the first node of mirrored disks their second. */
+  /**
+   * The target node. If null, placement chooses one, except that the new primary node of mirrored disks is
+   * their secondary node.
+   */
   readonly target: string | null;
   readonly ignore_ipolicy: boolean;
 }
 
 type Role = 'primary' | 'second';
 
-/** Need not be learnt: it does not change while an op that moves the instance has its lock. */
+/**
+ * Whether the instance is forthcoming. This need not be recorded with `ctx.learn`, because it cannot change
+ * while the moving opcode holds the instance's lock.
+ */
 export const isReserved = ({ state }: RunContext, ref: string): boolean =>
   findInstance(state, ref)?.forthcoming === true;
 
-/** @throws OpError where it could not be reserved there */
+/** @throws OpError if the instance cannot be reserved on the target node. */
 export async function moveReservation(ctx: RunContext, given: Move, role: Role): Promise<null> {
   const { add, to, ignored } = await ctx.learn('plan', () => makePlan(ctx, given, role));
   ctx.foretell({ target: to.uuid });
@@ -46,7 +52,7 @@ export async function moveReservation(ctx: RunContext, given: Move, role: Role):
   return null;
 }
 
-/** uuids. */
+/** Returns the UUIDs of the primary and the secondary node after the move. */
 async function nodesFor(
   ctx: RunContext,
   found: Instance,
@@ -97,7 +103,7 @@ async function makePlan(ctx: RunContext, given: Move, role: Role) {
     },
     to: { uuid: to.uuid, name: to.name },
     ignored: obeyPolicy(found.name, violations, given.ignore_ipolicy),
-    // By these two others see that its room there is taken (choices.ts).
+    // From `facts` and `target`, other jobs see that capacity on the target is taken (choices.ts).
     facts: { uuid: found.uuid, owner: found.owner },
     target: { uuid: nodes.primary },
   };

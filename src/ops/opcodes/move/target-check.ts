@@ -1,6 +1,6 @@
 /**
- * Asks a node whether it could start a guest, before that guest is stopped or given to it, and finds another
- * node if it could not. It uses only verbs that every agent has.
+ * Asks a node whether it could start a guest, before the guest is stopped or assigned to it, and finds
+ * another node if it could not. It uses only verbs (node RPCs) that every agent version has.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -25,20 +25,23 @@ export interface Target {
 /** What a guest needs of a node. Plain data: it is recorded with the plan. */
 export interface Needs {
   readonly check: NodeVerbs['node.check']['args'];
-  /** uuids of the disks that must be there, in order. */
+  /** The UUIDs of the disks that must exist on the node, in order. */
   readonly disks: readonly string[];
-  /** The guest has not written for a while, so a replica that is in sync may be on storage that hangs too. */
+  /**
+   * Makes the node test writing to the disks. The guest has not written for a while, so a replica that counts
+   * as in sync may be on storage that hangs too.
+   */
   readonly test_writes?: boolean;
   /**
-   * The guest has failed to start, perhaps because of its own settings, so the node's hypervisor must try
-   * them.
+   * Makes the node's hypervisor try the guest's settings. This is used after a failed start, which those
+   * settings may have caused.
    */
   readonly dry_start?: NodeVerbs['takeover.dry-start']['args'];
 }
 
 /**
- * Nodes that are not to be chosen: pairs of a uuid and the reason, which follows the node's name in a
- * message.
+ * Nodes that must not be chosen, as pairs of a UUID and a reason. The reason is worded to follow the node's
+ * name in a message.
  */
 export type PassedOver = readonly (readonly [string, string])[];
 
@@ -46,9 +49,9 @@ export type PassedOver = readonly (readonly [string, string])[];
 export const most_targets = 20;
 
 /**
- * For use inside `learn`.
- * @param held_mib memory that the node need not have free: the guest has it already, or placement answers for
- * it
+ * Returns what the guest needs on this node. Call it inside `ctx.learn`.
+ * @param held_mib Memory that does not have to be free on the node, because the guest already has it or
+ * placement has accounted for it.
  */
 export function needsOn(state: StateView, instance_uuid: string, node: string, held_mib = 0): Needs {
   const cluster = clusterOf(state);
@@ -73,7 +76,10 @@ export function needsOn(state: StateView, instance_uuid: string, node: string, h
   };
 }
 
-/** Why the node could not start the guest; empty if it could. A node that cannot answer could not. */
+/**
+ * Returns the reasons why the node could not start the guest, or an empty list if it could. A node's failure
+ * to answer is a reason too.
+ */
 export async function problemsOn(
   ctx: RunContext,
   step: string,
@@ -123,16 +129,20 @@ export function cannotTake(node: string, instance: string, problems: readonly Re
   );
 }
 
-/** The last refusal, and what placement said when it was asked for another node. */
+/** Combines the last node's refusal with the error that placement gave when it was asked for another node. */
 export const noOtherNode = (refusal: OpError, { message }: OpError): OpError =>
   new OpError(refusal.kind, `${refusal.message}; ${message}`, refusal.ecode, infoOf(refusal));
 
-/** For a guest that is to be stopped and started where it is. @throws OpError if it would not start again */
+/**
+ * Checks a guest that is about to be stopped and started again on the same node.
+ * @throws OpError if it would not start again.
+ */
 export async function checkRestart(ctx: RunContext, facts: InstanceFacts): Promise<void> {
   const { uuid, name, owner, node_name } = facts;
   const needs = await ctx.learn('restart-needs', () => {
     const guest = ctx.ports.live(owner.node)?.guests.find((one) => one.uuid === uuid);
-    // A report may be too old to have the guest, whose memory must not be counted twice.
+    // The guest's own memory must not be counted twice. If the node's report is too old to include the guest,
+    // memory is not checked.
     return needsOn(ctx.state, uuid, owner.node, guest?.memory_mib || Number.POSITIVE_INFINITY);
   });
   const problems = await problemsOn(ctx, 'restart-check', owner.node, needs);
@@ -145,8 +155,9 @@ export async function checkRestart(ctx: RunContext, facts: InstanceFacts): Promi
 }
 
 /**
- * The first plan whose target has no problems, and the nodes that were passed over.
- * @param replan runs inside `learn`, and throws when no node is left; null: no other node will do
+ * Returns the first plan whose target has no problems, and the nodes that were rejected before it.
+ * @param replan Plans again without the rejected nodes. It runs inside `ctx.learn`, and throws when no node
+ * is left. Null means that no other node may be tried.
  */
 export async function firstAble<
   P extends { readonly facts: Pick<InstanceFacts, 'name'>; readonly target: Target },

@@ -1,18 +1,21 @@
 /**
- * A private network always has a gateway, which also serves DHCP and DNS. Only the route through it can be
- * removed.
+ * Plans whether a private network gives its guests a default route. Such a network always has a gateway,
+ * because the gateway also serves DHCP and DNS. Only the route through it can be removed.
  */
 import { levelHas } from '../../../config/levels.ts';
 import type { Network } from '../../../config/model.ts';
 import { type GatewayKey, gateway_keys } from '../../../config/networks/network-schemas.ts';
 
 interface RouteChange {
-  /** It is absent if it stays the same. */
+  /** The gateways that give no default route. Undefined if this does not change. */
   readonly no_route?: GatewayKey[];
   readonly warnings: readonly string[];
 }
 
-/** Any other value for a gateway brings its route back. */
+/**
+ * Removes the routes of the gateways in `turned_off`. Setting a gateway to any other value restores its
+ * route.
+ */
 export function planRoutes(
   network: Network,
   changes: object,

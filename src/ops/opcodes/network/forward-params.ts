@@ -13,11 +13,11 @@ const list = nullable(listOf(text, 256));
 export const forward_params = { skein_forwards: list, skein_add_forwards: list, skein_remove_forwards: list };
 
 export interface ForwardChange {
-  /** All present forwards are removed first. */
+  /** If true, all existing forwards are removed first. */
   readonly replaces: boolean;
-  /** Each is `PROTOCOL:PORT` or a whole forward. */
+  /** The forwards to remove, each as `PROTOCOL:PORT` or as a complete forward. */
   readonly remove: readonly string[];
-  /** An address may still be the name of an instance. */
+  /** The forwards to add. An `address` may still be an instance name, which is resolved later. */
   readonly add: readonly Forward[];
 }
 

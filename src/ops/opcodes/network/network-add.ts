@@ -1,4 +1,6 @@
-/** Creates a network. Unlike Ganeti's it may have IPv6 alone, and an IPv4 prefix of any length. */
+/**
+ * Creates a network. Unlike in Ganeti, a network may be IPv6-only, and its IPv4 prefix may have any length.
+ */
 
 import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
@@ -33,7 +35,7 @@ type NewNetwork = Extract<Command, { type: 'network-add' }>['network'];
 
 interface AddNetwork {
   readonly network: Omit<NewNetwork, 'uuid'>;
-  /** Addresses of hosts are reserved as well. */
+  /** If true, the addresses of cluster nodes and the master IP are reserved too. */
   readonly conflicts_check: boolean;
   readonly overlay?: true;
 }
@@ -72,7 +74,7 @@ export const networkAdd: Opcode<AddNetwork> = {
     if (wrong !== null) check(wrong.parameter, wrong.text);
     check('add_reserved_ips', checkRanges(network, reserved));
     for (const tag of given.tags) check('tags', checkTag(tag));
-    // No host is in a private network, whatever its addresses are.
+    // Hosts are never part of a private network, so their addresses cannot conflict with it.
     if (given.skein_overlay) return { network, conflicts_check: false, overlay: true };
     return { network, conflicts_check };
   },
@@ -95,7 +97,8 @@ export const networkAdd: Opcode<AddNetwork> = {
 };
 
 /**
- * Hosts of the cluster whose addresses are in the network: an instance with one of them would reach nobody.
+ * Returns the addresses of the cluster's hosts that lie in the network. An instance with such an address
+ * could not communicate.
  */
 function hostsIn(
   { state }: RunContext,

@@ -1,6 +1,6 @@
 /**
- * Connects a network to a node group, with the mode, link and VLAN that its NICs have there; and disconnects
- * it.
+ * Connects a network to a node group, or disconnects it. The connection sets the mode, link and VLAN of the
+ * network's NICs in that group.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -32,7 +32,7 @@ import { checkNicRates } from '../instance/nic-check.ts';
 const both = { group_name: name, network_name: name };
 const parseConnect = parser({
   ...both,
-  // The connection of a private network can be repeated, to set its rate limits.
+  // The mode of a private network is accepted too, so that its connection can be repeated to set rate limits.
   network_mode: { ...oneOf(...nic_modes, overlay_mode), expected: oneOf(...nic_modes).expected },
   network_link: name,
   network_vlan: optional(text, ''),
@@ -52,9 +52,9 @@ function locks({ group_name, network_name }: Both, state: StateView): readonly L
   ];
 }
 
-/** The rate limits that are given. A connection that exists keeps the others. */
+/** Returns the rate limits that the request sets. An existing connection keeps its other limits. */
 function ratesOf(given: Pick<ReturnType<typeof parseConnect>, 'skein_rate_in' | 'skein_rate_out'>): Params {
-  // A job that an older release has accepted has neither.
+  // Both parameters are missing in a job that an older release has accepted.
   const { skein_rate_in: rate_in = null, skein_rate_out: rate_out = null } = given;
   return checkNicParams({ ...(rate_in !== null && { rate_in }), ...(rate_out !== null && { rate_out }) });
 }
@@ -90,7 +90,7 @@ export const networkConnect: Opcode<ReturnType<typeof parseConnect>> = {
       const group = needGroup(ctx.state, group_name);
       const network = needNetwork(ctx.state, network_name);
       const before = group.networks?.[network.uuid];
-      if (before === undefined && conflicts_check) refuseStrangers(ctx.state, network, group);
+      if (before === undefined && conflicts_check) refuseAddressConflicts(ctx.state, network, group);
       const rates = mergeParams(onlyRates(before ?? {}), ratesOf(given));
       checkNicRates(clusterOf(ctx.state), null, [{ nicparams: { ...link, ...rates }, network: null }]);
       refuseEarly(ctx, {
@@ -139,11 +139,12 @@ function overlap(one: Network, other: Network): boolean {
 }
 
 /**
- * Instances of the group that have an address of the network without being in it: the pool would give it to
- * another.
+ * Refuses the connection if an instance in the group uses an address of the network without being in it. The
+ * pool could assign that address to another instance.
  */
-function refuseStrangers(state: StateView, network: Network, group: NodeGroup): void {
-  // A NIC in a network has addresses of that one only.
+function refuseAddressConflicts(state: StateView, network: Network, group: NodeGroup): void {
+  // A NIC in a network has only addresses of that network, so only overlapping networks and NICs without a
+  // network can conflict.
   const overlapping = state
     .list('networks')
     .filter((other) => other.uuid !== network.uuid && other.vni === undefined && overlap(network, other));

@@ -1,6 +1,6 @@
 /**
- * Changes a network: gateways, its IPv6 prefix, its MAC prefix, reserved addresses, services. The IPv4 prefix
- * stays.
+ * Changes a network's gateways, IPv6 prefix, MAC prefix, reserved addresses and services. The IPv4 prefix
+ * cannot be changed.
  */
 
 import type { Command } from '../../../config/commands.ts';
@@ -29,8 +29,8 @@ import { checkServiceHosts, serviceQuestions } from './service-check.ts';
 import { readServices, service_params } from './service-params.ts';
 
 /**
- * Like `none`, but a private network also stops giving a default route. Clients use `none` to reset its
- * gateway's address.
+ * A gateway value that works like `none`, but also makes a private network stop giving a default route.
+ * `none` cannot mean that, because clients use it to reset the address of a private network's gateway.
  */
 const off = 'off';
 const ranges = nullable(listOf(text, limits.reserved_ranges));

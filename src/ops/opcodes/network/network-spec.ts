@@ -3,17 +3,20 @@ import { checkMacPrefix } from '../../../config/validate.ts';
 import { invalidParameter } from '../../../errors/error-info.ts';
 import { shorten, wrongInput } from '../../params.ts';
 
-/** What Ganeti's clients send to take a value away. */
+/** The value that Ganeti's clients send to unset a parameter. */
 export const none = 'none';
 
-/** The remote API has it in its paths. */
+/**
+ * Returns an error message for an invalid name, or null. The characters are restricted because the name
+ * appears in URL paths of the remote API.
+ */
 export function checkNetworkName(name: string): string | null {
   return /^[\w.-]+$/.test(name)
     ? null
     : `${shorten(name)} is not a valid network name: expected only the characters A-Z, a-z, 0-9 and ._-`;
 }
 
-/** In lower case, its pairs with two digits each. */
+/** Validates a MAC prefix, and returns it in lower case with two digits for each byte. */
 export function readMacPrefix(given: string | null): string | null {
   if (given === null) return null;
   const prefix = given

@@ -18,7 +18,7 @@ export interface ServiceQuestion {
   readonly link: NicLink;
 }
 
-/** One for each node and hypervisor that the change affects. */
+/** Returns one check for each node and hypervisor that the change affects. */
 export function serviceQuestions(state: StateView, after: Network): readonly ServiceQuestion[] {
   const questions = new Map<string, ServiceQuestion>();
   for (const instance of state.find('instances', `network ${after.uuid}`)) {
@@ -38,7 +38,10 @@ export function serviceQuestions(state: StateView, after: Network): readonly Ser
   return [...questions.values()];
 }
 
-/** A node that does not answer only causes a warning. @throws OpError */
+/**
+ * Runs the checks. A node that does not answer only causes a warning.
+ * @throws OpError if a node cannot provide the service.
+ */
 export async function checkServiceHosts(
   ctx: RunContext,
   questions: readonly ServiceQuestion[],

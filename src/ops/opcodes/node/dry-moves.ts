@@ -1,5 +1,6 @@
 /**
- * A dry run submits no jobs, so it makes the checks that the jobs of its moves would make on their targets.
+ * Checks the target nodes of planned moves in a dry run. A dry run submits no jobs, so it runs the checks
+ * that the jobs of the moves would run.
  */
 
 import { isLocal } from '../../../config/disk-templates.ts';
@@ -11,7 +12,7 @@ import { firstAble, needsOn, type PassedOver, problemsOn } from '../move/target-
 
 interface Move {
   readonly instance: string;
-  /** null if placement chooses the node. */
+  /** The target node, or null if placement chooses it. */
   readonly to: string | null;
 }
 
@@ -32,9 +33,9 @@ async function planMove(ctx: RunContext, move: Move, passed: PassedOver) {
 }
 
 /**
- * Does nothing in a real run.
- * @param may_choose whether another node may replace a target that lacks something
- * @throws OpError
+ * Checks the target of each move. It does nothing in a real run.
+ * @param may_choose Whether another node may replace a target that fails its check.
+ * @throws OpError if no target can take an instance.
  */
 export async function checkDryMoves(
   ctx: RunContext,

@@ -1,7 +1,7 @@
 /**
- * Proves once that a node's watchdog resets it (docs/internals/fencing.md, "Watchdog"): it is petted no more,
- * and the node's next boot says how long the host has lived since. Never: a node that owns something, has a
- * copy of somebody's disk, or leads.
+ * Tests that a node's watchdog really resets it (docs/internals/fencing.md, "Watchdog"). The node stops
+ * sending keepalives to the watchdog, and after its next boot it reports how long the host kept running. The
+ * test is refused for a node that owns an instance, holds a replica, or is the leader.
  */
 
 import type { WatchdogTest } from '../../../config/model.ts';
@@ -21,8 +21,8 @@ interface FenceTestParams {
 }
 
 const poll_ms = 1_000;
-/** The node is heard in its new boot, and has this long to say what ended the last one. */
-const tell_ms = 30_000;
+/** Once the node is back from its reboot, it has this long to report what ended its previous boot. */
+const report_timeout_ms = 30_000;
 
 export const fenceTest: Opcode<FenceTestParams> = {
   id: 'OP_NODE_FENCE_TEST',
@@ -75,15 +75,18 @@ function findTarget(ctx: RunContext, ref: string): { uuid: string; name: string;
   return { uuid, name, boot };
 }
 
-/** null: it did not come back, or something else had ended that boot. */
+/**
+ * Waits for the test result. Returns null if the node did not come back, or if something other than the
+ * watchdog ended that boot.
+ */
 async function awaitTest(
   ctx: RunContext,
   uuid: string,
   boot: number,
-  patience_ms: number,
+  timeout_ms: number,
 ): Promise<WatchdogTest | null> {
   let back_ms = 0;
-  for (let waited_ms = 0; waited_ms < patience_ms && back_ms < tell_ms; waited_ms += poll_ms) {
+  for (let waited_ms = 0; waited_ms < timeout_ms && back_ms < report_timeout_ms; waited_ms += poll_ms) {
     const node = ctx.state.get('nodes', uuid);
     if (node === undefined) return null;
     if (node.watchdog?.test?.boot === boot) return node.watchdog.test;

@@ -1,6 +1,6 @@
 /**
- * What a drain does with instances whose disks are on its node only, and how an undrain starts those that it
- * stopped.
+ * Moves, stops or skips instances with local disks when their node is drained, and restarts the stopped ones
+ * when it is undrained.
  */
 import { isLocal } from '../../../config/disk-templates.ts';
 import type { OpInput } from '../../../config/model.ts';
@@ -18,7 +18,8 @@ import { clusterOf, needGroup, needNode } from '../common/lookup.ts';
 import { chooseNodes } from '../move/instance-change-group.ts';
 
 /**
- * A tag marks these instances, so that an administrator sees them and can keep one stopped by removing it.
+ * The tag of instances that a drain has stopped. It lets an administrator see them, and keep one stopped by
+ * removing the tag.
  */
 export const stopped_tag = 'skein:stopped-by-drain';
 
@@ -36,12 +37,12 @@ const powerOp = (OP_ID: string, { name, uuid }: Named): OpInput => ({
 
 interface Drain {
   readonly node: Named;
-  /** The name or UUID of the only target; null: placement chooses. */
+  /** The name or UUID of the target for all instances, or null if placement chooses. */
   readonly to: string | null;
   readonly allow_restart: boolean;
 }
 
-/** The ops for one instance when its turn has come, for use inside `learn`. */
+/** Returns the opcodes for one instance, based on the current state. Call it inside `ctx.learn`. */
 async function opsFor(
   ctx: RunContext,
   drain: Drain,
@@ -64,7 +65,8 @@ async function opsFor(
 }
 
 /**
- * The node must be drained already, so that placement does not choose it. Resolves to the jobs of the moves.
+ * Handles the instances with local disks, and resolves to the IDs of the move jobs. The node must already be
+ * drained, so that placement does not choose it.
  */
 export async function drainLocal(
   ctx: RunContext,
@@ -99,7 +101,7 @@ export async function drainLocal(
   return moves;
 }
 
-/** For use inside `learn`. */
+/** Returns the instances on the node that a drain has stopped. Call it inside `ctx.learn`. */
 export function stoppedByDrain({ state }: RunContext, node: string): readonly Named[] {
   return state
     .find('instances', `owner ${node}`)
@@ -107,7 +109,8 @@ export function stoppedByDrain({ state }: RunContext, node: string): readonly Na
 }
 
 /**
- * Resolves to a line for each instance that did not start. It keeps its tag, so the next undrain tries again.
+ * Starts the instances, and resolves to a message for each one that did not start. Such an instance keeps its
+ * tag, so the next undrain tries again.
  */
 export async function startAgain(
   ctx: RunContext,

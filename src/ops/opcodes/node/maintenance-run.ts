@@ -1,10 +1,10 @@
 /**
- * A rolling reboot of nodes, group after group, as one job that lasts for hours: it can be held and let go
- * on, waits by itself when anything is not well, and goes on under the next leader, which its own reboots may
- * make.
+ * Runs a rolling reboot of nodes, one batch (`group`) after the other, as a single job that may last for
+ * hours. The job can be held and resumed, and waits by itself while the cluster is not healthy. It continues
+ * under a new leader, which its own reboots may cause.
  *
- * It is never undone as a whole: nodes that were rebooted stay rebooted. Canceled, it puts back what it
- * moved, stopped and drained in the group at hand.
+ * The job is never rolled back as a whole. If it is canceled, it only undoes the moves, shutdowns and drains
+ * of the current batch.
  */
 
 import { isActive } from '../../../config/jobs/job-status.ts';
@@ -34,11 +34,11 @@ const parse = parser({
 });
 
 interface MaintenanceParams {
-  /** Empty: all of the group, or of the cluster. */
+  /** The nodes to reboot. An empty list means all nodes of the group, or of the cluster. */
   readonly nodes: readonly string[];
   readonly group: string | null;
   readonly offline: boolean;
-  /** At most so many hosts; null: placement says. */
+  /** The maximum number of hosts that reboot at once. If null, placement decides. */
   readonly at_once: number | null;
   readonly rules: GroupRules;
 }
@@ -67,7 +67,7 @@ export const maintenanceRun: Opcode<MaintenanceParams> = {
   summary: (given) => summary(maintenance_id, given.nodes.join(',') || (given.group ?? 'all nodes')),
   locks: () => [],
   async run(ctx: RunContext, given) {
-    // Reboots are not undone. A wish to cancel is looked for between the steps instead.
+    // Reboots cannot be rolled back. Instead, the job checks for cancellation between its steps.
     ctx.pointOfNoReturn();
     const groups = await ctx.learn('groups', () => findGroups(ctx, given));
     await ctx.log(`${groups.length} groups: ${groups.map(namesOf).join(' | ')}`);
@@ -108,8 +108,8 @@ async function findGroups(ctx: RunContext, given: MaintenanceParams): Promise<re
 }
 
 /**
- * As the cluster is when its turn comes; waits for a person where there is no plan. null: the job was
- * canceled.
+ * Plans one batch, based on the state of the cluster when its turn comes. If no plan is possible, the job is
+ * held until an administrator resumes it. Returns null if the job was canceled.
  */
 async function planGroup(
   ctx: RunContext,
@@ -130,7 +130,7 @@ async function planGroup(
   }
 }
 
-/** Two of them would drain what the other one needs. */
+/** Refuses a second maintenance job, because each could drain nodes that the other one needs. */
 function refuseSecond(ctx: RunContext): void {
   const other = ctx.state
     .find('jobs', 'open')

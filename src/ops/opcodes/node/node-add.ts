@@ -1,4 +1,7 @@
-/** Refused with what to do instead: a node joins by a one-time token, on its own host. */
+/**
+ * Ganeti's OP_NODE_ADD, which is always refused with instructions. In Skein, a node joins with a one-time
+ * token, by a command on its own host.
+ */
 import { type Opcode, OpError } from '../../types.ts';
 
 export const nodeAdd: Opcode<never> = {

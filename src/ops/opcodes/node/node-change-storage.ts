@@ -23,7 +23,10 @@ type Unit = Omit<ReturnType<typeof parseModify>, 'changes'>;
 
 const nodeRef = (given: Unit): string => given.node_uuid ?? given.node_name;
 
-/** For use inside `learn`. As in Ganeti, a wrong type fails the job, not the request. */
+/**
+ * Resolves the node and the storage unit. Call it inside `ctx.learn`. As in Ganeti, a wrong storage type
+ * fails the job, not its submission.
+ */
 function targetOf(
   { state }: RunContext,
   given: Unit,
@@ -57,8 +60,9 @@ export const nodeModifyStorage: Opcode<ReturnType<typeof parseModify>> = {
 };
 
 /**
- * For use inside `learn`. Describes the volumes that a repair deletes.
- * @throws OpError unless it may delete them
+ * Checks that the repair may delete the damaged volumes, and returns a description of them. Call it inside
+ * `ctx.learn`.
+ * @throws OpError if it may not delete them.
  */
 function allowLoss(
   ctx: RunContext,
@@ -83,7 +87,7 @@ function allowLoss(
     refuse(
       `would delete the volumes that are partly on a missing device: ${describe(damaged)}; reconnect the device, or use --ignore-consistency to delete them`,
     );
-  // LVM itself keeps a thin pool open.
+  // Thin pools do not count as in use, because LVM itself keeps them open.
   const open = damaged.filter((volume) => volume.open && volume.pool === undefined);
   if (open.length > 0)
     refuse(`would delete volumes that are in use: ${describe(open)}; stop their instances first`);

@@ -1,9 +1,10 @@
 /**
- * Moves everything off a node, one instance after the other, each by a job of its own, after one plan for all
- * of them that is made before anything begins and kept by whoever leads next.
+ * Moves all instances and replicas off a node, one at a time and each in a separate job. One plan for all
+ * moves is recorded before the first move, and a new leader continues with it. Nothing is moved unless
+ * everything can be moved.
  *
- * What was moved stays moved: it ends at the first job that fails, and when canceled between two moves.
- * Nothing begins unless everything can go. The node is not drained by it.
+ * Completed moves are not rolled back. The evacuation ends at the first job that fails, or between two moves
+ * if it is canceled. The node is marked as drained only with `skein_drain`.
  */
 
 import type { CopyMove, EvacuationMove } from '../../../placement/allocate/evacuation-plan.ts';
@@ -46,7 +47,7 @@ const parse = parser({
   remote_node_uuid: nullable(name),
   iallocator: { ...nullable(built_in_allocator), unused: true },
   early_release: optional(flag, false),
-  // Soft limits give way by themselves.
+  // Ignored, because placement exceeds soft limits by itself when it has to.
   ignore_soft_errors: { ...nullable(flag), unused: true },
   allow_restart: optional(flag, false),
   skein_drain: optional(flag, false),
@@ -60,7 +61,10 @@ interface EvacuateParams {
   readonly to: string | null;
   /** Instances that run and cannot be migrated may be stopped and started elsewhere. */
   readonly allow_restart: boolean;
-  /** The node is drained, and what leaves it goes back when that ends (node-undrain.ts). */
+  /**
+   * If true, the node is marked as drained, and the instances that leave it return when it is undrained
+   * (node-undrain.ts).
+   */
   readonly drain: boolean;
   readonly early_release: boolean;
   readonly moves?: readonly GivenMove[];
@@ -70,7 +74,7 @@ interface EvacuateParams {
 interface Plan {
   readonly node: { readonly name: string; readonly uuid: string };
   readonly moves: readonly EvacuationMove[];
-  /** Absent in the log of an older version. */
+  /** The secondary replicas to move. Undefined in plans that an older version recorded. */
   readonly copies?: readonly CopyMove[];
   readonly local?: readonly LocalStep[];
 }
@@ -107,7 +111,7 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
   },
   summary: (given) => summary(evacuate_id, given.node),
   locks: (given, state) => [
-    // A second one of the same node waits, and finds what the first has left.
+    // A second evacuation of the same node waits for the first, and then moves what is left.
     { name: `evacuation/${findNode(state, given.node)?.uuid ?? given.node}`, exclusive: true },
   ],
   async run(ctx: RunContext, given) {
@@ -134,7 +138,7 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
       ),
     ];
     await checkDryMoves(ctx, planned, given.to === null);
-    // A move that was made is not taken back.
+    // Completed moves are not rolled back.
     ctx.pointOfNoReturn();
     if (given.drain) await setDrained(ctx, node, true);
     if (local.length === 0 || moves.length > 0)
@@ -164,9 +168,9 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
         );
       }
       ctx.progress({ text: what, done: at, total: moves.length, unit: '', eta_s: null });
-      await ctx.log(`${at + 1} of ${moves.length}: moving ${what} (${told[found]})`);
+      await ctx.log(`${at + 1} of ${moves.length}: moving ${what} (${move_descriptions[found]})`);
       if (move.warning !== null) await ctx.log(move.warning, 'warning');
-      // Before it leaves: whoever undrains the node later must find it.
+      // The home node is recorded before the instance leaves, so that a later undrain is sure to find it.
       if (given.drain)
         await ctx.commitNow(`home-${at}`, () =>
           rememberHome(ctx.state, instance.uuid, node.uuid, ctx.wall()),
@@ -199,7 +203,7 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
   },
 };
 
-const told: { readonly [how in HowItMoves]: string } = {
+const move_descriptions: { readonly [how in HowItMoves]: string } = {
   migrates: 'live migration',
   restarts: 'stop and restart',
   'stays-down': 'it stays stopped',
@@ -218,8 +222,9 @@ function beginning(node: string, mode: EvacuationMode, moves: number, copies: nu
 }
 
 /**
- * One at a time, and the next only when this one is up to date: meanwhile its instance has one copy. To the
- * job that did it; null: there was nothing to do.
+ * Moves one secondary replica and waits until it is in sync. Replicas move one at a time, because the
+ * instance has only one valid replica in the meantime. Resolves to the ID of the job, or to null if there was
+ * nothing to do.
  */
 async function replaceCopy(
   ctx: RunContext,
@@ -268,13 +273,16 @@ async function replaceCopy(
   if (problem !== null)
     throw new OpError('OpExecError', `job ${job} failed to move ${what}: ${problem}; ${so_far}`);
   const behind = await awaitSecondCopy(ctx, `copy-${at}`, instance.uuid, () => goesDown(ctx.state, node));
-  // One more that has one copy only would be too many.
+  // The evacuation stops here, so that no second instance is left with only one valid replica.
   if (behind?.late) throw new OpError('OpExecError', `instance ${instance.name}: ${behind.text}; ${so_far}`);
   if (behind !== null) await ctx.log(`instance ${instance.name}: ${behind.text}`, 'warning');
   return job;
 }
 
-/** The plan may be hours old when an instance's turn comes. */
+/**
+ * Decides from the current state what to do with an instance, because the plan may be hours old when its turn
+ * comes.
+ */
 function whatIsToDo(
   ctx: RunContext,
   node: Plan['node'],

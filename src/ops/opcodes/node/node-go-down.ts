@@ -1,10 +1,10 @@
 /**
- * A host is about to be shut down in order: its guests leave, or are shut down, as the cluster's parameter
- * `host_shutdown` says (docs/guide/maintenance.md). What leaves comes back, and what was shut down is started
- * again, when the host is back (node/ha/back-home.ts).
+ * Prepares a host for a clean shutdown. Its guests are moved away or shut down, according to the cluster
+ * parameter `host_shutdown` (docs/guide/maintenance.md). When the host is back, the moved guests return and
+ * the stopped ones are started again (node/cluster/ha/back-home.ts).
  *
- * It has a time limit, since the host goes down whatever becomes of this job: after that nothing more leaves,
- * and what is left is shut down. It never fails because of one instance.
+ * The job has a time limit, because the host shuts down regardless of its outcome. After the limit, no more
+ * guests are moved, and the remaining ones are shut down. The job never fails because of a single instance.
  */
 
 import { levelHasCommand } from '../../../config/commands.ts';
@@ -27,13 +27,13 @@ import { clock_skew_s } from '../verify/verify-clocks.ts';
 
 const parse = parser({
   ...node_ref,
-  /** Seconds; null: as the cluster says. */
+  /** The time limit in seconds, or null for the cluster's `host_shutdown_ms`. */
   time_limit: nullable(integer(0, 86_400)),
-  /** Seconds, given to a guest to shut down. */
+  /** The time in seconds that a guest has to shut down. */
   shutdown_timeout: optional(integer(0, 86_400), 120),
   /**
-   * The boot that is shutting down. The job may begin only after the next one, if the quorum ends before it
-   * runs.
+   * The boot counter of the host that is shutting down. If the quorum is lost first, the job may not run
+   * until the host has booted again.
    */
   skein_boot: nullable(integer(0, Number.MAX_SAFE_INTEGER)),
 });
@@ -46,19 +46,25 @@ interface GoDownParams {
 }
 
 /**
- * So many may go down at once, and have their guests move: a whole room that is shut down shall not carry
- * them around.
+ * The maximum number of nodes that may shut down at once and still have their guests moved. If a whole server
+ * room is shut down, its guests should not be moved from host to host.
  */
-const most_leave = (nodes: number): number => Math.max(1, nodes / 10);
+const maxEvacuatedNodes = (nodes: number): number => Math.max(1, nodes / 10);
 
-/** So many guests leave at a time. */
+/** The number of guests that are moved in parallel. */
 const parallel_moves = 4;
 
-/** A leader of an earlier release could not continue a job that has several moves under way. */
+/**
+ * Moves run in parallel only from feature level 4, because a leader of an earlier release could not resume
+ * such a job.
+ */
 export const movesAtATime = ({ feature_level }: Cluster): number => (feature_level >= 4 ? parallel_moves : 1);
 
-/** Each line of the job's log is an entry of the Raft log, and the host is waiting. */
-const most_explained = 20;
+/**
+ * The maximum number of instances whose reason for staying is logged. Each line of the job log is a Raft log
+ * entry, and the host is waiting.
+ */
+const max_explained = 20;
 
 export const nodeGoDown: Opcode<GoDownParams> = {
   id: go_down_id,
@@ -74,7 +80,7 @@ export const nodeGoDown: Opcode<GoDownParams> = {
     { name: `evacuation/${findNode(state, given.node)?.uuid ?? given.node}`, exclusive: true },
   ],
   async run(ctx: RunContext, given) {
-    // What was begun is of use as it is.
+    // There is no rollback, because even a partly finished job helps the shutdown.
     ctx.pointOfNoReturn();
     const { node, drained, may_drain, log_drains, how, until_s } = await ctx.learn('plan', () => {
       const found = needNode(ctx.state, given.node);
@@ -82,7 +88,7 @@ export const nodeGoDown: Opcode<GoDownParams> = {
       return {
         node: { name: found.name, uuid: found.uuid, boot: given.skein_boot ?? found.boot },
         log_drains: levelHasCommand(clusterOf(ctx.state).feature_level, 'node-going-down'),
-        // The last one that may vote cannot be, and goes down all the same.
+        // The last master candidate cannot be drained, but it shuts down anyway.
         may_drain: ctx.state
           .list('nodes')
           .some(({ uuid, master_candidate }) => master_candidate && uuid !== found.uuid)
@@ -93,7 +99,7 @@ export const nodeGoDown: Opcode<GoDownParams> = {
         until_s: ctx.wall() + (given.time_limit ?? host_shutdown_ms / 1000),
       };
     });
-    // Whom somebody drained stays so.
+    // A node that an administrator had drained stays drained when it returns.
     const changes = { ...may_drain, returns: drained ? 'drained' : 'undrained' } as const;
     const about = { time: ctx.wall(), uuid: node.uuid };
     await ctx.commit('drain', [
@@ -101,14 +107,15 @@ export const nodeGoDown: Opcode<GoDownParams> = {
         ? { type: 'node-going-down', ...about, boot: node.boot }
         : { type: 'node-set', ...about, changes },
     ]);
-    await ctx.log(`node ${node.name} is shutting down: ${told[how]}`);
+    await ctx.log(`node ${node.name} is shutting down: ${shutdown_descriptions[how]}`);
     const limit_s = given.time_limit ?? (clusterOf(ctx.state).ha.host_shutdown_ms ?? 300_000) / 1000;
     const leftMs = (): number => {
       const left_s = until_s - ctx.wall();
-      // More is left than was given if the wall clock has gone back. The host cannot wait for that.
+      // If more time is left than the limit allows, the wall clock has gone back. The host cannot wait that
+      // long, so the time counts as expired.
       return left_s > limit_s + clock_skew_s ? 0 : Math.max(0, left_s) * 1000;
     };
-    const moved = how === 'stop' ? 0 : await letLeave(ctx, node, how, leftMs);
+    const moved = how === 'stop' ? 0 : await moveGuestsAway(ctx, node, how, leftMs);
     if (await ctx.learn('canceled', () => cancelWanted(ctx))) {
       await ctx.log('canceled; the moved instances return if the host stays up', 'warning');
       throw new OpCanceled();
@@ -118,7 +125,7 @@ export const nodeGoDown: Opcode<GoDownParams> = {
   },
 };
 
-const told: { readonly [how in HostShutdown]: string } = {
+const shutdown_descriptions: { readonly [how in HostShutdown]: string } = {
   migrate: 'migrating its instances, and stopping those that cannot be migrated',
   failover: 'migrating its instances, and failing over those that cannot be migrated',
   stop: 'stopping its instances until it is back',
@@ -128,10 +135,13 @@ type Name = Pick<Node, 'name' | 'uuid' | 'boot'>;
 
 function tooManyGoDown(nodes: readonly Node[], self: Node): boolean {
   const down = nodes.filter(({ uuid, returns }) => uuid === self.uuid || returns !== undefined);
-  return down.length > most_leave(nodes.length);
+  return down.length > maxEvacuatedNodes(nodes.length);
 }
 
-/** The secondary nodes that have only just returned. They take the guests of this node after a minute. */
+/**
+ * Returns the names of the secondary nodes that have only just returned. They can take this node's guests
+ * after about a minute.
+ */
 function returningSecondaries({ state }: RunContext, { uuid }: Name): readonly string[] {
   const disks = state
     .find('instances', `owner ${uuid}`)
@@ -142,9 +152,10 @@ function returningSecondaries({ state }: RunContext, { uuid }: Name): readonly s
 }
 
 /**
- * Moves what can leave now, and then what had to wait for its secondary node. Resolves to how many have left.
+ * Moves the guests that can leave now, and then those that had to wait for their secondary node. Resolves to
+ * the number of guests moved.
  */
-async function letLeave(
+async function moveGuestsAway(
   ctx: RunContext,
   node: Name,
   how: HostShutdown,
@@ -157,7 +168,7 @@ async function letLeave(
     const at_a_time = movesAtATime(clusterOf(ctx.state));
     return { moves, stuck, awaited, at_a_time };
   };
-  // A job that an earlier release has begun has recorded only the moves.
+  // The defaults are for a job that an earlier release began, which recorded only the moves.
   let { moves, stuck = [], awaited = [], at_a_time = 1 } = await ctx.learn('moves', plan);
   const leaving = { node, how, leftMs, at_a_time };
   let moved = await moveAll(ctx, leaving, moves, 0);
@@ -172,7 +183,7 @@ async function letLeave(
     }));
     moved += await moveAll(ctx, leaving, moves, first);
   }
-  for (const { instance, reason } of stuck.slice(0, most_explained))
+  for (const { instance, reason } of stuck.slice(0, max_explained))
     await ctx.log(`instance ${instance.name} cannot leave: ${reason}`, 'warning');
   return moved;
 }
@@ -185,9 +196,9 @@ interface Leaving {
 }
 
 /**
- * Runs the moves until the time is up, and resolves to how many guests have left. It awaits them in the order
- * in which they began, because the next leader must ask for the same steps in the same order.
- * @param first the number of the first move, which names its steps
+ * Runs the moves until the time is up, and resolves to the number of guests moved. It awaits them in the
+ * order in which they began, because a new leader must replay the same steps in the same order.
+ * @param first The number of the first move, which is used in the step names.
  */
 async function moveAll(
   ctx: RunContext,
@@ -202,7 +213,7 @@ async function moveAll(
   for (const [at, { instance, to, how: planned }] of moves.entries()) {
     if (under_way.length >= at_a_time) await under_way.shift()!();
     const found = await ctx.learn(`move-${first + at}`, () => {
-      // Never longer than it was given, whatever became of the wall clock between two leaders.
+      // The job never exceeds its time limit, even if the wall clocks of two leaders differ.
       if (leftMs() === 0 || cancelWanted(ctx)) return 'late';
       if (ctx.state.get('nodes', node.uuid)?.boot !== node.boot) return 'gone';
       const now = ctx.state.get('instances', instance.uuid);
@@ -214,7 +225,7 @@ async function moveAll(
       await ctx.log(`timed out; ${counted(moves.length - at, 'instance')} not moved`, 'warning');
       break;
     }
-    if (found === 'stays' && planned === 'restarts' && !may_restart && explained++ < most_explained)
+    if (found === 'stays' && planned === 'restarts' && !may_restart && explained++ < max_explained)
       await ctx.log(
         `instance ${instance.name} cannot leave: it cannot be live-migrated, and host_shutdown=${how} does not restart it elsewhere`,
         'warning',
@@ -237,10 +248,13 @@ async function moveAll(
   return moved;
 }
 
-/** All at once. They are still to run: the node starts them when it is back. To their number. */
+/**
+ * Shuts down all remaining guests at once, and resolves to their number. They stay marked as up, so that the
+ * node starts them when it is back.
+ */
 async function shutDownRest(ctx: RunContext, node: Name, timeout_s: number): Promise<number> {
   const rest = await ctx.learn('rest', () =>
-    // It went down, and is back already: what runs there now is not to be stopped.
+    // If the host has already rebooted, the guests that run there now must not be stopped.
     ctx.state.get('nodes', node.uuid)?.boot !== node.boot
       ? []
       : ctx.state
@@ -249,7 +263,7 @@ async function shutDownRest(ctx: RunContext, node: Name, timeout_s: number): Pro
           .map(({ name, uuid }) => ({ name, uuid })),
   );
   if (rest.length === 0) return 0;
-  // First: from here on nobody starts them again before the host is back.
+  // Their home node is recorded first, so that nothing restarts them before the host is back.
   await ctx.commitNow('wait', () =>
     rest.flatMap(({ uuid }) => {
       const now = ctx.state.get('instances', uuid);

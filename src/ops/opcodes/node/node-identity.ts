@@ -17,7 +17,7 @@ import { clusterOf, findNode, isLost, needGroup } from '../common/lookup.ts';
 
 export interface AddressPlan {
   readonly changes: NodeAddresses;
-  /** The addresses that the host is asked about; null if it is not asked. */
+  /** The new addresses that the host must confirm it has, or null if the host is not asked. */
   readonly ips: readonly string[] | null;
 }
 
@@ -32,7 +32,7 @@ export function planAddress(
   const why = whyUnfitAddress(cluster, node, primary_ip, others);
   if (why !== null) throw wrongInput(why);
   const changes = movedTo(node, primary_ip, secondary_ip);
-  // A host may be unreachable just because the cluster has its old address.
+  // An offline or lost host is not asked. It may be unreachable just because the cluster has its old address.
   const is_asked = !force && !node.offline && !isLost(node);
   const before = neededIps(node);
   return { changes, ips: is_asked ? neededIps(changes).filter((ip) => !before.includes(ip)) : null };

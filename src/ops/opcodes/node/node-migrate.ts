@@ -1,7 +1,7 @@
 /**
- * Migrates whatever runs on a node, as Ganeti does it: one job for each instance, submitted together and not
- * waited for. Each finds its own node when its turn comes, so that one may find no room that another has
- * taken; `node-evacuate.ts` has one plan for all.
+ * Migrates all running instances off a node, as Ganeti does. It submits one job per instance, all at once,
+ * and does not wait for them. Each job chooses its own target when it runs, so it may find that earlier jobs
+ * have used up the capacity. In contrast, `node-evacuate.ts` makes one plan for all instances.
  */
 
 import type { OpInput } from '../../../config/model.ts';
@@ -21,7 +21,7 @@ const parse = parser({
   live: nullable(flag),
   target_node: nullable(name),
   target_node_uuid: nullable(name),
-  // Memory is not taken from a guest that moves.
+  // Ignored, as in OP_INSTANCE_MIGRATE.
   allow_runtime_changes: { ...optional(flag, true), unused: true },
   ignore_ipolicy: optional(flag, false),
   iallocator: { ...nullable(built_in_allocator), unused: true },
@@ -30,7 +30,7 @@ const parse = parser({
 interface NodeMigrateParams {
   readonly node: string;
   readonly target: string | null;
-  /** Handed on to every job as they are. */
+  /** The options that are passed unchanged to every migration job. */
   readonly options: Pick<ReturnType<typeof parse>, 'mode' | 'live' | 'ignore_ipolicy'>;
 }
 
@@ -59,7 +59,7 @@ export const nodeMigrate: Opcode<NodeMigrateParams> = {
     }
     const moves = ops.map((op) => ({ instance: String(op['instance_uuid']), to: given.target }));
     await checkDryMoves(ctx, moves, given.target === null);
-    // What was submitted is not taken back.
+    // Submitted jobs are not rolled back.
     ctx.pointOfNoReturn();
     const jobs = await submitChildren(ctx, 'migrations', ops, `migration ${ctx.job} of node ${node}`);
     return { jobs: jobs.map((id) => [true, id] as const) };

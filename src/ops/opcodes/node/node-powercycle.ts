@@ -1,11 +1,10 @@
 /**
- * Ganeti's OP_NODE_POWERCYCLE: a node reboots its own host at once, whatever runs there. It is for a host
- * that answers still and cannot be helped otherwise; one that does not is cycled by its out-of-band program
- * (OP_OOB_COMMAND).
+ * Ganeti's OP_NODE_POWERCYCLE: a node reboots its own host immediately, regardless of what runs there. It is
+ * a last resort for a host that still responds. A host that does not respond is power-cycled through its
+ * out-of-band program (OP_OOB_COMMAND).
  *
- * It takes no lock of the node, or it would wait for the very job that hangs there. Guests that run there end
- * with the host; who starts them again, and where, is decided as after any reboot
- * (docs/internals/fencing.md).
+ * The job does not lock the node, or it would wait for the very job that hangs there. The node's guests end
+ * with the reboot, and are restarted as after any other reboot (docs/internals/fencing.md).
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, optional, parser, wrongInput } from '../../params.ts';
@@ -17,7 +16,7 @@ const parse = parser({ ...node_ref, force: optional(flag, false) });
 
 interface PowercycleParams {
   readonly node: string;
-  /** Even if it leads. */
+  /** Reboots the node even if it is the leader. */
   readonly force: boolean;
 }
 
@@ -33,7 +32,8 @@ export const nodePowercycle: Opcode<PowercycleParams> = {
   locks: () => [cluster_shared],
   async run(ctx: RunContext, given) {
     const { uuid, name, boot } = await ctx.learn('node', () => findTarget(ctx, given));
-    // Names the boot that is to end: asked again by the next leader, the host finds that it has ended.
+    // The request names the boot that must end. If a new leader repeats the step, the host sees that this
+    // boot is over and does not reboot again.
     await ctx.step('reboot', uuid, 'node.reboot', { boot, hard: true }, { tolerate_lost: true });
     return `node ${name} reboots`;
   },

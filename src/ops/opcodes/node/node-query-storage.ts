@@ -12,11 +12,16 @@ import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf } from '../common/lookup.ts';
 import { nodesToAsk, readFields, rowsOfNodes } from './storage-query.ts';
 
-/** The parts of a volume group; they are no pool of their own. */
+/**
+ * The storage type of physical volumes. They are parts of a volume group, not a storage pool of their own.
+ */
 const physical_volumes = 'lvm-pv';
 const volume_groups = storage_pools['volume-group'].storage_type;
 const units = Object.values(storage_pools).map((pool) => pool.storage_type);
-/** Ganeti's; what is enabled nowhere here fails in its job, as there. */
+/**
+ * Accepts all of Ganeti's storage types. As in Ganeti, a type that is not enabled fails the job, not its
+ * submission.
+ */
 export const storage_type = oneOf(...new Set([...units, ...ganeti_storage_types]));
 const fields = ['node', 'type', 'name', 'size', 'used', 'free', 'allocatable'] as const;
 
@@ -31,9 +36,9 @@ type Row = { readonly [field in (typeof fields)[number]]: string | number | bool
 
 interface QueryParams {
   readonly fields: readonly (keyof Row)[];
-  /** null: of the disk template that is the cluster's first. */
+  /** The storage type, or null for the type of the cluster's first enabled disk template. */
   readonly type: string | null;
-  /** Empty: all. */
+  /** The nodes to query. An empty list means all nodes. */
   readonly nodes: readonly string[];
   readonly name: string | null;
 }
@@ -43,7 +48,7 @@ export const nodeQueryStorage: Opcode<QueryParams> = {
   version: 1,
   rights: {
     public: false,
-    // The route makes this list, not the client.
+    // The remote API's route builds this list, not the client, so the cast is safe.
     permit: (check, op) => ({
       ...op,
       nodes: (op['nodes'] as unknown[]).map((word) => check.pinned('node', 'read', word)),
@@ -103,7 +108,10 @@ function lvmRows(node: string, type: string, { groups, unused }: LvmReport): rea
   ]);
 }
 
-/** @throws OpError unless the cluster has storage of that type. Mirrored disks are files too. */
+/**
+ * Returns the storage unit of the requested type. Mirrored disks count as file storage.
+ * @throws OpError unless the cluster has storage of that type.
+ */
 export function unitOf(
   cluster: Cluster,
   asked: string | null,

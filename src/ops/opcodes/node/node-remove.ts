@@ -1,7 +1,8 @@
 /**
- * Removes a node: first from the Raft group, so that it neither votes nor counts, then from the
- * configuration, so that the mesh lets it in no more. Never while it owns an instance, and never a silent
- * node before it is proven lost.
+ * Removes a node from the cluster. It first leaves the Raft group, so that it no longer votes or counts
+ * towards the quorum. It is then removed from the configuration, so that the other nodes refuse its
+ * connections. A node cannot be removed while it owns an instance, or while it is unreachable but not yet
+ * proven lost.
  */
 
 import { detachedInTheWay } from '../../../config/disks/apply-detached.ts';
@@ -27,7 +28,10 @@ import {
 } from '../common/lookup.ts';
 
 const parse = parser({ ...node_ref });
-/** Another change of members may be under way: 500 ms doubling to 8 s, about 30 s in all. */
+/**
+ * The removal is retried, because another Raft membership change may be in progress. The delay doubles from
+ * 500 ms to 8 s, which is about 30 s in total.
+ */
 const member_tries = 8;
 
 export const nodeRemove: Opcode<{ readonly node: string }> = {
@@ -43,7 +47,7 @@ export const nodeRemove: Opcode<{ readonly node: string }> = {
   locks: (given, state) => [cluster_shared, nodeLock(findNode(state, given.node)?.uuid ?? given.node, true)],
   async run(ctx: RunContext, given) {
     const plan = await ctx.learn('plan', async () => {
-      await hearOf(ctx, given.node);
+      await awaitHeartbeat(ctx, given.node);
       return makePlan(ctx, given.node);
     });
     ctx.checkCanceled();
@@ -54,8 +58,11 @@ export const nodeRemove: Opcode<{ readonly node: string }> = {
   },
 };
 
-/** A new leader has heard of nobody yet: it gives the node one lease's time before it calls it silent. */
-async function hearOf(ctx: RunContext, ref: string): Promise<void> {
+/**
+ * Waits up to one lease period for a heartbeat, because a new leader has no reports yet and would consider
+ * the node unreachable.
+ */
+async function awaitHeartbeat(ctx: RunContext, ref: string): Promise<void> {
   const { uuid } = needNode(ctx.state, ref);
   const { lease_ms } = clusterOf(ctx.state).ha;
   await ctx.until(
@@ -104,14 +111,14 @@ function makePlan(ctx: RunContext, ref: string): { uuid: string; member: number 
   return { uuid: node.uuid, member: node.member };
 }
 
-/** Removing a member that is gone already is no error, so this may be done again by the next leader. */
+/** Removing a member that is already gone is not an error, so a new leader can safely repeat this. */
 async function removeMember(ctx: RunContext, member: number): Promise<null> {
   for (let attempt = 1; ; attempt++) {
     try {
       await ctx.ports.removeMember(member);
       return null;
     } catch (error) {
-      // Leadership lost or in doubt: not for this function to judge.
+      // If the leadership is lost or uncertain, the error is passed on to the job engine.
       if (consensusOutcome(error) === 'unknown' || attempt >= member_tries) throw error;
       await ctx.log(`could not remove Raft member ${member} yet: ${messageOf(error)}`, 'warning');
       await ctx.pause(backoffDelay(250, 8_000, attempt));

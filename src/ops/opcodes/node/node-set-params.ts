@@ -116,7 +116,8 @@ export const nodeSetParams: Opcode<NodeParams> = {
   summary: (given) => summary('OP_NODE_SET_PARAMS', given.node),
   locks: (given, state) => {
     const node = findNode(state, given.node);
-    // Promoting clears `offline` and `drained`: no other job may be setting them meanwhile.
+    // The node to promote is locked too, because promotion clears `offline` and `drained`, and no other job
+    // may set them at the same time.
     const heir = node && heirOf(state, node, given);
     return [
       cluster_shared,
@@ -170,7 +171,9 @@ export const nodeSetParams: Opcode<NodeParams> = {
   },
 };
 
-/** Whom `auto_promote` makes a candidate when the last one ceases to be. */
+/**
+ * Returns the node that `auto_promote` makes a master candidate when the last candidate is demoted, or null.
+ */
 function heirOf(state: StateView, node: Node, given: NodeParams): Pick<Node, 'uuid' | 'name'> | null {
   const demoted =
     given.offline || given.drained || given.master_candidate === false || given.master_capable === false;
@@ -216,8 +219,8 @@ function checkInstances(ctx: RunContext, node: Node, given: NodeParams): void {
 }
 
 /**
- * Ganeti's rules: there is a record of power only where it can be switched, and who is off is not brought
- * back.
+ * Applies Ganeti's rules: the power state is tracked only for nodes with an out-of-band program, and a node
+ * that is powered off cannot be set online.
  */
 function checkPower(ctx: RunContext, node: Node, given: NodeParams): void {
   const group = groupOfNode(ctx.state, node.uuid);

@@ -1,7 +1,7 @@
 /**
- * Ends the draining of a node, and brings back what left it because of that, one instance after the other:
- * what runs is migrated. One that cannot come stays where it is, and is named; the next undraining tries it
- * again.
+ * Undrains a node and moves back the instances that left it because of the drain, one at a time. Running
+ * instances are migrated. An instance that cannot return stays where it is and is named in the error, and the
+ * next undrain tries again.
  */
 
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
@@ -33,9 +33,9 @@ const parse = parser({
 
 interface UndrainParams {
   readonly node: string;
-  /** false: what left belongs where it is now. */
+  /** If false, the instances that left stay on their current nodes for good. */
   readonly move_back: boolean;
-  /** What runs and cannot be migrated may be stopped, and started on the node. */
+  /** If true, running instances that cannot be migrated may be stopped and restarted on the node. */
   readonly allow_restart: boolean;
 }
 
@@ -50,11 +50,11 @@ export const nodeUndrain: Opcode<UndrainParams> = {
   },
   summary: (given) => summary(undrain_id, given.node),
   locks: (given, state) => [
-    // It waits for who empties the node, and the other way round.
+    // This is the lock that evacuations take, so an undrain and an evacuation of a node wait for each other.
     { name: `evacuation/${findNode(state, given.node)?.uuid ?? given.node}`, exclusive: true },
   ],
   async run(ctx: RunContext, given) {
-    // A move that was made is not taken back.
+    // Completed moves are not rolled back.
     ctx.pointOfNoReturn();
     const {
       node,
@@ -73,7 +73,7 @@ export const nodeUndrain: Opcode<UndrainParams> = {
     const not_started = await startAgain(ctx, node, stopped);
     const finish = (moved: number): { readonly moved: number } => {
       if (not_started.length === 0) return { moved };
-      const names = not_started.slice(0, most_named).join('; ');
+      const names = not_started.slice(0, max_named).join('; ');
       const text = `could not start ${counted(not_started.length, 'instance')} again: ${names}; to try again: skein node undrain ${node.name}`;
       throw new OpError('OpExecError', text, 'wrong_state');
     };
@@ -110,7 +110,8 @@ export const nodeUndrain: Opcode<UndrainParams> = {
         const what = `instance ${instance.name} back to ${node.name}`;
         ctx.progress({ text: what, done: at, total: away.length, unit: '', eta_s: null });
         await ctx.log(`${at + 1} of ${away.length}: moving ${what}`);
-        // A host that was away is not up to date at once. Here that holds up nobody who needs the instance.
+        // A host that was away needs time to resync. The wait happens here, where it blocks no other job that
+        // needs the instance.
         if (await ctx.learn(`behind-${at}`, () => isResyncing(ctx, instance.uuid)))
           await awaitSecondCopy(ctx, `back-${at}`, instance.uuid, isEnough);
         const op =
@@ -133,13 +134,16 @@ export const nodeUndrain: Opcode<UndrainParams> = {
     if (left.length === 0) return finish(moved);
     throw new OpError(
       'OpExecError',
-      `could not move ${left.length} of ${counted(away.length, 'instance')} back to node ${node.name}: ${left.slice(0, most_named).join('; ')}${left.length > most_named ? '; …' : ''}; to try again: skein node undrain ${node.name}`,
+      `could not move ${left.length} of ${counted(away.length, 'instance')} back to node ${node.name}: ${left.slice(0, max_named).join('; ')}${left.length > max_named ? '; …' : ''}; to try again: skein node undrain ${node.name}`,
       'wrong_state',
     );
   },
 };
 
-/** A stopped instance resyncs as well, for example after the failover that took it away. */
+/**
+ * Whether the instance's secondary replica is resyncing. A stopped instance resyncs too, for example after
+ * the failover that moved it.
+ */
 function isResyncing({ state }: RunContext, uuid: string): boolean {
   const instance = state.get('instances', uuid);
   if (instance?.admin_state !== 'down') return copyBehind(state, uuid) !== null;
@@ -147,11 +151,12 @@ function isResyncing({ state }: RunContext, uuid: string): boolean {
   return is_behind && stoppedSyncObstacle(state, instance) === null;
 }
 
-const most_named = 10;
+const max_named = 10;
 const byName = (a: Instance, b: Instance) => (a.name < b.name ? -1 : 1);
 
 /**
- * `there`: nothing, it has come back or is gone. `copies`: its local disks are copied while it is stopped.
+ * Decides how an instance returns. `there` means that it is already back or was removed. `copies` means that
+ * its local disks are copied while it is stopped.
  */
 function whatIsToDo(
   ctx: RunContext,

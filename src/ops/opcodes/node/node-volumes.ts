@@ -18,7 +18,10 @@ type Field = (typeof fields)[number];
 
 const parse = parser({ output_fields: listOf(name, 100), nodes: optional(listOf(name, 1_000), []) });
 
-/** The name of the instance that has a volume; undefined if none has. */
+/**
+ * Returns a function that gives the name of the instance that owns a logical volume, or undefined if there is
+ * none.
+ */
 export function instanceOfVolume(state: StateView): (group: string, name: string) => string | undefined {
   const ownerOf = volumeOwners(state.list('disks'), state.list('snapshots'));
   return (group, volume) => state.get('instances', ownerOf(group, volume)?.instance ?? '')?.name;

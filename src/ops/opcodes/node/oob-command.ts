@@ -1,10 +1,10 @@
 /**
- * Ganeti's OP_OOB_COMMAND: runs the nodes' out-of-band program, one node after the other, on the host that
- * leads when its turn comes. What the last command to switch a node made of it is recorded with the step; no
- * instance's owner changes by it (docs/reference/repair.md, "Power control").
+ * Ganeti's OP_OOB_COMMAND: runs the out-of-band program for each node in turn, on the host that is the leader
+ * at that moment. The power state after `power-on` or `power-off` is recorded with the step. It never changes
+ * the owner of an instance (docs/reference/repair.md, "Power control").
  *
- * Never: the host that leads switched off or cycled by itself. A node that fails is a status in the result,
- * no failure of the job.
+ * The leader never powers off or power-cycles its own host. A failure for one node is a status in the result,
+ * and does not fail the job.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
@@ -28,11 +28,11 @@ import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf, findNode, groupOfNode, needNode, nodeLock } from '../common/lookup.ts';
 
 const commands = ['health', 'power-cycle', 'power-off', 'power-on', 'power-status'] as const;
-const most_nodes = 1_000;
+const max_nodes = 1_000;
 
 const parse = parser({
-  node_names: optional(listOf(name, most_nodes), []),
-  node_uuids: nullable(listOf(name, most_nodes)),
+  node_names: optional(listOf(name, max_nodes), []),
+  node_uuids: nullable(listOf(name, max_nodes)),
   command: oneOf(...commands),
   timeout: optional(integer(1, 600), 60),
   ignore_status: optional(flag, false),
@@ -40,7 +40,7 @@ const parse = parser({
 });
 
 interface OobParams {
-  /** Empty: all. */
+  /** The nodes to run the command for. An empty list means all nodes. */
   readonly nodes: readonly string[];
   readonly command: OobCommand;
   readonly timeout_ms: number;
@@ -56,7 +56,10 @@ interface Target {
   readonly powered: boolean;
 }
 
-/** Ganeti's statuses of a value: there is one, it could not be had, the node has no such program. */
+/**
+ * Ganeti's result statuses: the value is present, it could not be obtained, or the node has no out-of-band
+ * program.
+ */
 const status = { normal: 0, no_data: 2, unavailable: 3 } as const;
 type NodeResult = readonly [readonly [number, string], readonly [number, OobPayload]];
 
@@ -70,7 +73,8 @@ export const oobCommand: Opcode<OobParams> = {
   parse(input) {
     const { node_names, node_uuids, command, timeout, ignore_status, power_delay } = parse(input);
     return {
-      // Names first, as in Ganeti: no UUIDs beside them must not come to mean all nodes.
+      // As in Ganeti, names take precedence. Otherwise an empty UUID list next to the names would select all
+      // nodes.
       nodes: node_names.length > 0 ? node_names : (node_uuids ?? []),
       command,
       timeout_ms: timeout * 1_000,
@@ -123,7 +127,7 @@ function findTargets(ctx: RunContext, { nodes, command, ignore_status }: OobPara
   });
 }
 
-/** n2 before n10, as Ganeti sorts. */
+/** Sorts numbers by value as Ganeti does, so that n2 comes before n10. */
 const byName = (a: Node, b: Node): number => a.name.localeCompare(b.name, 'en', { numeric: true });
 
 async function runFor(
@@ -157,7 +161,7 @@ async function runFor(
   }
 }
 
-/** What a person should see of an answer. */
+/** Logs warnings for health problems, and for a power state that differs from the recorded one. */
 async function report(ctx: RunContext, name: string, powered: boolean, payload: OobPayload): Promise<void> {
   if (payload === null) return;
   if (!('powered' in payload)) {

@@ -1,6 +1,6 @@
 /**
- * Runs one of the operator's restricted commands on nodes, all at once. For each node in turn its result has
- * `[true, what it said]`, or `[false, why not]`.
+ * Runs one of the administrator's restricted commands on several nodes in parallel. The result has one
+ * element per node, in order: `[true, output]` or `[false, error message]`.
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, name, nullable, optional, parser, wrongInput } from '../../params.ts';

@@ -26,7 +26,10 @@ export function nodesToAsk({ state }: RunContext, refs: readonly string[]): read
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
 }
 
-/** The rows of all nodes. A node that fails or is down (`ask` gives null) has none, and causes a warning. */
+/**
+ * Collects the rows of all nodes. A node that fails or is down (`ask` returns null) contributes no rows and
+ * causes a warning.
+ */
 export async function rowsOfNodes<Row>(
   ctx: RunContext,
   nodes: readonly AskedNode[],

@@ -1,6 +1,6 @@
 /**
- * The steps of a job that changes which Open vSwitch bridge nodes are to have. Other jobs get no step from
- * here.
+ * Checks and creates Open vSwitch bridges on the nodes when a job changes the node parameters that configure
+ * them. No step is recorded if no node's bridge changes.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -18,16 +18,22 @@ export interface SwitchChange {
   readonly wanted: NodeSwitch;
 }
 
-/** How a job is about to change the objects from which nodes get their parameters. */
+/**
+ * The changes that a job is about to make to the cluster, the groups or the nodes, from which the node
+ * parameters are inherited.
+ */
 interface After {
   readonly cluster?: Partial<Pick<Cluster, 'ndparams'>>;
   group?(group: NodeGroup): Partial<Pick<NodeGroup, 'ndparams'>> | false;
   node?(node: Node): Partial<Pick<Node, 'ndparams' | 'group'>> | false;
 }
 
-const most_named = 5;
+const max_named = 5;
 
-/** For use inside `learn`. Nodes that are offline or down are left out: they follow when they return. */
+/**
+ * Returns the nodes whose bridge changes. Call it inside `ctx.learn`. Nodes that are offline or down are left
+ * out, because they apply the change when they return.
+ */
 export function changedSwitches(state: StateView, after: After): readonly SwitchChange[] {
   const cluster = { ...clusterOf(state), ...after.cluster };
   return state.list('nodes').flatMap((before) => {
@@ -54,11 +60,14 @@ async function problemsOf(
     }),
   );
   const problems = answers.flat();
-  const more = problems.length > most_named ? [`and ${problems.length - most_named} more`] : [];
-  return [...problems.slice(0, most_named), ...more].join('; ');
+  const more = problems.length > max_named ? [`and ${problems.length - max_named} more`] : [];
+  return [...problems.slice(0, max_named), ...more].join('; ');
 }
 
-/** Before the change is stored. @throws OpError `wrong_input` if a node refuses its switch */
+/**
+ * Has the nodes check their new bridges. Call it before the change is committed.
+ * @throws OpError `wrong_input` if a node refuses its bridge.
+ */
 export async function checkSwitches(ctx: RunContext, changes: readonly SwitchChange[] = []): Promise<void> {
   const problems = await problemsOf(changes, ({ node, node_name, wanted }) =>
     ctx.step(`check-switch-${node_name}`, node, 'switch.check', { wanted }),
@@ -66,7 +75,10 @@ export async function checkSwitches(ctx: RunContext, changes: readonly SwitchCha
   if (problems !== '') throw wrongInput(problems);
 }
 
-/** After the change is stored. A node that fails here keeps trying by itself. */
+/**
+ * Has the nodes create their new bridges. Call it after the change is committed. A node that fails here keeps
+ * trying by itself.
+ */
 export async function createSwitches(ctx: RunContext, changes: readonly SwitchChange[] = []): Promise<void> {
   const problems = await problemsOf(changes, async ({ node, node_name }) => {
     await ctx.step(`create-switch-${node_name}`, node, 'switch.create', {});

@@ -1,7 +1,7 @@
 /**
- * Keeps projects from filling the tables that the whole cluster shares. Jobs check this, and not the state
- * machine, so that a configuration with more objects can still be restored. Jobs that run at the same time
- * can each add one more.
+ * Limits how many security groups and images projects can have, so that they cannot fill the tables that the
+ * whole cluster shares. The limits are checked by jobs and not by the state machine, so that a configuration
+ * with more objects can still be restored. Concurrent jobs can therefore each exceed a limit by one.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -11,7 +11,7 @@ const max_of_project = 100;
 /** The rest of each table is kept for the administrators of the cluster. */
 const max_of_all_projects = 800;
 
-/** @throws OpError if the project cannot have one more */
+/** @throws OpError if the project may not have another object in this table. */
 export function needCatalogRoom(
   state: StateView,
   table: 'security_groups' | 'images',

@@ -31,7 +31,7 @@ export const instanceSetProject: Opcode<Parsed<typeof params>> = {
       const check = { hypervisor, disk_template, os: '', memory_mib: 0, hvparams: {}, nics: links };
       return { uuid, name, node: owner.node, check, ...nicEnforcers(ctx.state, instance, nics) };
     });
-    // A guest whose host cannot filter would not start again.
+    // The host must support NIC filters, because a guest with source checks could otherwise not start again.
     if (plan.enforcers !== undefined) {
       const answer = await ctx.step('check', plan.node, 'node.check', plan.check, { tolerate_lost: true });
       if (answer?.problems.length)

@@ -14,7 +14,10 @@ import { commitPlanned, projectLocks } from './project-spec.ts';
 
 const params = { project_name: name, member: text, role: oneOf(...role.options, 'none') };
 
-/** Adds the realm to a group that names none, so that a realm which is added later gains nothing. */
+/**
+ * Adds the realm to a group name that has none, so that a group of the same name in a realm that is added
+ * later does not gain the role.
+ */
 function withRealm(state: StateView, member: string): string {
   const group = /^group:([^:]+)$/.exec(member)?.[1];
   if (group === undefined) return member;
@@ -27,7 +30,10 @@ function withRealm(state: StateView, member: string): string {
   return `group:${realm.name}:${group}`;
 }
 
-/** A directory's group has many spellings, and a revocation must find the grant in any of them. */
+/**
+ * Normalizes the DN of an LDAP group to the spelling that the project has stored. A DN has many equivalent
+ * spellings, and a revocation must find the grant with any of them.
+ */
 function canonical(state: StateView, project_name: string, member: string): string {
   const parsed = parseMember(member);
   if (parsed?.kind !== 'group') return member;

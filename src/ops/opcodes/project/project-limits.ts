@@ -1,4 +1,7 @@
-/** What the opcodes on instances do differently for an instance of a project. */
+/**
+ * The extra rules that instance opcodes apply to an instance of a project: its quota, its networks and its
+ * node groups.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -13,13 +16,16 @@ import { needNetwork, needNode } from '../common/lookup.ts';
 import { asOpError } from '../common/refusals.ts';
 import { eachFamily, type NicRequest } from '../instance/instance-spec.ts';
 
-/** It need not be recorded, because it cannot change while the job has the instance's lock. */
+/**
+ * Whether the instance belongs to a project. This need not be recorded with `ctx.learn`, because it cannot
+ * change while the job holds the instance's lock.
+ */
 export const isInProject = ({ state }: RunContext, instance_uuid: string): boolean =>
   state.get('instances', instance_uuid)?.project !== undefined;
 
 /**
- * For a job that works before it commits: reserves the quota for these commands now, so that no other job can
- * take it.
+ * Reserves the quota for these commands now, so that no other job can take it. This is for jobs that do their
+ * work before they commit.
  */
 export async function holdQuotaFor(
   ctx: RunContext,
@@ -27,7 +33,7 @@ export async function holdQuotaFor(
   commands: readonly Command[],
 ): Promise<void> {
   if (!isInProject(ctx, instance_uuid)) return;
-  // A replay compares nested commands with their times.
+  // The times are set to 0, because a replay compares nested commands including their times.
   const timeless = commands.map((command) => ({ ...command, time: 0 }));
   await ctx.commit('hold-quota', [
     { type: 'quota-hold', time: ctx.wall(), job: ctx.job, op: ctx.op, commands: timeless },
@@ -35,8 +41,8 @@ export async function holdQuotaFor(
 }
 
 /**
- * Gives a NIC a source check and the addresses that this needs. One that names no connection gets the
- * project's first network.
+ * Gives a NIC of a project's instance a source check, and the IP addresses that the check needs. A NIC
+ * without a network gets the project's first network.
  */
 export function nicInProject(
   state: StateView,
@@ -77,8 +83,9 @@ export function nodesOutsideProject(
 }
 
 /**
- * An instance may always move within its present group, so that its node can be evacuated.
- * @throws OpError
+ * Refuses a move to a node group that the project may not use. An instance may always move within its current
+ * group, so that its node can be evacuated.
+ * @throws OpError if the move is not allowed.
  */
 export function checkMoveInProject(state: StateView, instance: Instance, target: Node): void {
   if (target.group !== needNode(state, instance.owner.node).group)

@@ -1,4 +1,7 @@
-/** Changes a project's description, its quota and what it may use. Its instances keep what they have. */
+/**
+ * Changes a project's description, its quota and the resources that it may use. Its existing instances are
+ * not changed.
+ */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser, wrongInput } from '../../params.ts';

@@ -1,4 +1,4 @@
-/** What the opcodes on projects share. */
+/** Parameters, locks and helpers that the project opcodes share. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -70,7 +70,8 @@ type Settings = Pick<
 const unique = (items: readonly string[]): readonly string[] => [...new Set(items)];
 
 /**
- * The settings that the request names, as they are stored. The limits that it does not name stay as they are.
+ * Returns the settings that the request changes, in their stored form. Limits that the request does not
+ * mention keep their values.
  */
 export function givenSettings(
   state: StateView,

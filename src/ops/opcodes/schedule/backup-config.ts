@@ -1,6 +1,6 @@
 /**
- * Saves the cluster's configuration to an encrypted target. The node reads its own replica, so no secret
- * enters the job.
+ * Saves the cluster's configuration to an encrypted backup target. The node reads its own copy of the
+ * configuration, so no secret is recorded in the job.
  */
 
 import { configRetention } from '../../../config/backups/backup-coverage.ts';
@@ -13,12 +13,15 @@ import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { needTarget, needUnreserved, nodeForTarget, seriesLocks } from '../backup/target-lookup.ts';
 
-/** Only the run of a schedule applies the retention. */
+/** The retention is applied only if `schedule_name` is given, which a run of a schedule does. */
 const parse = parser({ target: name, schedule_name: nullable(name) });
 
 type Given = ReturnType<typeof parse>;
 
-/** An unavailable node is returned and not thrown, so that it is recorded before the job fails. */
+/**
+ * Plans the backup. An unavailable node is returned as a `problem` and not thrown, so that the failure is
+ * recorded before the job fails.
+ */
 function plan(ctx: RunContext, { target, schedule_name }: Given) {
   const { state } = ctx;
   needUnreserved(state, target);
@@ -35,8 +38,8 @@ function plan(ctx: RunContext, { target, schedule_name }: Given) {
 }
 
 /**
- * No route may submit it, because whoever may add a target with a key of their own could otherwise read all
- * secrets.
+ * This opcode cannot be submitted through the remote API. Otherwise anyone who may add a target with their
+ * own key could read all secrets of the cluster.
  */
 export const backupConfig: Opcode<Given> = {
   id: 'OP_BACKUP_CONFIG',

@@ -46,12 +46,12 @@ const retention = (given: Given): Retention => ({
 /** The backups under one of the instance's names. */
 interface Folder {
   readonly ref: SeriesRef;
-  /** Of the names of its steps. */
+  /** The suffix for the names of this folder's steps. */
   readonly suffix: string;
   readonly backups: readonly BackupEntry[];
 }
 
-/** The present name comes first. */
+/** Returns a series for each current or former name of the instance. The current name comes first. */
 function underEachName(series: SeriesRef): readonly SeriesRef[] {
   const { other_names = [] } = series;
   const names = [series.name, ...other_names];
@@ -122,9 +122,11 @@ export const backupPrune: Opcode<Given> = {
       ];
       if (duplicate !== undefined || (given.if_instance !== null && instance?.uuid !== given.if_instance))
         return [];
-      // The backups of an earlier instance with the same name may be all that is left of it.
+      // Only one instance's backups are pruned, because those of an earlier instance with the same name may
+      // be all that is left of it.
       const owner = series.owner ?? instance?.uuid ?? all.map(ownerOf).at(-1);
-      // A manifest that cannot be read has no owner. It may need another key, or a newer release.
+      // The owner is '' if the manifest cannot be read. Such backups are not pruned, because they may only
+      // need another key or a newer release.
       if (owner === '') return [];
       const own = all
         .filter((entry) => ownerOf(entry) === owner)
@@ -132,11 +134,13 @@ export const backupPrune: Opcode<Given> = {
           id,
           project,
           time,
-          // A node of an earlier release lists by date, and reports neither field.
+          // A node of an earlier release orders backups by date, and reports neither `log` nor
+          // `inferred_time`.
           inferred_time: inferred_time ?? (log ? undefined : time),
           damaged: Boolean(problem ?? verified?.error),
         }));
-      // A project that the instance has left cannot use the newer backups.
+      // The retention is applied to each project's backups separately, because a project that the instance
+      // has left cannot use the newer backups.
       const by_project = Map.groupBy(own, ({ project }) => project);
       return [...by_project.values()].flatMap((backups) => [
         ...rules

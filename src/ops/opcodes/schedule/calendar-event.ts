@@ -18,15 +18,16 @@ function field(text: string, highest: number): string {
 const shortDay = (name: string): string => (weekdays.includes(name) ? name.slice(0, 3) : name);
 
 /**
- * Null if the text is no calendar event.
- * @param text in lower case, with single spaces
- * @param invalid makes the error for an event that a schedule cannot follow
+ * Translates a calendar event into five cron fields. Returns null if the text is not a calendar event.
+ * @param text The event in lower case, with single spaces.
+ * @param invalid Creates the error for an event that a schedule cannot represent.
  */
 export function cronOfEvent(text: string, invalid: (why: string) => Error): string | null {
   const parts = event.exec(`${text.replaceAll(', ', ',').replace(/(?<=[a-z]),(?=[\d*])/, ' ')} `)?.groups;
   if (parts === undefined) return null;
   const { days = '*', year = '*', month = '*', day = '-*', time = '0:0' } = parts;
-  // Proxmox VE reads a time without a colon as minutes, but a single number is more likely meant as an hour.
+  // A single number is rejected as ambiguous. Proxmox VE reads it as minutes, but the user more likely means
+  // an hour.
   if (/^\d+$/.test(time)) return null;
   const [hour = '', minute = '', second = '0', ...more] = (time.includes(':') ? time : `*:${time}`).split(
     ':',
@@ -48,7 +49,7 @@ export function cronOfEvent(text: string, invalid: (why: string) => Error): stri
   return `${clock} ${date} ${field(month, 12)} ${both}${weekday}`;
 }
 
-/** Separates the time zone with which an event may end. */
+/** Splits off the time zone that may follow a calendar event. */
 export function splitTimezone(given: string): { readonly time: string; readonly timezone: string | null } {
   const [, time, timezone] = /^(.*\S)\s+(UTC|GMT|[CEW]ET|[a-z]+\/[a-z][\w/+-]*)$/i.exec(given.trim()) ?? [];
   return { time: time ?? given, timezone: timezone ?? null };

@@ -7,7 +7,10 @@ const months = ['', 'Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep
 const ordinals = ['', 'first', 'second', 'third', 'fourth', 'fifth'];
 const numbers = /^\d+(,\d+)*$/;
 
-/** Puts a field with steps, such as `8-18/2,22`, into words. @param names what its numbers stand for */
+/**
+ * Describes a cron field, such as `8-18/2,22`, in words.
+ * @param names The names that the field's numbers stand for, such as weekdays.
+ */
 function values(field: string, whole_range: string, names: readonly string[] = []): string {
   const named = (word: string): string => names[Number(word)] ?? word[0]!.toUpperCase() + word.slice(1);
   const parts = field.split(',').map((part) => {
@@ -45,7 +48,7 @@ function dateText(date: string): string {
   return `day ${values(date, '1-31').replace('L', 'last')} of the month`;
 }
 
-/** Empty if it runs on every day. */
+/** Describes the days on which the schedule runs. Returns '' if it runs every day. */
 function dayText(date: string, weekday: string): string {
   if (weekday === '*') return date === '*' ? '' : dateText(date);
   const days = weekday.replace('+', '').split(',').map(weekdayText).join(', ');

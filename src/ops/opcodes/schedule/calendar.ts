@@ -1,4 +1,4 @@
-/** The times at which a schedule runs. Times are in seconds. */
+/** Parses the times of a schedule and computes when it runs. All times are in seconds. */
 
 import { Cron } from 'croner';
 import { because, invalidParameter } from '../../../errors/error-info.ts';
@@ -23,11 +23,14 @@ const named: Readonly<Record<string, string>> = {
   annually: '0 0 1 1 *',
 };
 
-/** Enough for the gaps of a week, such as a night or a weekend, unless it runs every few minutes. */
+/**
+ * The number of runs that are examined to find the longest gap. It covers the gaps of a week, such as a night
+ * or a weekend, unless the schedule runs every few minutes.
+ */
 const runs_compared = 400;
 
 function nextRuns({ cron, timezone }: Calendar, after_s: number, count: number): readonly number[] {
-  // Without a function, croner sets no timer.
+  // The croner library sets no timer if it is given no callback.
   const runs = new Cron(cron, { timezone }).nextRuns(count, new Date(after_s * 1000));
   return runs.map((date) => date.getTime() / 1000).filter((time) => time > after_s);
 }
@@ -73,7 +76,7 @@ export function cronOf(given: string): string {
   return cron;
 }
 
-/** Whether it runs more often than this on the days on which it runs. */
+/** Whether the schedule runs more than `limit` times on a day on which it runs. */
 export function exceedsRunsPerDay(cron: string, limit: number): boolean {
   const daily = `${cron.split(' ', 2).join(' ')} * * *`;
   if (limit >= 24 * 60) return false;

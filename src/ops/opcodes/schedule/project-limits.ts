@@ -1,6 +1,6 @@
 /**
- * Holds the schedules and the pruning of a project to the limits that the cluster's administrator has set.
- * Pure.
+ * Enforces the limits that the cluster's administrator has set for a project's backup schedules and pruning.
+ * The functions are pure.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -16,7 +16,11 @@ import { exceedsRunsPerDay } from './calendar.ts';
 
 export type KeepRule = Pick<ScheduleSettings, 'keep' | 'timezone'>;
 
-/** A paused schedule does nothing, so a limit that was lowered never prevents a pause. @throws OpError */
+/**
+ * Checks a schedule against its project's limits. A paused schedule does nothing, so a lowered limit never
+ * prevents pausing it.
+ * @throws OpError if the schedule exceeds a limit.
+ */
 export function checkProjectSchedule(state: StateView, schedule: ScheduleSettings): void {
   const { project: name, target, cron, keep, paused } = schedule;
   if (name === undefined) return;
@@ -24,7 +28,7 @@ export function checkProjectSchedule(state: StateView, schedule: ScheduleSetting
   if (project === undefined)
     throw wrongInput(`there is no project ${shorten(name)}`, because('project-refuses'));
   const earlier = state.get('backup_schedules', schedule.name);
-  // Its retention still counts while it is paused.
+  // The retention of a paused schedule still applies, so a change to its target or retention is checked.
   if (paused && earlier?.target === target && isDeepStrictEqual(earlier.keep, keep)) return;
   if (!project.backup_targets.includes(target))
     throw wrongInput(
@@ -46,8 +50,9 @@ export function checkProjectSchedule(state: StateView, schedule: ScheduleSetting
 }
 
 /**
- * A project's job prunes no backup that one of these rules keeps.
- * @param instance undefined if it was removed, in which case any schedule of the target may have covered it
+ * Returns the retention rules that protect backups from a project's jobs. Such a job never prunes a backup
+ * that one of these rules keeps.
+ * @param instance Undefined if the instance was removed. Any schedule of the target may then have covered it.
  */
 export function protectingRules(
   state: StateView,

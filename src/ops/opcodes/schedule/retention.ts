@@ -7,9 +7,12 @@ import { type Retention, retention_rules } from '../../../config/backups/backup-
 export interface DatedBackup {
   readonly id: string;
   readonly time: number;
-  /** It is incomplete, or has failed its verification. */
+  /** Whether the backup is incomplete, or has failed its verification. */
   readonly damaged: boolean;
-  /** Defined if its place in the order was only inferred from this date. */
+  /**
+   * The date from which the backup's position in the order was inferred. Undefined if its position is known
+   * for certain.
+   */
   readonly inferred_time?: number | undefined;
 }
 
@@ -17,7 +20,8 @@ const day_ms = 86_400_000;
 /** A shorter pause between two backups is not taken for a jump of the clock. */
 const jump_s = 45 * 86_400;
 /**
- * A jump splits one period in two, and the wrong calendar may begin a new period before the right one does.
+ * The extra periods that are kept for each clock jump. A jump splits one period in two, and the wrong clock
+ * may begin a new period before the right one does.
  */
 const periods_per_jump = 2;
 
@@ -26,7 +30,7 @@ function periodsOf({ id, time }: DatedBackup, format: Intl.DateTimeFormat): Reco
   const parts = format.formatToParts(time * 1000);
   const part = (wanted: string): number => Number(parts.find(({ type }) => type === wanted)?.value);
   const day = Date.UTC(part('year'), part('month') - 1, part('day')) / day_ms;
-  // Day 0 was a Thursday.
+  // Day 0 (1970-01-01) was a Thursday, so adding 3 makes weeks begin on Monday.
   return {
     last: id,
     daily: day,
@@ -36,8 +40,8 @@ function periodsOf({ id, time }: DatedBackup, format: Intl.DateTimeFormat): Reco
 }
 
 /**
- * Whether the clock may have jumped just before the backup at this index. Long pauses that are regular are no
- * jumps.
+ * Whether the clock may have jumped just before the backup at this index. Long gaps that occur regularly do
+ * not count as jumps.
  */
 function followsJump(backups: readonly DatedBackup[], at: number): boolean {
   if (at === 0) return false;
@@ -47,9 +51,9 @@ function followsJump(backups: readonly DatedBackup[], at: number): boolean {
 }
 
 /**
- * Each rule keeps the newest backup of each of the last days, weeks or months that have one. A rule that
- * reaches back across a jump of the clock keeps more, so that the periods which the jump has added push out
- * no real ones.
+ * Returns the IDs of the backups to keep. Each rule keeps the newest backup of each of the last days, weeks
+ * or months that have a backup. A rule that reaches back across a clock jump keeps more, so that the periods
+ * which the jump has added do not displace real ones.
  */
 function keptAmong(backups: readonly DatedBackup[], keep: Retention, timezone: string): readonly string[] {
   const format = new Intl.DateTimeFormat('en-US', { timeZone: timezone });
@@ -80,11 +84,11 @@ function doubtfulAmong(backups: readonly DatedBackup[], now_s: number): Readonly
 }
 
 /**
- * A damaged backup displaces no good one. It stays as long as it would if it were good, because the damage
- * may only have been a target that did not answer. The same goes for a backup whose place in the order is
- * doubtful.
- * @param backups oldest first, whatever their dates say
- * @param now_s the present, which can only add to what is kept
+ * Returns the IDs of the backups to delete. A damaged backup never displaces a good one. It is kept as long
+ * as it would be if it were good, because the apparent damage may only have been a target that did not
+ * answer. The same applies to a backup whose position in the order is doubtful.
+ * @param backups The backups, oldest first, regardless of their dates.
+ * @param now_s The current time. It can only cause more backups to be kept.
  */
 export function expiredBackups(
   backups: readonly DatedBackup[],

@@ -20,7 +20,7 @@ import { checkProjectSchedule } from './project-limits.ts';
 
 const kept = nullable(integer(0, 10_000));
 
-/** What is null stays as it is, or gets its default. */
+/** A setting that is null keeps its current value, or gets its default in a new schedule. */
 const settings_params = {
   schedule_name: name,
   target: nullable(name),
@@ -55,7 +55,7 @@ function checked<T extends Given>(given: T): T {
   if (given.at === null) return given;
   const { time, timezone } = splitTimezone(given.at);
   if (timezone !== null) checkTimezone(timezone);
-  // Clients send their own time zone by default, so one that is part of the time comes first.
+  // A time zone at the end of `at` takes precedence, because clients send their own time zone by default.
   return { ...given, at: cronOf(time), timezone: timezone ?? given.timezone };
 }
 
@@ -74,7 +74,9 @@ export function needSchedule(state: StateView, schedule_name: string): BackupSch
   );
 }
 
-/** A new choice of instances replaces both lists. */
+/**
+ * Applies the given settings to `base`. A new selection of instances replaces both the tags and the groups.
+ */
 function merged(state: StateView, base: Settings, given: Given): Settings {
   const chosen = given.all === true || selectsSome(given);
   const { keep } = base;
@@ -116,7 +118,7 @@ async function store(ctx: RunContext, settingsOf: () => Settings): Promise<null>
   ctx.pointOfNoReturn();
   await ctx.commit('put', [{ type: 'backup-schedule-put', time: ctx.wall(), schedule }]);
   const { timezone: timeZone, due, paused } = schedule;
-  // Swedish dates have the international format.
+  // The Swedish locale is used because it formats dates as YYYY-MM-DD HH:MM.
   const when = new Date(due * 1000).toLocaleString('sv', { timeZone }).slice(0, 16);
   const next = paused ? 'it is paused' : `its next run is at ${when} (${timeZone})`;
   await ctx.log(`the schedule covers ${counted(instances, 'instance')} now; ${next}`);

@@ -1,5 +1,5 @@
 /**
- * One run of a schedule. Each instance gets a job of its own, which backs it up and then applies the
+ * Runs a backup schedule once. Each instance gets a separate job, which backs it up and then applies the
  * retention.
  */
 
@@ -21,13 +21,15 @@ import { needSchedule } from './schedule-edit.ts';
 
 const parse = parser({ schedule_name: name });
 
-/** So many jobs are in the queue at a time. */
+/** The maximum number of backup jobs that a run has in the queue at a time. */
 const batch_size = 100;
-/** A project's jobs have a limit, and its members need some of them. */
+/**
+ * A project's batches are smaller, because its number of jobs is limited and its members need some of them.
+ */
 const project_batch_size = 16;
 const failures_named = 10;
 
-/** Takes the nodes in turn, so that backups which run at the same time read from different hosts. */
+/** Orders the instances round-robin by node, so that concurrent backups read from different hosts. */
 function spreadOverNodes(instances: readonly Instance[]): readonly Instance[] {
   const by_node = [...Map.groupBy(instances, ({ owner }) => owner.node).values()];
   return by_node
@@ -41,13 +43,15 @@ function jobOf(
   { target, timezone, project }: BackupSchedule,
   instance: Instance,
 ): readonly OpInput[] {
-  // By the time that a project's job runs, the name may be that of another project's instance.
+  // A project's job uses the UUID, because the name may belong to another project's instance by the time the
+  // job runs.
   const about = { instance_name: project === undefined ? instance.name : instance.uuid, target };
   const create = { OP_ID: 'OP_BACKUP_CREATE', ...about };
   const keep = retentionOf(state, instance, target);
   if (keep === null) return [create];
   const rules = Object.fromEntries(Object.entries(keep).map(([rule, count]) => [`keep_${rule}`, count]));
-  // The job may wait for hours, and another instance with other rules may have the name by then.
+  // The pruning is tied to the UUID, because the job may wait for hours, and by then the name may belong to
+  // another instance with other rules.
   const same = project === undefined &&
     levelHas(clusterOf(state).feature_level, 'the original UUID of an instance') && {
       if_instance: instance.uuid,

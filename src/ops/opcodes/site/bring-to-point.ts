@@ -1,4 +1,7 @@
-/** Makes a standby equal to one of its recovery points, and creates it first if it does not exist. */
+/**
+ * Brings a standby instance to the state of one of its recovery points, and creates the standby first if it
+ * does not exist.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -34,7 +37,7 @@ import { type Point, standbySettings } from './standby/settings.ts';
 
 export interface PointPlace {
   readonly backup: BackupRef;
-  /** It can read the site's target. */
+  /** A node that can read the site's backup target. */
   readonly node: string;
 }
 
@@ -45,18 +48,27 @@ interface Update {
   readonly changes: readonly Command[];
   readonly disks: DiskPlan;
   readonly from: string | null;
-  /** The disks have a complete state, which a damaged point must not cost. */
+  /**
+   * True if the standby's disks hold a complete state. The point is then verified first, so that a damaged
+   * point cannot destroy that state.
+   */
   readonly is_whole: boolean;
 }
 
 export interface BringOptions {
-  /** False while a dead host may still return with the standby's disks. */
+  /**
+   * Whether the standby may be rebuilt on another node. It is false while a dead host may still return with
+   * the standby's disks.
+   */
   readonly may_rebuild?: boolean;
-  /** The point's own files have just been verified. */
+  /** True if the point's own files have just been verified. */
   readonly accepted?: boolean;
 }
 
-/** The lock on the UUID also holds while the instance is created or renamed. */
+/**
+ * Returns the locks for updating a standby. The lock on its UUID also protects it while the instance is
+ * created or renamed.
+ */
 export function standbyLocks(state: StateView, uuid: string): readonly LockRequest[] {
   const instance = state.get('instances', uuid);
   const replica = state.get('site_replicas', uuid);
@@ -76,7 +88,9 @@ export function needStandby(state: StateView, uuid: string): SiteReplica {
   throw new OpError('OpPrereqError', `instance ${replica?.folder ?? uuid} is not a standby`, 'wrong_state');
 }
 
-/** For use inside `learn`. */
+/**
+ * Returns the backup that holds a recovery point, and a node that can read it. Call it inside `ctx.learn`.
+ */
 export function placePoint(ctx: RunContext, uuid: string, id: string): PointPlace {
   const { site, folder } = needStandby(ctx.state, uuid);
   const { target } = ctx.state.get('sites', site)!;
@@ -101,7 +115,7 @@ async function createStandby(ctx: RunContext, uuid: string, point: Point): Promi
   const settings = await ctx.learn('creation', () => {
     const replica = needStandby(state, uuid);
     const wanted = standbySettings(state, replica, point);
-    // It needs a name that the job has locked, and is renamed at the end.
+    // The standby is created under a name that the job has locked, and gets its final name at the end.
     const free = lockedInstances(state.get('jobs', jobKey(ctx.job))!).filter(
       (each) => !findInstance(state, each),
     );
@@ -159,11 +173,12 @@ async function write(ctx: RunContext, id: string, update: Update, created: boole
     by: `the writing of recovery point ${id}`,
   };
   await changeDisks(ctx, facts, update.disks, [begin, overwrite, ...update.changes]);
-  // A change of the disks has erased that record.
+  // The beginning of the load is recorded again, because a change of the disks may have erased that record.
   if (from === null) await ctx.commit('load-begin', [begin]);
   await ctx.step('load', owner.node, 'replica.load', { instance: uuid, id, from });
   for (const text of warnings) await ctx.log(`${name}: ${text}`, 'warning');
-  // A later failure would otherwise remove an instance that the other site relies on.
+  // Without this, a later failure would roll back the creation, and remove an instance that the other site
+  // relies on.
   if (created) ctx.pointOfNoReturn();
   await ctx.commit('loaded', [
     { type: 'replica-load-end', time: ctx.wall(), instance: uuid, id, warnings },
@@ -173,7 +188,8 @@ async function write(ctx: RunContext, id: string, update: Update, created: boole
 }
 
 /**
- * A name or an address may have become free since the point was written. A promotion does not depend on this.
+ * Retries giving the standby its original name and addresses, which may have become free since the point was
+ * written. A failure is only a warning, because a promotion does not depend on this.
  */
 export async function claimAgain(ctx: RunContext, uuid: string, id: string): Promise<void> {
   const { state } = ctx;

@@ -1,4 +1,4 @@
-/** How the commands on a site choose their instances. */
+/** Selects the instances that a site command applies to, by name, by tag or by replication role. */
 
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
@@ -11,11 +11,11 @@ import { lockedInstances } from '../../engine/guest-effects.ts';
 import { listOf, name, optional, shorten } from '../../params.ts';
 import { OpError } from '../../types.ts';
 
-const most_replicas = site_tables.site_replicas.limit!;
+const max_replicas = site_tables.site_replicas.limit!;
 
 /** If both lists are empty, all suitable instances are chosen. */
 export const choice_params = {
-  instances: optional(listOf(name, most_replicas), []),
+  instances: optional(listOf(name, max_replicas), []),
   tags: optional(listOf(name, 64), []),
 };
 
@@ -58,7 +58,7 @@ export function chooseReplicas(
   const matches = ({ instance }: SiteReplica): boolean =>
     instances.length + tags.length === 0 ||
     tags.some((tag) => state.get('instances', instance)?.tags.includes(tag));
-  // What the other site has removed is chosen only by name.
+  // An instance that the other site has removed is selected only if it is named explicitly.
   const isSuitable = (one: SiteReplica): boolean =>
     roles.includes(one.role) && (one.role !== 'primary' || one.schedule !== null) && !isRemoved(one);
   const chosen = all.filter((one) => named.includes(one) || (isSuitable(one) && matches(one)));
@@ -76,15 +76,15 @@ export function chooseReplicas(
     .sort((a, b) => a.name.localeCompare(b.name));
 }
 
-/** How many transfers run at a time. They leave most of the job slots to other work. */
+/** Returns how many transfers may run at a time. The limit leaves most job slots to other work. */
 export function transferSlots(state: StateView): number {
   const job_slots = state.get('cluster', cluster_key)?.max_running_jobs ?? 20;
   return Math.max(1, Math.floor(job_slots / 5));
 }
 
 /**
- * The instances whose records do not follow the rules. A locked instance waits, since it may be unfinished or
- * a temporary copy.
+ * Returns the instances whose replication records do not match the replication rules. A locked instance gets
+ * no new record yet, because it may be unfinished or a temporary copy.
  */
 export function toEnroll(state: StateView): readonly string[] {
   const rules = state.list('replication_rules');
@@ -98,7 +98,7 @@ export function toEnroll(state: StateView): readonly string[] {
       (one) =>
         !state.get('site_replicas', one.uuid) && !locked.has(one.name) && enrolled(rules, one, undefined),
     )
-    .slice(0, most_replicas - state.count('site_replicas'));
+    .slice(0, max_replicas - state.count('site_replicas'));
   return [...changed.map(({ instance }) => instance), ...added.map(({ uuid }) => uuid)];
 }
 

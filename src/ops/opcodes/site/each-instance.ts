@@ -1,5 +1,6 @@
 /**
- * Runs one job for each of several instances. The op must wait for jobs, and be past its point of no return.
+ * Runs one child job for each of several instances. The calling opcode must be declared with
+ * `waits_for_jobs`, and be past its point of no return.
  */
 
 import type { OpInput } from '../../../config/model.ts';
@@ -23,7 +24,7 @@ export interface Child extends Chosen {
 const batch_size = 500;
 const failures_named = 5;
 
-/** Each opcode also gets the name of its instance. */
+/** Submits a job for each instance. `instance_name` is added to each opcode that `opFor` returns. */
 export async function submitEach(
   ctx: RunContext,
   step: string,
@@ -54,7 +55,11 @@ export async function cancelOpen(
   );
 }
 
-/** A cancellation is passed on to the jobs. @param what follows "waiting for" */
+/**
+ * Waits for the child jobs and returns their failures. If this job is canceled, the children are canceled
+ * too.
+ * @param what The text after "waiting for" in the progress message.
+ */
 export async function awaitEach(
   ctx: RunContext,
   step: string,
@@ -78,7 +83,10 @@ export async function awaitEach(
   );
 }
 
-/** @param what follows the number of instances, as in "could not be sent" */
+/**
+ * Throws one error for all failures, if there are any.
+ * @param what The text after the number of instances in the message, such as "could not be sent".
+ */
 export async function throwFailures(
   ctx: RunContext,
   failures: readonly Failure[],

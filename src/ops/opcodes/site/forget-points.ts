@@ -1,11 +1,17 @@
-/** Keeps the list of recovery points true when an administrator deletes some of them as backups. */
+/**
+ * Keeps the recorded list of recovery points correct when an administrator deletes some of them as ordinary
+ * backups.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { SeriesRef } from '../../verbs/backup-verbs.ts';
 import { wrongState } from './chosen.ts';
 
-/** The UUIDs of the instances that have some of these points. @throws OpError if a standby needs one */
+/**
+ * Returns the UUIDs of the instances that have any of these recovery points.
+ * @throws OpError if a standby needs one of the points.
+ */
 function holdersOf(state: StateView, site: string, ids: readonly string[]): readonly string[] {
   const replicas = state.list('site_replicas').filter((replica) => replica.site === site);
   return replicas.flatMap(({ instance, folder, role, applied, loading, incoming, points }) => {
@@ -21,8 +27,8 @@ function holdersOf(state: StateView, site: string, ids: readonly string[]): read
 }
 
 /**
- * Call it before the files are deleted, so that no promotion chooses them meanwhile. It may pass the point of
- * no return.
+ * Removes the points from the records. Call it before their files are deleted, so that no promotion chooses
+ * them in the meantime. It may pass the opcode's point of no return.
  */
 export async function forgetPoints(
   ctx: RunContext,

@@ -1,4 +1,7 @@
-/** What a promotion and a rehearsal find out about the standbys of this site. It records no step. */
+/**
+ * Checks whether this site's standbys could start, before a promotion or a rehearsal. The check records no
+ * step.
+ */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { EngineStopped } from '../../engine/op-result.ts';
@@ -12,8 +15,8 @@ export interface Candidate extends Chosen {
 }
 
 /**
- * Warns of each difference, and resolves with why guests would not start, by UUID. A check that fails is only
- * a warning.
+ * Logs a warning for each way in which a standby differs from its original. Resolves to the reasons why
+ * guests would not start, by instance UUID. If the check itself fails, that is only a warning.
  */
 export async function checkHere(
   ctx: RunContext,

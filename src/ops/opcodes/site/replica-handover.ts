@@ -1,6 +1,7 @@
 /**
- * Stops a guest, sends its last changes and demotes it, all under the instance's lock. The instance stays
- * marked as up until the demotion, so that repair interrupts this job and starts the guest if its host fails.
+ * Hands one instance over to the other site in a planned switch. It stops the guest, sends its last changes
+ * and demotes it to a standby, all under the instance's lock. The instance stays marked as up until the
+ * demotion, so that automatic repair interrupts this job and restarts the guest if its host fails.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';
@@ -19,22 +20,27 @@ export const shutdown_timeout = optional(integer(0, 3_000), 120);
 const parse = parser({
   instance_name: name,
   shutdown_timeout,
-  /** The other site learns of the handover only when this job announces it, or has ended. */
+  /**
+   * The ID of the parent switch job. The other site learns of the handover only when that job announces it,
+   * or has ended.
+   */
   switch_job: nullable(integer(1, Number.MAX_SAFE_INTEGER)),
 });
 
-/** For the other site to become ready, while the guest is down. */
+/** How long to wait for the other site to become ready while the guest is down. */
 const wait_s = 60;
 
 /**
- * Exchanges the roles now. It resolves with null if the site has answered, and otherwise with the problem.
+ * Contacts the other site now, so that both sites tell each other their roles. Resolves to null if the site
+ * has answered, and otherwise to the problem.
  */
 export const contactSite = (ctx: RunContext, site: string): Promise<string | null> =>
   ctx.ports.sites?.contact(site) ?? Promise.resolve('there is no link');
 
 export async function needAnswer(ctx: RunContext, site: string): Promise<void> {
   if (ctx.state.get('sites', site)?.paused) throw wrongState(`replication with site ${site} is paused`);
-  // The first exchange may share an attempt to connect that began while the link was still down.
+  // The contact is tried twice, because the first try may share a connection attempt that began while the
+  // link was still down.
   const problem = (await contactSite(ctx, site)) && (await contactSite(ctx, site));
   if (problem !== null) throw wrongState(`a switch needs an answer from site ${site}: ${problem}`);
 }
@@ -51,7 +57,7 @@ async function checkedFacts(ctx: RunContext, instance_name: string): Promise<Ins
   return facts;
 }
 
-/** A rollback starts the guest again. */
+/** Shuts the guest down. A rollback starts it again. */
 async function shutDown(
   ctx: RunContext,
   facts: InstanceFacts,

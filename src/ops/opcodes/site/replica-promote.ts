@@ -1,6 +1,6 @@
 /**
- * Makes this site the primary of one instance, without the other site. The instance's lock keeps transfers
- * off its disks.
+ * Makes this site the primary of one instance, without involving the other site. The instance's lock keeps
+ * transfers from writing to its disks.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -29,7 +29,7 @@ export interface ChosenPoint extends Pick<RecoveryPoint, 'id' | 'local'> {
   readonly time: number | null;
 }
 
-/** A point of null stands for the instance's own disks. */
+/** A `point` of null means that the instance continues from its own disks. */
 export type PointChoice = { readonly point: ChosenPoint | null } | { readonly problem: string };
 
 export function choosePoint(
@@ -40,7 +40,8 @@ export function choosePoint(
     return point === null && before === null
       ? { point: null }
       : { problem: 'its disks have writes that no recovery point has; promote it without choosing a point' };
-  // The list is empty after a change of the site's target, but the disks are still complete.
+  // The list of points is empty after a change of the site's target, but the disks still hold the applied
+  // point.
   const { applied, points } = replica;
   const known = points.length === 0 && applied !== null ? [{ id: applied, time: null }] : points;
   const found = known.findLast(
@@ -64,7 +65,10 @@ function planPromotion(state: StateView, given: Given): { point: ChosenPoint | n
   return { point: choice.point, start: given.start && replica.was_running };
 }
 
-/** The point that the disks already have needs neither the target nor new settings. */
+/**
+ * Adds a hint to the error: the point that the disks already hold can still be promoted, because it needs
+ * neither the backup target nor new settings.
+ */
 function withAlternative(state: StateView, given: Given, wanted: string, error: unknown): unknown {
   const replica = state.get('site_replicas', given.instance_uuid);
   if (!(error instanceof OpError) || !replica?.applied || replica.applied === wanted) return error;

@@ -1,6 +1,6 @@
 /**
- * Takes a recovery point that has arrived, and writes it to the standby. Without one, it finishes what an
- * earlier job has left.
+ * Accepts a recovery point that has arrived from the other site, and writes it to the standby. If no point
+ * has arrived, it finishes the work that an earlier job has left.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -27,27 +27,33 @@ const parse = parser({ instance_uuid: name });
 
 type ReceiveParams = ReturnType<typeof parse>;
 
-/** A host that only restarts is not worth copying all of a standby's data. */
+/**
+ * A standby on a dead host is rebuilt only after its update is overdue by this long. A host that merely
+ * restarts is not worth copying all of a standby's data.
+ */
 const rebuild_after_s = 600;
 
 interface Work {
-  /** The complete incoming point. */
+  /** The ID of the incoming point if it has arrived completely, and otherwise null. */
   readonly incoming: string | null;
-  /** The point to write. Null: the disks are to be saved instead. */
+  /** The ID of the point to write. If null, the standby's disks are saved as a recovery point instead. */
   readonly id: string | null;
   readonly is_recorded: boolean;
   readonly standby: { readonly name: string; readonly node: string } | null;
   readonly may_rebuild: boolean;
-  /** The instance was removed, and all that is left to do is to delete these points. */
+  /** Set if the instance was removed, and only these points remain to be deleted. */
   readonly expired?: readonly string[];
   /**
-   * The disks are compared if the sender waits for the point with its guest in this state. It is absent below
-   * feature level 5.
+   * The disks are compared if the sender is waiting for the point and its guest is in this state. Undefined
+   * below feature level 5.
    */
   readonly compare_if?: AcceptedPoint['awaited'] | null;
 }
 
-/** A switch sends two points. Only the first is compared, because guests are down during the second. */
+/**
+ * A switch sends two points. Only the first is compared, because the guests are down while the second is
+ * sent.
+ */
 function comparedIf(replica: SiteReplica): Work['compare_if'] {
   if (!comparisonOf(replica).before_switch) return null;
   if (replica.was_running) return 'running';
@@ -76,7 +82,7 @@ function findWork(ctx: RunContext, uuid: string): Work | null {
   };
 }
 
-/** For work without which replication continues. */
+/** Turns a failure into a warning, for steps without which replication can continue. */
 function orWarn<T>(ctx: RunContext, outcome: string, step: Promise<T>): Promise<T | null> {
   return step.catch(async (error: unknown) => {
     if (!(error instanceof OpError)) throw error;
@@ -93,7 +99,10 @@ async function seed(ctx: RunContext, instance: string, { standby }: Work): Promi
   await ctx.commit('seeded', [{ type: 'replica-seeded', time: ctx.wall(), instance, saved }]);
 }
 
-/** A rehearsal takes no lock on the points, because it must delay neither a transfer nor a promotion. */
+/**
+ * Whether a rehearsal is copying this standby's points. Locks cannot tell: a rehearsal takes none on the
+ * points, because it must delay neither a transfer nor a promotion.
+ */
 function isBeingCopied(state: StateView, uuid: string): boolean {
   return state
     .find('jobs', 'open')
@@ -170,7 +179,7 @@ async function receive(ctx: RunContext, instance: string, work: Work): Promise<v
   if (work.expired) return expire(ctx, instance, work.expired);
   if (id === null) return seed(ctx, instance, work);
   const accepted = is_recorded ? null : await accept(ctx, instance, id);
-  // It comes first, so that the points of a standby that cannot be written expire too.
+  // Pruning comes before writing, so that points expire even if the standby cannot be written.
   if (incoming !== null) await prune(ctx, instance, id);
   await bringToPoint(ctx, instance, id, { may_rebuild, accepted: incoming !== null });
   if (standby === null) return;

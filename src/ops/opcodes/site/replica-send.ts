@@ -14,9 +14,12 @@ import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts'
 
 const parse = parser({ instance_name: name, wait: optional(flag, false) });
 
-/** A periodic job holds the instance's lock, so it gives up soon and leaves the transfer to the next one. */
+/**
+ * A periodic transfer holds the instance's lock. It therefore waits only briefly for the other site, and
+ * otherwise leaves the work to the next periodic transfer.
+ */
 const periodic = { wait_s: 3, urgent: false, patient: true };
-/** The other site may first have to save all of its disks. */
+/** The default wait is long, because the other site may first have to save all of the standby's disks. */
 const default_wait_s = 3_600;
 
 type ConfirmedPoint = Pick<SentPoint, 'id' | 'live'>;
@@ -55,7 +58,7 @@ async function deliver(ctx: RunContext, prefix: string, args: SendArgs) {
   return { node: plan.node, id: 'wait' in sent ? null : sent.id, live: 'live' in sent && sent.live, text };
 }
 
-/** Keeps the error in the instance's record, where `site status` finds it. */
+/** Records an error of `work` in the instance's replication record, from which `site status` shows it. */
 function recordingFailure<T>(
   ctx: RunContext,
   instance: string,
@@ -82,9 +85,10 @@ async function deliverAndConfirm(ctx: RunContext, prefix: string, args: SendArgs
 }
 
 /**
- * Resolves to a new point once the other site's standby has it. The job must hold the instance's lock.
- * @param prefix begins the names of its steps
- * @param stopped is given if this job has stopped the guest. An outage of the link then ends the transfer.
+ * Sends a new recovery point, and resolves to it once the other site's standby has it. The job must hold the
+ * instance's lock.
+ * @param prefix The prefix of the step names.
+ * @param stopped Given if this job has stopped the guest. An outage of the link then ends the transfer.
  */
 export function sendPoint(
   ctx: RunContext,
@@ -97,8 +101,8 @@ export function sendPoint(
 }
 
 /**
- * Its result is the point's id, or null if the other site was not ready. Without `wait`, it ends once that
- * site has the files.
+ * The result is the point's ID, or null if the other site was not ready. Without `wait`, the job ends as soon
+ * as the other site has the files.
  */
 export const replicaSend: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_REPLICA_SEND',

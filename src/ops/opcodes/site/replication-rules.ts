@@ -25,7 +25,7 @@ import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared } from '../common/lookup.ts';
 import { toEnroll } from './chosen.ts';
 
-/** What is null or empty stays as it is, or gets its default. */
+/** A setting that is null or empty keeps its current value, or gets its default in a new rule. */
 const settings = {
   rule_name: name,
   all: optional(flag, false),
@@ -57,7 +57,10 @@ function needRule(state: StateView, rule_name: string): ReplicationRule {
   throw new OpError('OpPrereqError', `there is no replication rule ${shorten(rule_name)}`, 'unknown_entity');
 }
 
-/** The leader would do this within a second, but the administrator's next command may come sooner. */
+/**
+ * Updates the instances' replication records to match the rules. The leader would do this within a second,
+ * but the administrator's next command may come sooner.
+ */
 async function enroll(ctx: RunContext): Promise<void> {
   ctx.pointOfNoReturn();
   await ctx.commitNow('enroll', () => [

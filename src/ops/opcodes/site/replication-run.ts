@@ -41,7 +41,8 @@ export const replicationRun: Opcode<Choice> = {
   summary: ({ site_name }) => summary('OP_REPLICATION_RUN', site_name),
   locks: () => [],
   async run(ctx: RunContext, given) {
-    // The leader's loop records a new or newly tagged instance a moment after its job has ended.
+    // This waits for pending enrollments, because the leader records a new or newly tagged instance only a
+    // moment after its job has ended.
     await ctx.until(() => toEnroll(ctx.state).length === 0, 5_000);
     const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['primary']));
     await ctx.log(`instances to send: ${namesOf(chosen)}`);

@@ -1,4 +1,7 @@
-/** A forced promotion after a disaster. It is always a person's decision. */
+/**
+ * Promotes standby instances by force after a disaster at the other site. This never happens automatically;
+ * it is always an administrator's decision.
+ */
 
 import { jobKey } from '../../../config/keys.ts';
 import { isDamaged } from '../../../config/sites/comparison.ts';
@@ -30,10 +33,10 @@ const parse = parser({
 
 type Given = ReturnType<typeof parse>;
 
-/** For a point that has arrived to be applied. */
-const receive_patience_ms = 60_000;
+/** How long to wait for a recovery point that has arrived to be applied. */
+const receive_timeout_ms = 60_000;
 /** After this time the start order no longer waits for an instance whose disks are still being written. */
-const order_patience_ms = 300_000;
+const order_timeout_ms = 300_000;
 
 function ageText(age_s: number): string {
   if (age_s < 120) return counted(Math.max(0, Math.round(age_s)), 'second');
@@ -54,7 +57,7 @@ function pointText(ctx: RunContext, point: ChosenPoint | null): string {
 async function choose(ctx: RunContext, given: Given): Promise<readonly Chosen[]> {
   const { state } = ctx;
   const site = given.site_name;
-  // The exchange comes first, because it may complete a planned switch.
+  // The other site is contacted first, because that exchange may complete a planned switch.
   const answers =
     !given.ignore_peer && state.get('sites', site) !== undefined && (await contactSite(ctx, site)) === null;
   const chosen = chooseReplicas(state, given, ['standby', 'diverged']);
@@ -73,7 +76,10 @@ async function choose(ctx: RunContext, given: Given): Promise<readonly Chosen[]>
   return chosen;
 }
 
-/** The promotion would try the repair again, but the last attempt shows how that ends. */
+/**
+ * Predicts which point a promotion would use. For damaged disks, the promotion would retry the repair, so the
+ * result of the last attempt serves as the prediction.
+ */
 function foreseePoint(replica: SiteReplica, given: Given): PointChoice {
   const choice = choosePoint(replica, given);
   if ('problem' in choice || choice.point === null || !isDamaged(replica)) return choice;
@@ -82,7 +88,7 @@ function foreseePoint(replica: SiteReplica, given: Given): PointChoice {
     : choice;
 }
 
-/** Says what would be promoted, and fails if that is nothing. */
+/** Logs what a promotion would do, and fails if no instance could be promoted. */
 async function preview(ctx: RunContext, given: Given, chosen: readonly Chosen[]): Promise<void> {
   const choices = await ctx.learn('points', () =>
     chosen.flatMap((one) => {
@@ -107,8 +113,11 @@ async function preview(ctx: RunContext, given: Given, chosen: readonly Chosen[])
     await ctx.log(`${one.name} would not start: ${obstacles.get(one.uuid)}`, 'warning');
 }
 
-/** It comes after the starts, so that no check can delay one. A start that has failed names its own cause. */
-async function tellDifferences(ctx: RunContext, chosen: readonly Chosen[]): Promise<void> {
+/**
+ * Logs how the promoted instances differ from their originals. This runs after the starts, so that no check
+ * can delay a start. A failed start reports its own cause.
+ */
+async function logDifferences(ctx: RunContext, chosen: readonly Chosen[]): Promise<void> {
   const promoted = chosen.flatMap((one) => {
     const replica = ctx.state.get('site_replicas', one.uuid);
     const start = ctx.state.get('instances', one.uuid)?.admin_state === 'up';
@@ -117,7 +126,10 @@ async function tellDifferences(ctx: RunContext, chosen: readonly Chosen[]): Prom
   await checkHere(ctx, promoted);
 }
 
-/** A job that only checks, compacts or prunes must not hold up a standby whose disks are complete. */
+/**
+ * Returns the receive jobs that can be canceled. A job that only checks, compacts or prunes must not delay
+ * the promotion of a standby whose disks are complete.
+ */
 function needlessReceives({ state }: RunContext, chosen: readonly Chosen[]): readonly number[] {
   const complete = new Set<unknown>(
     chosen.map(({ uuid }) => uuid).filter((uuid) => state.get('site_replicas', uuid)?.applied),
@@ -130,7 +142,7 @@ function needlessReceives({ state }: RunContext, chosen: readonly Chosen[]): rea
     .map(({ id }) => id);
 }
 
-async function tellRemoved({ state, log }: RunContext, site: string): Promise<void> {
+async function logRemoved({ state, log }: RunContext, site: string): Promise<void> {
   const removed = state
     .list('site_replicas')
     .filter((one) => one.site === site && isRemoved(one) && state.get('instances', one.instance))
@@ -139,7 +151,7 @@ async function tellRemoved({ state, log }: RunContext, site: string): Promise<vo
     await log(`instances that site ${site} has removed are promoted only by name: ${namesOf(removed)}`);
 }
 
-async function tellPoints(ctx: RunContext, children: readonly Child[]): Promise<void> {
+async function logPoints(ctx: RunContext, children: readonly Child[]): Promise<void> {
   for (const child of children) {
     const op = ctx.state.get('jobs', jobKey(child.job))?.ops[0];
     if (op?.status === 'success')
@@ -165,7 +177,7 @@ export const sitePromote: Opcode<Given> = {
     if (!given.ignore_peer) await ctx.log(`checking whether site ${given.site_name} answers`);
     const chosen = await ctx.learn('instances', () => choose(ctx, given));
     await warnOfDamage(ctx, chosen);
-    if (given.instances.length === 0) await tellRemoved(ctx, given.site_name);
+    if (given.instances.length === 0) await logRemoved(ctx, given.site_name);
     if (ctx.state.get('jobs', jobKey(ctx.job))?.ops[ctx.op]?.input['dry_run'])
       await preview(ctx, given, chosen);
     ctx.pointOfNoReturn();
@@ -179,17 +191,17 @@ export const sitePromote: Opcode<Given> = {
     const children = await submitEach(ctx, 'promote', chosen, opFor, chosen.length);
     const isOver = (): boolean => cancelWanted(ctx) || children.every(({ job }) => hasEnded(ctx, job));
     const what = `the promotions in jobs ${children[0]!.job} to ${children.at(-1)!.job} (see skein job why)`;
-    await ctx.until(isOver, receive_patience_ms, what);
+    await ctx.until(isOver, receive_timeout_ms, what);
     await cancelOpen(ctx, 'end-receives', () => needlessReceives(ctx, chosen));
-    await ctx.until(isOver, order_patience_ms, what);
+    await ctx.until(isOver, order_timeout_ms, what);
     const failures = [
       ...(await startPromoted(ctx, 'start')),
       ...(await awaitEach(ctx, 'promote', children, what)),
       ...(await startPromoted(ctx, 'start-late')),
     ];
-    await tellPoints(ctx, children);
+    await logPoints(ctx, children);
     await warnOutOfSync(ctx, null, chosen);
-    await tellDifferences(ctx, chosen);
+    await logDifferences(ctx, chosen);
     await throwFailures(ctx, failures, 'did not complete the promotion');
     return null;
   },

@@ -17,7 +17,8 @@ export const siteRelease: Opcode<ReturnType<typeof parse>> = {
   rights: 'cluster',
   parse,
   summary: ({ site_name }) => summary('OP_SITE_RELEASE', site_name),
-  // A job that is copying the disks holds the instance's lock, so the first transfer waits for it.
+  // No instance lock is needed. A job that is copying the disks holds the instance's lock, so the first
+  // transfer waits for it.
   locks: () => [cluster_shared],
   async run(ctx: RunContext, given) {
     const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['diverged']));

@@ -1,6 +1,6 @@
 /**
- * Starts the guests of instances that have become primary here. Their records say so, and therefore any
- * leader does it.
+ * Starts the guests of instances for which this site has become the primary. The pending start is stored in
+ * their replication records, so any leader can perform it.
  */
 
 import { waitForSite } from '../../../config/ha/cold-start.ts';
@@ -18,8 +18,9 @@ import { type Failure, throwFailures } from './each-instance.ts';
 import { endRehearsals } from './rehearsal/clean-up.ts';
 
 /**
- * Repair trusts that an instance which is marked as up has its memory, unless it must find another node
- * anyway.
+ * Whether a guest that failed to start can be left to automatic repair. Repair assumes that an instance
+ * marked as up has its memory on its node. So the instance must pass admission, unless repair has to find
+ * another node anyway.
  */
 async function suitsRepair(ctx: RunContext, uuid: string): Promise<boolean> {
   const instance = ctx.state.get('instances', uuid);
@@ -33,7 +34,10 @@ async function suitsRepair(ctx: RunContext, uuid: string): Promise<boolean> {
   );
 }
 
-/** A guest that could not start is marked as up, so that repair tries again or fails it over. */
+/**
+ * Records the outcome of a start. A guest that could not start is marked as up if possible, so that automatic
+ * repair tries again or fails it over.
+ */
 async function recordStart(
   ctx: RunContext,
   step: string,
@@ -51,7 +55,10 @@ async function recordStart(
   });
 }
 
-/** The op must wait for jobs, and be past its point of no return. */
+/**
+ * Starts all instances with a pending start. The calling opcode must be declared with `waits_for_jobs`, and
+ * be past its point of no return.
+ */
 export async function startPromoted(ctx: RunContext, step: string): Promise<readonly Failure[]> {
   const { state } = ctx;
   const due = await ctx.learn(`${step}-due`, (): readonly Chosen[] =>

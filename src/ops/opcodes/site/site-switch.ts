@@ -1,4 +1,4 @@
-/** A planned switch: the guests stop here, and start at the other site with all of their writes. */
+/** Runs a planned switch: the guests stop here, and start at the other site without losing any write. */
 
 import { startGroups } from '../../../config/ha/start-order.ts';
 import { jobKey } from '../../../config/keys.ts';
@@ -32,7 +32,10 @@ const stops_at_a_time = 8;
 const takeover_timeout_ms = 120_000;
 const start_timeout_ms = 1_800_000;
 
-/** The cause may have been corrected since, which only a transfer can show. */
+/**
+ * Earlier replication errors are only warnings. Their cause may have been fixed since, which only a transfer
+ * can show.
+ */
 async function warnOfErrors(ctx: RunContext, chosen: readonly Chosen[]): Promise<void> {
   const warnings = await ctx.learn('errors', () =>
     chosen.flatMap((one) => {
@@ -52,7 +55,10 @@ function stopGroups({ state }: RunContext, chosen: readonly Chosen[]): readonly 
     .reverse();
 }
 
-/** After a failure the remaining groups stay, because the guest that is still here may need them. */
+/**
+ * Hands the instances over in reverse start order. After a failure the remaining groups stay here, because
+ * the guest that is still here may depend on them.
+ */
 async function handOver(
   ctx: RunContext,
   given: Given,
@@ -118,18 +124,19 @@ export const siteSwitch: Opcode<Given> = {
     const site = given.site_name;
     const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['primary']));
     const [refuses, is_dry] = [!given.accept_differences, isDryRun(ctx)];
-    // The first transfer may end a difference.
+    // In a real run, differences are not refused yet, because the first transfer may resolve them.
     await preflight(ctx, 'check', site, chosen, { refuses: refuses && is_dry, warns: is_dry });
     await ctx.log(`instances to move to site ${site}: ${namesOf(chosen)}`);
     await warnOfErrors(ctx, chosen);
     ctx.pointOfNoReturn();
     await ctx.log('sending their changes while they are still running');
     await throwFailures(ctx, await sendEach(ctx, chosen), 'could not be sent, so no guest was stopped');
-    // The comparison may take hours, so a refusal comes before it.
+    // The comparison may take hours, so any refusal should come before it.
     if (mayTakeStep(ctx, 'check-sent') && (ctx.upcoming() !== null || mayCompare(ctx.state)))
       await preflight(ctx, 'check-sent', site, chosen, { refuses, warns: false });
     await compareForSwitch(ctx, site, chosen);
-    // The transfers may have taken long, and may have created or resized standbys.
+    // The check is repeated, because the transfers may have taken a long time, and may have created or
+    // resized standbys.
     await preflight(ctx, 'check-again', site, chosen, { refuses, warns: true });
     const stop_failures = await handOver(ctx, given, chosen);
     const handed = await ctx.learn('handed', () =>

@@ -13,19 +13,22 @@ import { isDifference } from './standby/differences.ts';
 
 export interface OnDifferences {
   readonly refuses: boolean;
-  /** Logs the warnings of the instances that may move. */
+  /** Whether to log the warnings for the instances that may move. */
   readonly warns: boolean;
 }
 
-/** The parameters of all instances would not fit into one call. */
-const most_with_params = 200;
+/**
+ * Parameters are sent only for this many recently changed instances, because those of all instances would not
+ * fit into one call.
+ */
+const max_with_params = 200;
 const advice = 'correct that and run skein replication run, or use --accept-differences';
 
 function questionsOf(state: StateView, chosen: readonly Chosen[]): SwitchQuestion[] {
   const last_changed = chosen
     .flatMap(({ uuid }) => state.get('instances', uuid) ?? [])
     .sort((a, b) => b.mtime - a.mtime)
-    .slice(0, most_with_params);
+    .slice(0, max_with_params);
   return chosen.map(({ uuid }) => {
     const instance = state.get('instances', uuid);
     const question = { instance: uuid, start: instance?.admin_state === 'up' };
@@ -70,7 +73,7 @@ async function findFailures(
   for (const [at, { name }] of chosen.entries()) {
     const { obstacle, warnings, is_pending } = checks[at]!;
     const all = [...warnings, ...(is_pending ? ['its node there has not finished the start checks'] : [])];
-    // A guest that is stopped already loses nothing.
+    // Differences do not block a guest that is already stopped, because it loses nothing by the switch.
     const refused = on_differences.refuses && questions[at]!.start ? all.filter(isDifference) : [];
     if (obstacle) failures.push({ name, problem: oneLine([obstacle, ...refused].join('; ')) });
     else if (refused.length > 0)

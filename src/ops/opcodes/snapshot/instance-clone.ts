@@ -60,18 +60,18 @@ interface CloneParams {
   readonly source: string;
   readonly snapshot: string | null;
   readonly freeze: boolean;
-  /** Without the settings that come from the source. */
+  /** The request that creates the clone, without the settings that come from the source. */
   readonly create: CreateParams;
 }
 
 interface Source {
   readonly facts: InstanceFacts;
-  /** The uuid of the snapshot; null for the disks as they are now. */
+  /** The UUID of the snapshot to clone, or null to clone the current disks. */
   readonly snapshot: string | null;
   readonly create: CreateSettings;
-  /** Addresses that are not from a pool. The clone does not get them. */
+  /** The source's IP addresses that are not from a pool. The clone does not get them. */
   readonly dropped: readonly string[];
-  /** Undefined if a leader of an earlier release has begun the job. */
+  /** The source's tags. Undefined if a leader of an earlier release began the job. */
   readonly tags?: readonly string[];
 }
 
@@ -81,7 +81,7 @@ function nicLike(nic: Nic): NicRequest {
 }
 
 function diskLike(disk: Disk | undefined, size_mib: number, template: string): DiskRequest {
-  // A snapshot outlives the disks that a standby loses.
+  // The disk may no longer exist, because a snapshot outlives the disks that a standby loses.
   if (disk === undefined) return { size_mib, mode: 'rw', name: null };
   const { mode, role } = disk;
   return { size_mib, mode, name: disk.name, ...(role && { role }), params: carriedParams(disk, template) };
@@ -117,8 +117,8 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
 }
 
 /**
- * The clone's disk for each one that is copied. It may have a further state disk, which the source got after
- * the snapshot.
+ * Returns the clone's disk for each copied disk. The clone may have an extra state disk, which the source got
+ * after the snapshot.
  */
 function targetDisks({ create }: Source, { disks }: FillTarget): readonly string[] {
   const data_disks = disks.filter(({ role }) => role === undefined);
@@ -141,7 +141,8 @@ async function copyDisks(ctx: RunContext, source: Source, plan: FillTarget, free
     await ctx.step('clone', node, 'instance.clone', { source: facts.uuid, freeze, ...target });
     return;
   }
-  // Only the source's node can fix an instant, and only the clone's node may write the clone's disks.
+  // Cloning to another node needs a temporary snapshot. Only the source's node can capture the disks at one
+  // instant, and only the clone's node may write the clone's disks.
   const request = {
     name: `clone-job-${ctx.job}`,
     description: `temporary, for the clone ${plan.instance.name}`,

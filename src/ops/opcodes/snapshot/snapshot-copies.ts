@@ -1,6 +1,6 @@
 /**
- * Copies snapshots between nodes, keeps those of replicated disks on both of their nodes, and waits for nodes
- * to delete theirs.
+ * Manages the copies of snapshots on nodes. It copies snapshots between nodes, keeps the snapshots of
+ * replicated disks on both nodes, and waits for nodes to delete stale copies.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -27,7 +27,7 @@ interface CopyOptions {
   readonly optional?: boolean;
 }
 
-/** What is known to keep this node from writing the instance's secondary replicas, or null. */
+/** Returns the known problem that keeps this node from writing the instance's secondary replicas, or null. */
 export function secondaryFault(ctx: RunContext, uuid: string, node: string): string | null {
   const { state, ports } = ctx;
   const { owner, disks = [] } = state.get('instances', uuid) ?? {};
@@ -40,7 +40,10 @@ export function secondaryFault(ctx: RunContext, uuid: string, node: string): str
   return reports.find(({ problem }) => problem)?.problem ?? ports.live(node)?.storage_problems?.[0] ?? null;
 }
 
-/** Returns false if `to` was lost meanwhile. An incomplete copy is marked for deletion. */
+/**
+ * Copies a snapshot to the node `to`. Returns false if that node was lost during the copy. An incomplete copy
+ * is marked for deletion.
+ */
 export async function copySnapshot(
   ctx: RunContext,
   uuid: string,
@@ -79,7 +82,8 @@ export function awaitDeletion(ctx: RunContext, snapshots: readonly string[]): Pr
     snapshots.flatMap((uuid) => nodesWith(ctx.state.get('snapshots', uuid) ?? { copies: {} }, 'stale'));
   return ctx.learn('snapshots-deleted', async () => {
     const instance = ctx.state.get('instances', ctx.state.get('snapshots', snapshots[0]!)?.instance ?? '');
-    // The job holds the instance's lock, which a failover needs.
+    // The wait ends if the instance needs a failover, because the failover needs the instance's lock, which
+    // this job holds.
     const needsFailover = () =>
       instance?.admin_state === 'up' && !isReachable(ctx.state, instance.owner.node);
     const canDelete = (node: string) =>
@@ -106,15 +110,15 @@ export async function copyIfMissing(
   throw down();
 }
 
-/** Marks the copies on other nodes as stale, now that the primary node and `second` have theirs. */
+/** Returns the commands that mark the copies on all nodes except `kept` as stale. */
 function dropOthers(ctx: RunContext, uuid: string, kept: readonly string[]): readonly Command[] {
   const nodes = Object.keys(ctx.state.get('snapshots', uuid)?.copies ?? {});
   return nodes.filter((node) => !kept.includes(node)).map((node) => setCopy(ctx, uuid, node, 'stale'));
 }
 
 /**
- * Brings all snapshots to both nodes of an instance whose secondary node is new. A failure is only a warning,
- * because the disks need their replica in any case, and the old copy then stays.
+ * Copies all snapshots to both nodes of an instance that has a new secondary node. A failure is only a
+ * warning, because the disks need their new replica in any case. The old copy of the snapshot is then kept.
  */
 export async function carrySnapshots(ctx: RunContext, facts: InstanceFacts, second: string): Promise<void> {
   if (facts.snapshots === undefined) return;

@@ -1,5 +1,6 @@
 /**
- * Takes a snapshot of all disks of an instance at one instant. A node that fails deletes what it has written.
+ * Takes a snapshot of all disks of an instance at one instant. If it fails, the node deletes what it has
+ * written.
  */
 
 import { templateOf } from '../../../config/disk-templates.ts';
@@ -33,11 +34,11 @@ const parse = parser({
 const description_chars = 1_000;
 
 export interface SnapshotRequest {
-  /** null: it is named after the time. */
+  /** The snapshot's name, or null to name it after the current time. */
   readonly name: string | null;
   readonly description: string;
   readonly freeze: boolean;
-  /** It does not count toward a quota. */
+  /** A temporary snapshot does not count toward a project's quota. */
   readonly temporary?: boolean;
 }
 
@@ -98,7 +99,7 @@ async function copyToSecondary(ctx: RunContext, facts: InstanceFacts, uuid: stri
   }
 }
 
-/** @param replicate a snapshot of replicated disks is also copied to the secondary node */
+/** @param replicate Whether a snapshot of replicated disks is also copied to the secondary node. */
 export async function takeSnapshot(
   ctx: RunContext,
   facts: InstanceFacts,

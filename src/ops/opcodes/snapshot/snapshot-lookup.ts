@@ -24,7 +24,7 @@ export function isReachable(state: StateView, uuid: string): boolean {
   return node !== undefined && !node.offline && !isLost(node);
 }
 
-/** @param ref its name or uuid */
+/** @param ref The name or UUID of the snapshot. */
 export function needSnapshot(state: StateView, { uuid, name }: Named, ref: string): Snapshot {
   const found = snapshotsOf(state, uuid).find((each) => each.name === ref || each.uuid === ref);
   if (found !== undefined) return found;
@@ -47,7 +47,7 @@ export async function warnIfDamaged(ctx: RunContext, uuid: string): Promise<void
   if (snapshot && mayBeDamaged(snapshot)) await ctx.log(damageWarning(snapshot.name), 'warning');
 }
 
-/** See {@link snapshotsForbid}. */
+/** Throws an OpError if the instance's snapshots forbid the change. See {@link snapshotsForbid}. */
 export function refuseSnapshots(
   state: StateView,
   instance: Named,

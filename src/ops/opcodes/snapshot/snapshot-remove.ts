@@ -1,6 +1,6 @@
 /**
- * Removes snapshots. The Raft log marks their copies as stale, and each node then deletes its own, also after
- * it was down.
+ * Removes snapshots. Their copies are marked as stale in the configuration, and each node then deletes its
+ * own copies. A node that is down does so when it returns.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';
@@ -23,7 +23,7 @@ export function parseSnapshotRef(input: OpInput): SnapshotRef {
   return { instance: refOf('instance_name', instance_name, instance_uuid), snapshot: snapshot_name };
 }
 
-/** @param snapshots their uuids */
+/** @param snapshots The UUIDs of the snapshots. */
 export async function removeSnapshots(ctx: RunContext, snapshots: readonly string[]): Promise<void> {
   const time = ctx.wall();
   await ctx.commit(

@@ -11,10 +11,13 @@ import { awaitDown, refuseUnlessDown } from '../instance/need-down.ts';
 import { findSource, needReadySnapshot, warnIfDamaged } from './snapshot-lookup.ts';
 import { parseSnapshotRef, type SnapshotRef } from './snapshot-remove.ts';
 
-/** The disk for each volume, or '' if the instance has lost it while it was a standby. */
+/**
+ * Returns the target disk for each volume of the snapshot, or '' if the instance lost that disk while it was
+ * a standby.
+ */
 function targetDisks({ name, disks }: InstanceFacts, snapshot: Snapshot): readonly string[] {
   const present = disks.map(({ spec }) => spec.uuid);
-  // A disk that was created again for a recovery point has the serial number of the former one.
+  // A disk that was re-created for a recovery point has the same serial number as the disk that it replaced.
   const successorOf = (disk: string, size: number): string | undefined =>
     disks.find(
       ({ spec }) =>

@@ -1,11 +1,12 @@
 /**
- * Looks at everything and changes nothing: configuration, nodes, guests, disks, spare memory, clocks.
- * Findings are in the job's log as they are made, and in its result: `[success, findings]`, each finding
- * Ganeti's `[type, error code, object type, object name, text]`, followed by the index of its cause if it has
- * one. Only findings of type ERROR make it fail.
+ * Implements `cluster verify`, which checks the configuration, nodes, guests, disks, spare memory and clocks,
+ * and changes nothing. Findings appear in the job log and in the result, which is `[success, findings]`. Each
+ * finding has Ganeti's format `[type, error code, object type, object name, text]`, followed by the index of
+ * its cause if it has one. Only findings of type ERROR make the verification fail.
  *
- * One job does it all. Ganeti's has others do the parts, which are here for whoever submits them: the
- * configuration, and the nodes of a group. Their result is whether all is well.
+ * One job runs all checks. Ganeti instead submits separate jobs for the configuration and for the nodes of
+ * each group. Those opcodes exist here too for clients that submit them, and their result is true if there is
+ * no error.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';
@@ -111,17 +112,18 @@ async function nodeFindings(
   reports: readonly NodeReport[],
   skipped: readonly string[],
 ): Promise<readonly (Finding | Notice)[]> {
-  // At once: reports are compared with the state and the clock of now.
+  // These checks run immediately, because they compare the reports with the current state and clock.
   const found = [
     ...verifyCertificates(reports, ctx.wall()),
     ...verifyNodes(ctx.state, reports, ctx.wall()).map(withClockRemedy),
     ...reports.flatMap((node) => verifyMigrationTime(ctx.state, node)),
     ...verifyDisks(ctx.state, reports, (node) => ctx.ports.live(node), ctx.wall()),
   ];
-  // No capacity lets a single host survive its own failure.
+  // N+1 is not checked for a single host, because no amount of capacity lets it survive its own failure.
   if (skipped.includes('nplusone_mem') || ctx.state.count('nodes') === 1) return found;
   const nodes = reports.map(({ uuid }) => uuid);
-  // Placement goes by the lease renewals, which follow the probes that the nodes have just repeated.
+  // The nodes have just repeated their health checks, but placement learns the results only from the next
+  // lease renewals. So this waits briefly for them.
   const idsOf = (probes?: ProbeReport): string => probes?.problems.map(({ id }) => id).join() ?? '';
   const hasArrived = (): boolean =>
     reports.every(

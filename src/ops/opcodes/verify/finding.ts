@@ -8,7 +8,7 @@ export type Finding = readonly [
   object_type: string,
   object_name: string,
   text: string,
-  /** The index of the finding that explains this one. Absent if none does. */
+  /** The index of the finding that explains this one. Undefined if there is none. */
   cause?: number,
 ];
 

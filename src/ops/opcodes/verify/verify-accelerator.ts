@@ -1,4 +1,7 @@
-/** The part of `cluster verify` that reports emulation which nobody chose. Pure, like verify-checks.ts. */
+/**
+ * The part of `cluster verify` that reports guests that run in slow software emulation instead of KVM,
+ * although no administrator chose that. It is pure, like verify-checks.ts.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';

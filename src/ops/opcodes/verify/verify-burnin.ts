@@ -1,4 +1,4 @@
-/** What `cluster verify` reports about the guests that a burn-in has left. Pure. */
+/** The part of `cluster verify` that reports test guests that a burn-in has left behind. It is pure. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';

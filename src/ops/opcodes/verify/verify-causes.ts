@@ -5,8 +5,8 @@ import { blocksGuest } from '../../planning/guest-problems.ts';
 import type { LiveNode } from '../../types.ts';
 import type { Finding } from './finding.ts';
 
-/** The codes of the findings about a guest that the absence of one of its nodes explains. */
-const of_absence = ['EINSTANCEBADNODE', 'EINSTANCEFAULTYDISK', 'EINSTANCEDOWN'];
+/** The codes of instance findings that an unreachable node can explain. */
+const absence_codes = ['EINSTANCEBADNODE', 'EINSTANCEFAULTYDISK', 'EINSTANCEDOWN'];
 
 export function withCauses(
   state: StateView,
@@ -23,8 +23,8 @@ export function withCauses(
   const nameOf = (uuid: string): string | undefined => state.get('nodes', uuid)?.name;
 
   /**
-   * What the guest's own node lacks. Links and storage have checks of their own, with other codes than the
-   * probes.
+   * Returns the index of the finding about what the guest's own node lacks. Links and storage have their own
+   * checks, whose codes differ from those of the health checks (probes).
    */
   function obstacle(instance: Instance): number | undefined {
     const { node } = instance.owner;
@@ -41,7 +41,7 @@ export function withCauses(
     if (code === 'ENODEN1' && kind === 'cluster')
       return state.list('nodes').flatMap((node) => absence(node.name) ?? [])[0];
     const [instance] = kind === 'instance' ? state.find('instances', `name ${name}`) : [];
-    if (instance === undefined || !of_absence.includes(code)) return undefined;
+    if (instance === undefined || !absence_codes.includes(code)) return undefined;
     const replicas = instance.disks.flatMap((uuid) => state.get('disks', uuid)?.mirror?.nodes ?? []);
     const nodes = [instance.owner.node, ...(code === 'EINSTANCEFAULTYDISK' ? replicas : [])];
     return nodes.flatMap((uuid) => absence(nameOf(uuid)) ?? [])[0] ?? obstacle(instance);

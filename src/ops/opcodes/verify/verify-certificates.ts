@@ -1,4 +1,4 @@
-/** What `cluster verify` calls wrong with certificates of the remote API. Pure. */
+/** The part of `cluster verify` that checks the certificates of the remote API. It is pure. */
 
 import { counted } from '../../../text/quantities.ts';
 import type { CertificateReport } from '../../verbs/host-verbs.ts';
@@ -6,11 +6,14 @@ import type { Finding } from './finding.ts';
 import type { NodeReport } from './verify-checks.ts';
 import { clock_skew_s } from './verify-clocks.ts';
 
-/** Ganeti's. What the cluster makes is renewed before either, and so is its authority. */
+/**
+ * The same thresholds as in Ganeti. The cluster renews its own certificates and its CA before either is
+ * reached.
+ */
 const warning_days = 30;
 const error_days = 7;
 
-/** Null if nothing is wrong with it. */
+/** Returns the severity and text of the certificate's problem, or null if there is none. */
 export function verifyCertificate(
   certificate: CertificateReport,
   wall_s: number,

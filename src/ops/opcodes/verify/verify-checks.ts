@@ -1,6 +1,6 @@
 /**
- * What `cluster verify` calls wrong. Pure: a state and the nodes' reports in, findings out. Codes are
- * Ganeti's where it has one.
+ * The main checks of `cluster verify`. They are pure functions that turn the cluster state and the nodes'
+ * reports into findings. The error codes are Ganeti's wherever Ganeti has one.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -58,7 +58,7 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
       cluster.cluster_name,
       `the master IP ${cluster.master_ip} is deactivated: run skein cluster activate-master-ip`,
     ]);
-  // Nobody takes a single host for more than it is.
+  // A cluster with a single host gets no warning, because nobody expects redundancy from it.
   const too_few = state.list('nodes').length > 1 ? tooFewHosts(state.list('nodes')) : '';
   if (too_few !== '') found.push(['WARNING', 'ECLUSTERCFG', 'cluster', cluster.cluster_name, too_few]);
   const groups = new Set(state.list('groups').map((group) => group.uuid));
@@ -153,14 +153,14 @@ export function verifyNodes(
   const owned = Map.groupBy(state.list('instances'), ({ owner }) => owner.node);
   const shared_dir = `${clusterOf(state).shared_file_storage_dir}/`;
   found.push(...verifyVolumeGroups(state, answered));
-  const silent = new Set(reports.flatMap(({ uuid, report }) => (report === null ? uuid : [])));
-  /** Every node sees these: once is enough. */
-  const told = new Set<string>();
+  const unreachable = new Set(reports.flatMap(({ uuid, report }) => (report === null ? uuid : [])));
+  /** Every node sees the orphaned files on shared storage, so each is reported only once. */
+  const reported_files = new Set<string>();
   for (const { uuid, name, report } of answered) {
     const say = (code: string, what: string, type: Finding[0] = 'ERROR', reason: Reason = 'other') =>
       found.push(withReason(reason, [type, code, 'node', name, what]));
-    for (const file of report.orphan_files.filter((path) => !told.has(path))) {
-      if (shared_dir !== '/' && file.startsWith(shared_dir)) told.add(file);
+    for (const file of report.orphan_files.filter((path) => !reported_files.has(path))) {
+      if (shared_dir !== '/' && file.startsWith(shared_dir)) reported_files.add(file);
       const [code, what] = /^\/dev\/[^/]+\/[^/]+$/.test(file)
         ? ['ENODEORPHANLV', 'volume']
         : ['ENODEFILESTORAGEPATHS', 'file'];
@@ -193,7 +193,7 @@ export function verifyNodes(
     for (const { instance, nic, reason } of report.lacks?.broken_nics ?? [])
       say('ENODENET', `cannot restore NIC ${nic} of the running instance ${instance}: ${reason}`);
     for (const text of report.lacks?.guest_networks ?? []) say('ENODENET', text, 'WARNING');
-    // Guests run without it; they cannot be installed anew.
+    // A missing OS definition is only a warning. Guests run without it, but cannot be reinstalled.
     for (const text of report.lacks?.os ?? []) say('ENODEOS', text, 'WARNING');
     for (const path of report.lacks?.oob_programs ?? [])
       say('ENODEOOBPATH', `out-of-band script ${path} is missing or not executable`);
@@ -207,7 +207,7 @@ export function verifyNodes(
     const skew_s = Math.abs(report.wall_time - reference_s);
     if (skew_s > clock_skew_s)
       say('ENODETIME', `clock is off by ${Math.round(skew_s)} s (maximum: ${clock_skew_s} s)`);
-    found.push(...verifyProbes(name, report.probes, silent));
+    found.push(...verifyProbes(name, report.probes, unreachable));
     found.push(...verifyAccelerator(state, { uuid, name }, report));
     found.push(...verifyGuests(state, uuid, name, owned.get(uuid) ?? [], report, now_s));
   }
@@ -215,7 +215,10 @@ export function verifyNodes(
   return found;
 }
 
-/** Disks that cannot be written, and what becomes of their guests. */
+/**
+ * Reports problems with the disks, replicas and snapshots of the instances on these nodes, and leftover test
+ * guests.
+ */
 export function verifyDisks(
   state: StateView,
   reports: readonly NodeReport[],
@@ -243,7 +246,7 @@ export function verifyDisks(
     ]);
 }
 
-/** Whether everybody knows more than is used: only then is there anything to do. */
+/** Suggests an upgrade, but only if all nodes support a higher feature level than the cluster uses. */
 function verifyLevel(state: StateView, reports: readonly NodeReport[]): readonly Finding[] {
   const { cluster_name, feature_level } = clusterOf(state);
   const newest = reports.map(({ report }) => (report === null ? 0 : (report.levels ?? first_level).newest));
@@ -277,7 +280,8 @@ function verifyGuests(
         node_name,
         `is running the unknown instance ${guest.name}`,
       ]);
-    // A copy that waits for its state, or a process whose memory is needed still.
+    // During a migration, the node may run the receiving process, or the source process whose memory is still
+    // needed.
     else if ([instance.migration, instance.memory_from].some((there) => there?.node === node)) continue;
     else if (instance.owner.node !== node)
       found.push([
@@ -344,7 +348,9 @@ function verifyGuests(
   return found;
 }
 
-/** The same index must give the same state; and all should run the same version. */
+/**
+ * Checks that nodes at the same Raft log index have the same state, and that all nodes run the same version.
+ */
 function verifyEqual(answered: readonly { name: string; report: NodeVerifyReport }[]): readonly Finding[] {
   const found: Finding[] = [];
   const first_at = new Map<number, { name: string; hash: string }>();
@@ -375,7 +381,10 @@ function verifyEqual(answered: readonly { name: string; report: NodeVerifyReport
   return found;
 }
 
-/** Whether instances keep to the instance policies of their groups. They run on if they do not. */
+/**
+ * Reports instances that violate the instance policy of their group. These are only warnings, because such
+ * instances keep running.
+ */
 export function verifyPolicies(state: StateView): readonly Finding[] {
   return [...violators(state, clusterOf(state))].map(
     ([name, violations]): Finding => [
@@ -388,9 +397,12 @@ export function verifyPolicies(state: StateView): readonly Finding[] {
   );
 }
 
-/** N+1: a node whose instances, if it failed, would not all find a place on the others. */
+/**
+ * Returns the N+1 finding for a node whose instances could not all be restarted on other nodes if it failed.
+ */
 export function strandedFinding({ node_name, reasons, cause }: Stranded): Finding {
   const what = `is not N+1 redundant: if it failed, ${reasons.length} of its instances could not be restarted: ${reasons[0]}`;
-  // An administrator has chosen the rules, and may accept what follows from them.
+  // A shortfall that placement rules cause is only a warning, because an administrator chose the rules and
+  // may accept the consequence.
   return [cause === 'rules' ? 'WARNING' : 'ERROR', 'ENODEN1', 'node', node_name, what];
 }

@@ -1,6 +1,6 @@
 /**
- * Which hosts have a wall clock that differs from the others'. `cluster verify` and the health check share
- * it. Pure.
+ * Finds the hosts whose wall clock differs from the others. Both `cluster verify` and the health check use
+ * these pure functions.
  */
 import type { Finding } from './finding.ts';
 
@@ -10,10 +10,11 @@ export const clock_skew_s = 150;
 export const clock_remedy = 'timedatectl set-ntp true';
 
 /**
- * The hosts that disagree with more than half of the others, so that a leader with a wrong clock is named
- * itself. Of two hosts that disagree, both are named.
- * @param times what each clock showed at the same moment
- * @returns by how many seconds each is ahead of the others' median; less than 0 if it is behind
+ * Finds the hosts that disagree with more than half of the others, so that a leader with a wrong clock is
+ * itself reported. If there are only two hosts and they disagree, both are reported.
+ * @param times The time that each host's clock showed at the same moment.
+ * @returns For each such host, how many seconds it is ahead of the median of the hosts that it disagrees
+ * with. The value is negative if it is behind.
  */
 export function clocksApart(times: ReadonlyMap<string, number>): ReadonlyMap<string, number> {
   const sorted = [...times.values()].sort((a, b) => a - b);

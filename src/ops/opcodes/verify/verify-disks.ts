@@ -1,7 +1,8 @@
 /**
- * Which disks are not where they should be, in Ganeti's form: nodes that could not be asked with the reason,
- * instances whose disks are to be activated, and missing disks by instance as `[node, disk]`. The second is
- * always empty: disks are files, and copies that are behind are brought up to date by themselves.
+ * Reports missing disks in Ganeti's result format, which has three elements: the nodes that could not be
+ * asked, each with the reason; the instances whose disks need to be activated; and the missing disks by
+ * instance, each as `[node, disk]`. The second element is always empty, because disks need no manual
+ * activation and out-of-sync replicas resync automatically.
  */
 import { submitChildren } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -15,7 +16,7 @@ const is_strict = { ...optional(flag, true), unused: true } as const;
 const parse = parser({ group_name: nullable(name), is_strict });
 const parseGroup = parser({ group_name: name, is_strict });
 
-/** Has a job look at each group. */
+/** Submits one verification job for each node group. */
 export const clusterVerifyDisks: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_CLUSTER_VERIFY_DISKS',
   version: 1,
@@ -45,14 +46,14 @@ export const groupVerifyDisks: Opcode<ReturnType<typeof parseGroup>> = {
   locks: () => [cluster_shared],
   async run(ctx: RunContext, given) {
     const reports = await askNodes(ctx, () => needGroup(ctx.state, given.group_name).uuid);
-    const silent: Record<string, string> = {};
+    const unreachable: Record<string, string> = {};
     const missing: Record<string, (readonly [string, string])[]> = {};
     for (const { uuid, name: node, report, problem } of await reports()) {
-      // Of one that is marked offline no answer is expected.
-      if (report === null && !ctx.state.get('nodes', uuid)?.offline) silent[node] = problem;
+      // An offline node is not expected to answer.
+      if (report === null && !ctx.state.get('nodes', uuid)?.offline) unreachable[node] = problem;
       for (const { instance, disk } of report?.missing_disks ?? [])
         missing[instance] = [...(missing[instance] ?? []), [node, disk]];
     }
-    return [silent, [], missing];
+    return [unreachable, [], missing];
   },
 };

@@ -1,4 +1,7 @@
-/** What the failure of each node would do, as findings of `cluster verify`. Pure. */
+/**
+ * Turns the forecast of what each node's failure would cause into findings of `cluster verify`. The functions
+ * are pure.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { tooFewHosts, tooSmallPool } from '../../../config/ha/protected.ts';
 import { toStranded } from '../../../placement/redundancy/stranded.ts';
@@ -12,7 +15,7 @@ import { strandedFinding } from './verify-checks.ts';
 function verifyQuorum(state: StateView, forecasts: readonly FailureForecast[]): readonly Finding[] {
   const cluster = clusterOf(state);
   const essential = forecasts.filter(({ quorum }) => !quorum.survives);
-  // The check of the configuration warns of a cluster that is too small.
+  // A cluster with too few hosts is skipped here, because the configuration check already warns of it.
   if (essential.length === 0 || tooFewHosts(state.list('nodes')) !== '') return [];
   const reason = essential.find(({ quorum }) => quorum.reason !== null)?.quorum.reason;
   if (!reason) {

@@ -1,6 +1,6 @@
 /**
- * The part of `cluster verify` that reports a speed limit with which a host's shutdown would stop guests.
- * Pure.
+ * The part of `cluster verify` that warns if the migration bandwidth limit is so low that a host's shutdown
+ * would stop guests instead of migrating them. It is pure.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -36,7 +36,7 @@ export function verifyMigrationTime(
   if (host_shutdown === 'stop') return [];
   const times = state.find('instances', `owner ${node.uuid}`).map((each) => secondsFor(cluster, each));
   const total_s = times.reduce((sum, seconds) => sum + seconds, 0);
-  // No order of the moves can be faster than this.
+  // This is a lower bound: no order of the migrations can be faster.
   const needed_s = Math.ceil(Math.max(total_s / movesAtATime(cluster), ...times));
   const limit_ms = Math.min(host_shutdown_ms, longest_service_moves_ms);
   if (needed_s * 1000 <= limit_ms || !hasOtherHost(state, node.uuid)) return [];

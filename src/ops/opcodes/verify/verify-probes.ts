@@ -1,4 +1,4 @@
-/** The results of a node's probes, as findings of `cluster verify`. Pure. */
+/** Turns the results of a node's health checks (probes) into findings of `cluster verify`. It is pure. */
 import type { HostProblemKind, ProbeReport } from '../../host-problems.ts';
 import { type Finding, withReason } from './finding.ts';
 
@@ -14,8 +14,8 @@ const codes: Readonly<Record<HostProblemKind, string>> = {
 };
 
 /**
- * @param silent the UUIDs of the nodes that have not answered, which is reported once and not for each path
- * to them
+ * @param silent The UUIDs of the nodes that have not answered. Each is reported once elsewhere, so failed
+ * network paths to them are left out.
  */
 export function verifyProbes(
   name: string,

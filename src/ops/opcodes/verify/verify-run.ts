@@ -1,4 +1,4 @@
-/** What the opcodes that verify have in common: asking nodes, and telling findings. */
+/** The code that the verification opcodes share: collecting the nodes' reports, and logging the findings. */
 
 import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -12,7 +12,7 @@ import { type Finding, findingReasons, isFinding, type Notice } from './finding.
 import { withCauses } from './verify-causes.ts';
 import type { NodeReport } from './verify-checks.ts';
 
-/** Of every opcode that tells findings. */
+/** The parameters of every opcode that reports findings. */
 export const finding_params = {
   debug_simulate_errors: only(false),
   error_codes: optional(flag, false),
@@ -26,7 +26,7 @@ export const node_check_params = {
   verify_clutter: { ...optional(flag, false), unused: true },
 } as const;
 
-/** From this level on, every agent gives its whole report without a step. */
+/** From this feature level on, every agent can return its report without a recorded step. */
 const stepless_level = 3;
 /**
  * Hundreds of checks at once would compete with lease renewals on the leader, and with guests on shared
@@ -35,9 +35,9 @@ const stepless_level = 3;
 const nodes_at_once = 16;
 
 /**
- * Prepares to ask every node about itself, or those of a group. Call the returned function inside `learn`, or
- * after the last step: the reports are not recorded, since every replica would store all of them. Only older
- * agents need a step each.
+ * Prepares to collect the reports of all nodes, or of the nodes in one group. Call the returned function
+ * inside `ctx.learn`, or after the last step. The reports are not recorded, because every node would have to
+ * store all of them. Only older agents need a recorded step each.
  */
 export async function askNodes(
   ctx: RunContext,
@@ -92,7 +92,10 @@ async function askWithoutStep(
   }
 }
 
-/** A node that cannot answer is a finding, not the end of the check. */
+/**
+ * Asks an older agent for its report in a recorded step. A node that cannot answer causes a finding, and does
+ * not end the verification.
+ */
 async function askNode(
   ctx: RunContext,
   node_name: string,
@@ -113,7 +116,7 @@ async function askNode(
   }
 }
 
-/** Records what `find` finds, and tells it in the job's log. */
+/** Records the findings that `find` returns, and writes them to the job log. */
 export async function reportFindings(
   ctx: RunContext,
   given: { readonly error_codes: boolean; readonly ignore_errors: readonly string[] },
@@ -140,13 +143,17 @@ export async function reportFindings(
   const findings = all.filter(isFinding);
   if (findings.length > 0 && !Array.isArray(recorded))
     ctx.reportProblems(because('problems-found', { causes: recorded.reasons }));
-  // Programs that ask for error codes know only errors and warnings.
+  // Notices are left out with `error_codes`, because programs that parse this format know only errors and
+  // warnings.
   for (const finding of given.error_codes ? findings : all)
     await ctx.log(lineOf(finding, given.error_codes), finding[0] === 'ERROR' ? 'warning' : 'message');
   return { good: findings.every(([type]) => type !== 'ERROR'), findings };
 }
 
-/** Ganeti's two ways of writing a finding. */
+/**
+ * Formats a finding in one of Ganeti's two formats: with error codes for programs, or without them for
+ * people.
+ */
 function lineOf([type, code, object, object_name, what]: Finding | Notice, error_codes: boolean): string {
   return error_codes
     ? `${type}:${code}:${object}:${object_name}:${what}`

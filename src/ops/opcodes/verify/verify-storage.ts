@@ -1,4 +1,7 @@
-/** What `cluster verify` reports about storage directories and the second copies of mirrored disks. Pure. */
+/**
+ * The part of `cluster verify` that checks storage directories and the secondary replicas of mirrored disks.
+ * It is pure.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
@@ -13,9 +16,14 @@ import { clusterOf } from '../common/lookup.ts';
 import { stallText } from '../disk/disk-problems.ts';
 import { type Finding, withReason } from './finding.ts';
 
-/** Of a directory for disks: images take their room only as they are written. */
-const least_free_mib = 100;
-/** How long it may take from a change of a mirror until its node reports that it is copying. */
+/**
+ * The minimum free space in a storage directory. Disk images use space only as they are written, so a
+ * directory can fill up while guests run.
+ */
+const min_free_mib = 100;
+/**
+ * How long it may take after a change to a mirrored disk until its node reports that the resync has begun.
+ */
 const copy_begins_s = 60;
 
 export function verifyStorage(
@@ -36,12 +44,12 @@ export function verifyStorage(
         ]),
       );
     const { problem, not_shared_with, unseen } = report.storage?.[path] ?? {};
-    const free_mib = report.free_mib[path] ?? least_free_mib;
+    const free_mib = report.free_mib[path] ?? min_free_mib;
     const hangs = problem?.kind === 'hangs';
     const is_share = path === clusterOf(state).shared_file_storage_dir;
     if (problem !== undefined)
       say(hangs && is_share ? 'share-hangs' : 'other', `${label} ${problem.text}`, needed || hangs);
-    else if (free_mib < least_free_mib)
+    else if (free_mib < min_free_mib)
       say('no-space', `has only ${free_mib} MiB free in ${path}; guests are paused when it is full`);
     if (not_shared_with !== undefined) {
       const other = state.get('nodes', not_shared_with)?.name ?? not_shared_with;
@@ -66,8 +74,9 @@ export function verifyStorage(
 }
 
 /**
- * A copy that is catching up is a warning; one that is not is an error.
- * @param live the last report of the owner's node
+ * Reports replicas that are missing or out of sync. A replica that is resyncing is a warning, and one that
+ * should be but is not is an error.
+ * @param live The latest report of the instance's primary node.
  */
 export function verifyMirrors(
   state: StateView,
@@ -84,7 +93,7 @@ export function verifyMirrors(
     }
     const behind = disk?.mirror?.nodes.find((node) => !disk.mirror?.in_sync.includes(node));
     const copy = live?.mirrors?.find((each) => each.disk === uuid);
-    // A copy with a known problem is reported by diskProblems().
+    // A replica with a known problem is reported by diskProblems().
     if (disk === undefined || behind === undefined || copy?.problem !== undefined) return [];
     const node = state.get('nodes', behind)?.name ?? behind;
     const say = (type: Finding[0], text: string): readonly Finding[] => [

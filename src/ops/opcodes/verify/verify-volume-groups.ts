@@ -25,7 +25,10 @@ function isExclusive(state: StateView, uuid: string): boolean {
   return !!node && !!group && fillNdParams(clusterOf(state), group, node)['exclusive_storage'] === true;
 }
 
-/** Placement cannot count the physical volumes of these instances. */
+/**
+ * Reports instances whose physical volumes placement cannot count on a node with exclusive storage, because
+ * they have no spindle count.
+ */
 function withoutSpindles(state: StateView, { uuid, name: node }: Answer): readonly Finding[] {
   return state.find('instances', `owner ${uuid}`).flatMap(({ name, disk_template, disks }): Finding[] => {
     if (!usesNodeSpace(disk_template)) return [];
@@ -41,7 +44,10 @@ function withoutSpindles(state: StateView, { uuid, name: node }: Answer): readon
   });
 }
 
-/** An exclusive disk must fit on as many physical volumes of any node of its group. */
+/**
+ * Reports groups whose physical volumes differ in size. An exclusive disk must need the same number of
+ * physical volumes on every node of its group.
+ */
 function unequalSizes(
   state: StateView,
   nodes: readonly (Sizes & { readonly uuid: string })[],

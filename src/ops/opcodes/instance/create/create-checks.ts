@@ -38,7 +38,10 @@ import { unusedSettings } from './unused-settings.ts';
 export type CheckedPlan = Plan & {
   readonly image: string;
   readonly unused?: readonly string[];
-  /** Whether the node is asked for the guest's files. The plan of an earlier release lacks it. */
+  /**
+   * Whether the node checks that the files named in the hypervisor parameters exist. Plans of earlier
+   * releases lack this field.
+   */
   readonly checks_files?: boolean;
 };
 
@@ -50,7 +53,10 @@ function withCloudInitDefaults({ state }: RunContext, { data_source }: CreatePar
   return { ...plan, instance: { ...instance, osparams } };
 }
 
-/** Where placement chooses, a node that could not run the instance is passed over. */
+/**
+ * Plans the instance and has its node check the plan. If placement chose a node that cannot run the instance,
+ * another node is tried.
+ */
 export async function planAndCheck(
   ctx: RunContext,
   asked: CreateParams,
@@ -91,7 +97,7 @@ export async function planAndCheck(
     const { instance, disks } = plan;
     ctx.foretell({ instance, disks, source: found && { node: found.node, files: found.backup.files } });
     const node = instance.primary_node;
-    // As Ganeti: uuids here, names when it is done.
+    // As in Ganeti, a dry run returns the UUIDs of the nodes, while a real run returns their names.
     ctx.answerIfDry(disks[0]?.mirror?.nodes ?? [node]);
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.hypervisor_warning && tries === 0) await ctx.log(plan.hypervisor_warning, 'warning');
@@ -118,7 +124,10 @@ export async function planAndCheck(
   }
 }
 
-/** '': none is written. As in Ganeti, `no_install` is about scripts only. */
+/**
+ * Returns the OS image to write to the first disk, or '' if there is none. As in Ganeti, `no_install` skips
+ * only the scripts, not the image.
+ */
 function imageFor({ instance, disks }: Plan): string {
   const image = osImageIn(instance.osparams);
   if (image === '' || disks.length > 0) return image;
@@ -128,7 +137,10 @@ function imageFor({ instance, disks }: Plan): string {
 export const runsScripts = ({ instance, disks }: Plan, given: CreateParams): boolean =>
   given.data_source.kind === 'os' && instance.os !== '' && disks.length > 0;
 
-/** Answers whether a helper guest has to install it now. */
+/**
+ * Has the primary node check that it can take the instance. Returns whether a helper guest must install the
+ * OS.
+ */
 async function checkNode(ctx: RunContext, plan: CheckedPlan, given: CreateParams): Promise<boolean> {
   const { instance, node_name, memory_mib } = plan;
   const question = {
@@ -147,7 +159,8 @@ async function checkNode(ctx: RunContext, plan: CheckedPlan, given: CreateParams
     ...question,
     ...(with_files && { paths_of: plan.hvparams }),
   });
-  // A missing kernel or ISO must not keep anyone from their data.
+  // A restore is checked again without the files, because a missing kernel or ISO must not keep a user from
+  // restoring their data.
   const asks_again = with_files && !given.start && first.problems.length > 0;
   const answer = asks_again ? await ctx.step('check-without-files', node, 'node.check', question) : first;
   const { problems, os_problem, os_untrusted, free_memory_mib } = answer;
@@ -165,7 +178,10 @@ async function checkNode(ctx: RunContext, plan: CheckedPlan, given: CreateParams
   return by_helper;
 }
 
-/** A dry run ends before the start, so it asks the hypervisor. */
+/**
+ * In a dry run, asks the hypervisor whether the guest could start, because a dry run ends before the real
+ * start.
+ */
 async function foreseeStart(ctx: RunContext, plan: CheckedPlan, given: CreateParams): Promise<void> {
   if (!isDryRun(ctx) || !given.start || !plan.checks_files || given.forthcoming) return;
   const { osparams_private: _secret, ...instance } = plan.instance;

@@ -75,7 +75,8 @@ const parse = parser({
   file_storage_dir: nullable(sub_directory),
   iallocator: { ...nullable(built_in_allocator), unused: true },
   identify_defaults: optional(flag, false),
-  // In an import no `nics` means those of the backup.
+  // Creates the instance without NICs. An import needs this flag, because an empty `nics` list means the NICs
+  // of the backup.
   skein_no_nics: optional(flag, false),
   skein_description: description,
   skein_burnin: nullable(run_uuid),
@@ -97,7 +98,10 @@ const parse = parser({
   helper_shutdown_timeout: nullable(integer(1, 86_400)),
 });
 
-/** Seconds: until the helper has fetched the definition, and from then until it has powered off. */
+/**
+ * Timeouts in seconds for the helper guest. The startup timeout lasts until the helper has fetched the OS
+ * definition. The shutdown timeout lasts from then until it has powered off.
+ */
 export interface HelperTimeouts {
   readonly helper_startup_timeout: number | null;
   readonly helper_shutdown_timeout: number | null;
@@ -116,7 +120,10 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly hvparams: Params;
   readonly beparams: Params;
   readonly osparams: Params;
-  /** Sealed, like the secret ones, which are for the installation alone. */
+  /**
+   * The private and the secret OS parameters are both encrypted. The secret ones are used only for the
+   * installation, and are not stored.
+   */
   readonly osparams_private: Params | null;
   readonly osparams_secret: Params | null;
   readonly os_type: string | null;
@@ -127,14 +134,14 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly skein_description?: string | null;
   readonly skein_burnin?: string | null;
   readonly project?: string | null;
-  /** A standby has the UUID of its original. */
+  /** A fixed UUID for the new instance. For example, a standby has the UUID of its original. */
   readonly uuid?: string;
-  /** It is restored under the UUID that another site knows it by. */
+  /** Set if the instance is restored under the UUID by which another site knows it. */
   readonly continues_replica?: true;
-  /** No quota refuses it. */
+  /** Set if the instance is created even if it exceeds the project's quota. */
   readonly beyond_quota?: true;
   readonly rehearsal?: Instance['rehearsal'];
-  /** It takes the place of a removed instance with this identity. */
+  /** The identity of the removed instance that the new instance replaces. */
   readonly original_uuid?: string;
   readonly pnode: string | null;
   readonly snode: string | null;
@@ -152,8 +159,8 @@ export interface CreateParams extends CreateSettings {
 }
 
 /**
- * The form in which an import, a clone or a restore records its request. A leader of an earlier release reads
- * the added fields.
+ * Returns the form in which an import, a clone or a restore records its request. The added fields exist only
+ * because a leader of an earlier release reads them.
  */
 export function recordedSettings({ data_source, ...settings }: CreateParams): CreateSettings {
   const unused = { sender: null, install: false, check_os: false, skein_disk_images: null };

@@ -45,19 +45,22 @@ export interface Plan {
   readonly disks: readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[];
   readonly node_name: string;
   readonly boot: number;
-  /** Its first epoch, unless that is 1. */
+  /** The instance's first epoch. Undefined means 1. */
   readonly epoch?: number;
   readonly memory_mib: number;
-  /** What placement has to say of it; '' or, in an older log, absent: nothing. */
+  /** A warning from placement. It is '' if there is none, and undefined in plans of older releases. */
   readonly warning?: string;
-  /** Why it does not get a setting that new instances usually get. */
+  /**
+   * A warning that explains why the instance does not get a hypervisor setting that new instances usually
+   * get.
+   */
   readonly hypervisor_warning?: string;
-  /** Filled, as the node is to check them. */
+  /** The hypervisor parameters including the defaults, for the node to check. */
   readonly hvparams: Params;
   readonly nics: readonly NicLink[];
-  /** What of the policy it breaks and was to be ignored. */
+  /** A warning about the instance policy violations that the request asked to ignore, or null. */
   readonly ignored: string | null;
-  /** The forthcoming instance whose place it takes. */
+  /** The forthcoming instance that the new instance replaces. */
   readonly reserved?: Pick<Plan, 'instance' | 'disks'>;
 }
 
@@ -196,7 +199,10 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   };
 }
 
-/** A system that is already on the disks expects the hardware that it had, so it gets nothing unasked. */
+/**
+ * Returns the instance's own hypervisor parameters. Only a new system gets extra settings by default, because
+ * an already installed system expects the hardware that it had.
+ */
 function ownHvParams(
   cluster: Cluster,
   hypervisor: string,
@@ -211,7 +217,10 @@ function ownHvParams(
   return { ...hvparams, ...hypervisorTraits(hypervisor)?.forNewInstance?.(filled, cluster.feature_level) };
 }
 
-/** The one given, if the cluster has it enabled; otherwise the cluster's first. */
+/**
+ * Returns the given value, or the cluster's first enabled value if none is given. Throws if the value is not
+ * enabled.
+ */
 function enabled(what: string, given: string | null, known: readonly string[]): string {
   const chosen = given ?? known[0];
   if (chosen !== undefined && known.includes(chosen)) return chosen;
@@ -220,7 +229,10 @@ function enabled(what: string, given: string | null, known: readonly string[]): 
   );
 }
 
-/** A backup with a description must be restorable at any feature level. */
+/**
+ * Returns the description, or drops it if the feature level is too low. A backup with a description must be
+ * restorable at any feature level.
+ */
 export function descriptionOf(cluster: Cluster, given: CreateParams): Pick<Instance, 'description'> {
   const description = given.skein_description;
   return description && levelHas(cluster.feature_level, 'the description of an instance')

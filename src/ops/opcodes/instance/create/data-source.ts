@@ -1,6 +1,6 @@
 /**
- * Where the first data of a new instance comes from. It has exactly one source, so nothing can overwrite
- * restored disks.
+ * Describes where the initial data of a new instance comes from. An instance has exactly one source, so
+ * nothing can overwrite restored disks.
  */
 
 import type { Disk, Instance } from '../../../../config/model.ts';
@@ -15,8 +15,8 @@ export interface FillTarget {
 
 export type NewSystem =
   /**
-   * The OS definition, or the image in the OS parameter `os-image`. The plan decides, because a reservation
-   * may name either.
+   * The OS is installed from an OS definition, or from the image in the OS parameter `os-image`. The plan
+   * decides which, because a forthcoming instance may name either.
    */
   | { readonly kind: 'os' }
   /**
@@ -33,6 +33,8 @@ export type DataSource =
   /** Each requested disk names its volume in `adopt`. */
   | { readonly kind: 'adoption' };
 
-/** Every other source brings a system that is already installed. */
+/**
+ * Whether the source installs a new system. Every other source provides a system that is already installed.
+ */
 export const isNewSystem = (source: DataSource): source is NewSystem =>
   source.kind === 'os' || source.kind === 'images';

@@ -1,6 +1,6 @@
 /**
- * Replaces a default disk template that the cluster cannot use. New clusters enable sharedfile whether they
- * have a share or not.
+ * Chooses another disk template if no node can use the default one. This happens because new clusters enable
+ * `sharedfile` even if they have no shared directory.
  */
 
 import { hasDisks, isLocal, templateOf, usesProviders } from '../../../../config/disk-templates.ts';
@@ -10,14 +10,15 @@ import { clusterOf } from '../../common/lookup.ts';
 import { checkRemarks } from '../../move/target-check.ts';
 import type { Plan } from './create-plan.ts';
 
-/** Each question costs two log entries, so a large cluster is judged by some of its nodes. */
-const most_nodes_asked = 16;
+/** Each node check costs two Raft log entries, so only some nodes of a large cluster are asked. */
+const max_nodes_asked = 16;
 
 const needsOnlySize = (template: string): boolean =>
   hasDisks(template) && !usesProviders(template) && templateOf(template).adoption !== 'only';
 
 function candidates({ state, ports }: RunContext, usual: string): { templates: string[]; nodes: string[] } {
-  // Storage that holds an instance has failed only for now, and the new instance belongs there too.
+  // If an instance already uses the default template, its storage has failed only temporarily. No other
+  // template is offered then.
   const is_used = state.list('instances').some(({ disk_template }) => disk_template === usual);
   const nodes = state
     .list('nodes')
@@ -25,11 +26,14 @@ function candidates({ state, ports }: RunContext, usual: string): { templates: s
   const others = clusterOf(state).enabled_disk_templates.filter((each) => each !== usual);
   return {
     templates: is_used ? [] : others.filter(needsOnlySize),
-    nodes: nodes.slice(0, most_nodes_asked).map(({ uuid }) => uuid),
+    nodes: nodes.slice(0, max_nodes_asked).map(({ uuid }) => uuid),
   };
 }
 
-/** The template to use in place of the plan's, of which the job then warns. Null if the plan's stays. */
+/**
+ * Returns the template to use instead of the planned one, and logs a warning about it. Returns null to keep
+ * the planned template.
+ */
 export async function otherTemplate(ctx: RunContext, { instance }: Plan): Promise<string | null> {
   const { hypervisor, disk_template: usual } = instance;
   const { templates, nodes } = await ctx.learn('other-templates', () => candidates(ctx, usual));

@@ -1,6 +1,6 @@
 /**
- * Ganeti's `identify_defaults`: what a new instance would inherit anyway is not its own, and so follows the
- * cluster.
+ * Implements Ganeti's `identify_defaults`. Parameters that equal the inherited values are not stored on the
+ * new instance, so they follow later changes to the cluster's defaults.
  */
 import type { Cluster, Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, fillOsParams } from '../../../../config/params.ts';
@@ -10,7 +10,7 @@ type Own = Pick<Instance, 'hypervisor' | 'os' | 'hvparams' | 'beparams' | 'ospar
 const differing = (own: Params, inherited: Params): Params =>
   Object.fromEntries(Object.entries(own).filter(([key, value]) => inherited[key] !== value));
 
-/** What is in force for it stays the same. */
+/** Removes the parameters that equal their defaults. The effective values do not change. */
 export function withoutDefaults(cluster: Cluster, own: Own): Own {
   const bare = { ...own, hvparams: {}, beparams: {}, osparams: {} };
   const nicparams = { ...fillNicParams(cluster, { nicparams: {} }) };

@@ -93,7 +93,7 @@ export const instanceCreate: Opcode<CreateParams> = {
         : candidateLocks(state, given.opportunistic_locking);
     return [cluster_shared, { name: `instance/${given.name}`, exclusive: true }, ...nodes];
   },
-  // An installation takes minutes, and has nothing to do with the nodes that were not chosen.
+  // The locks of the nodes that were not chosen are released early, because an installation takes minutes.
   locksLeft: ({ commit, name }, state) =>
     !commit && findInstance(state, name)?.name === name ? diskLocks(state, name) : null,
   run: createInstance,
@@ -143,7 +143,8 @@ export async function createInstance(ctx: RunContext, asked: CreateParams): Prom
   else if (source.kind === 'import') await restore(ctx, plan, found!, source.compress);
   else if (source.kind === 'remote-import') await takeDisks(ctx, instance, disks, source.sender, offer!);
   else if (source.kind !== 'adoption') await source.fill(plan);
-  // Or a later commit would start a second guest of this uuid under epoch 1.
+  // A committed reservation is not rolled back from here on. Otherwise a later commit would start a second
+  // guest with this UUID under epoch 1.
   if (given.commit) ctx.pointOfNoReturn();
   if (given.start) {
     await ctx.commit('admin-up', [setAdminState(ctx, instance.uuid, 'up', 'admin')]);
@@ -198,7 +199,8 @@ async function install(
   if (plan.image !== '' && helper === null)
     await warnOfUnreadParams(ctx, instance.osparams, given.osparams_private, given.osparams_secret);
   if (helper !== null) await installByHelper(ctx, instance, helper, given);
-  // As in Ganeti: most `create` scripts would put a new file system over the image.
+  // As in Ganeti, the `create` script is skipped if an image was written, because most scripts would
+  // overwrite the image with a new file system.
   else if (plan.image === '' && runsScripts(plan, given)) {
     const osparams = osParamTexts(instance.osparams);
     const sealed = sealedOsParams(given.osparams_secret);

@@ -1,7 +1,7 @@
 /**
- * Creates many instances. They are placed in their order, each beside those before it; then a job is made for
- * each, with its nodes named. As with Ganeti's `hail`, one that fits nowhere fails them all, and one that
- * does not fit in the group that it asks for is left out.
+ * Creates several instances. They are placed in order, each taking the earlier ones into account. Then a job
+ * with explicit nodes is submitted for each. As with Ganeti's `hail`, the whole request fails if an instance
+ * fits nowhere, but an instance that does not fit into its requested group is only skipped.
  */
 
 import type { OpInput } from '../../../../config/model.ts';
@@ -23,10 +23,10 @@ import { makePlan, type Plan } from './create-plan.ts';
 import { instanceCreate } from './instance-create.ts';
 
 const id = 'OP_INSTANCE_MULTI_ALLOC';
-const most_instances = 200;
+const max_instances = 200;
 
 const parse = parser({
-  instances: dicts(most_instances),
+  instances: dicts(max_instances),
   iallocator: nullable({ ...built_in_allocator }),
   opportunistic_locking: optional(flag, false),
 });
@@ -42,10 +42,13 @@ interface MultiAllocParams {
   readonly dry_run: boolean;
 }
 
-/** Parameters that its job gets beside its own, or why it gets none. */
+/** The parameters to add to an instance's job, or the reason why it gets no job. */
 type Place = { readonly params: Readonly<Record<string, unknown>> } | { readonly problem: string };
 
-/** As in OP_INSTANCE_CREATE, whose name may be there or not; each is looked at before any is made. */
+/**
+ * Parses one instance as OP_INSTANCE_CREATE does, except that `OP_ID` is optional. All instances are
+ * validated before any is created.
+ */
 function readInstance(given: Readonly<Record<string, unknown>>, index: number): Wanted {
   const { OP_ID = instanceCreate.id, ...params } = given;
   if (OP_ID !== instanceCreate.id)
@@ -61,7 +64,10 @@ function readInstance(given: Readonly<Record<string, unknown>>, index: number): 
   }
 }
 
-/** A forthcoming one has its nodes; what an import takes is known when its own job has read the backup. */
+/**
+ * Whether this opcode places the instance. A forthcoming instance already has its nodes, and the size of an
+ * import is known only after its own job has read the backup.
+ */
 const isPlacedHere = ({ pnode, commit, data_source }: CreateParams): boolean =>
   pnode === null && !commit && data_source.kind !== 'import';
 
@@ -81,7 +87,7 @@ function checkTotalQuota({ state }: RunContext, plans: readonly Plan[]): void {
   if (!foreseen.ok && foreseen.error.code === 'over-quota') throw opErrorOfRefusal(foreseen.error);
 }
 
-/** Adds the plan that it makes to `plans`. */
+/** Places one instance, and appends its plan to `plans`. */
 async function place(
   ctx: RunContext,
   given: CreateParams,
@@ -102,7 +108,7 @@ async function place(
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
     const problem = `instance ${given.name}: ${error.message}`;
-    // The warning would show the capacity of nodes to a project's members.
+    // A project member gets an error instead, because the warning would reveal the capacity of the nodes.
     if (error.ecode === 'insufficient_resources' && given.group_name !== null && !projectOfJob(ctx))
       return { problem };
     throw new OpError(error.kind, problem, error.ecode, infoOf(error));
@@ -115,7 +121,7 @@ export const instanceMultiAlloc: Opcode<MultiAllocParams> = {
   rights: {
     public: false,
     permit(check, op) {
-      // The route makes this list, not the client.
+      // The remote API's route builds this list, not the client, so the cast is safe.
       const instances = op['instances'] as OpInput[];
       if (instances.length === 0) check.needAll('instance', 'create', id);
       check.needParams(op, ['instances']);
@@ -146,7 +152,8 @@ export const instanceMultiAlloc: Opcode<MultiAllocParams> = {
       : []),
   ],
   async run(ctx: RunContext, { instances, opportunistic_locking, dry_run }) {
-    // With this step the room is given back, which the jobs ask for again.
+    // The capacity that placement reserved is released when this step ends. The child jobs then request it
+    // again.
     const places = await ctx.learn(plan_step, async () => {
       const found: Place[] = [];
       const plans: Plan[] = [];
@@ -166,7 +173,7 @@ export const instanceMultiAlloc: Opcode<MultiAllocParams> = {
     }
     const allocatable = ops.map(({ instance_name }) => instance_name);
     if (dry_run || ops.length === 0) return { jobs: [], allocatable, failed };
-    // What was submitted is not taken back.
+    // Submitted jobs are not rolled back.
     ctx.pointOfNoReturn();
     const jobs = await submitChildren(ctx, 'instances', ops, `instances of job ${ctx.job}`);
     return { jobs: jobs.map((job) => [true, job] as const), allocatable, failed };

@@ -1,6 +1,6 @@
 /**
- * Names the settings of a request that its new instance does not use. Earlier releases accepted them, so they
- * are only warnings.
+ * Lists the settings of a request that have no effect on the new instance. They only cause warnings, because
+ * earlier releases accepted them.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -46,7 +46,8 @@ export function unusedSettings(state: StateView, given: CreateParams, plan: Plan
   );
   const is_copy =
     data_source.kind === 'clone' || (data_source.kind === 'backup' && instance.original_uuid === undefined);
-  // Neither a standby nor the copy of a rehearsal ever meets its original in a network.
+  // A standby or a rehearsal copy is never in the same network as its original, so it needs no warnings about
+  // conflicts.
   const is_apart = instance.rehearsal !== undefined || isStandby(state, instance.uuid);
   if (is_copy && !is_apart)
     found.push(...copyWarnings(state, instance), ...copiedSourceWarnings(instance.nics));

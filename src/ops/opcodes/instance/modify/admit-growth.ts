@@ -1,4 +1,4 @@
-/** Admission for a change of one instance. */
+/** Runs the admission check for a modification of one instance, such as more memory or virtual CPUs. */
 
 import type { Instance } from '../../../../config/model.ts';
 import { fillBeParams } from '../../../../config/params.ts';
@@ -10,13 +10,18 @@ import { admissionOf, admitGrowth } from '../../../planning/pick-node.ts';
 import { clusterOf } from '../../common/lookup.ts';
 
 interface Growth {
-  /** Empty if there is nothing to say. */
+  /** A warning from the admission check, or '' if there is none. */
   readonly warning: string;
-  /** Other jobs count the instance with these parameters until this one has ended. */
+  /**
+   * The enlarged parameters. Placement uses them for this instance in other jobs until this job has ended.
+   */
   readonly grown?: Pick<Instance, 'beparams' | 'hvparams'>;
 }
 
-/** For use inside `learn`. @throws OpError where the cluster's parameter `admission` says so */
+/**
+ * Call it inside `ctx.learn`.
+ * @throws OpError if the cluster parameter `admission` refuses the change.
+ */
 export async function admitModified(
   ctx: RunContext,
   before: Instance,
@@ -42,7 +47,8 @@ export async function admitModified(
   const warning = await admitGrowth(ctx, after);
   const { beparams, hvparams } = after;
   if (warning === '') return { warning, grown: { beparams, hvparams } };
-  // Its own node has no room for this size, so admitGrowth has not looked at the other nodes.
+  // A warning means that the instance's own node lacks the capacity for this size, so admitGrowth has not
+  // checked the other nodes.
   if (refuses) await admitChange(ctx, 'instances', after);
   return { warning };
 }

@@ -1,7 +1,7 @@
 /**
- * Ganeti's lists of changes to what an instance has several of, disks and NICs: `[verb, which, fields]`, and
- * the older `[verb, fields]` and `[which, fields]`. `which` is an index, -1 for the last, a name or a UUID.
- * Pure.
+ * Parses and applies Ganeti's lists of changes to disks and NICs. A change is `[verb, which, fields]`, or in
+ * the older formats `[verb, fields]` or `[which, fields]`. `which` is an index, -1 for the last device, a
+ * name or a UUID. The functions are pure.
  */
 import type { Params } from '../../../../config/model.ts';
 import { isObject, type Param, wrongInput } from '../../../params.ts';
@@ -22,11 +22,11 @@ interface Device {
 
 interface Changed<T> {
   readonly after: readonly T[];
-  /** As Ganeti reports it: what, and what it is now. */
+  /** The changes in Ganeti's result format: pairs of the changed item and its new value. */
   readonly report: readonly (readonly [string, unknown])[];
 }
 
-const most_changes = 32;
+const max_changes = 32;
 
 const tuple = (...prefixItems: readonly object[]) => ({
   type: 'array',
@@ -35,9 +35,9 @@ const tuple = (...prefixItems: readonly object[]) => ({
   maxItems: prefixItems.length,
 });
 
-/** Whether the instance has one more by it. */
+/** Whether the change gives the instance another device. */
 export const gives = ({ verb }: DeviceChange): boolean => verb === 'add' || verb === 'attach';
-/** Whether it has one less. */
+/** Whether the change takes a device from the instance. */
 export const takes = ({ verb }: DeviceChange): boolean => verb === 'remove' || verb === 'detach';
 
 function readChange(value: unknown, verbs: readonly unknown[]): DeviceChange | undefined {
@@ -56,21 +56,25 @@ function readChange(value: unknown, verbs: readonly unknown[]): DeviceChange | u
   return { verb: verb as Verb, which: index as number | string, fields };
 }
 
-/** Absent: none. `device`: JSON Schema of the fields. `more`: verbs beside add, modify and remove. */
+/**
+ * Returns the opcode parameter for a list of changes. It defaults to an empty list.
+ * @param device The JSON Schema of a change's fields.
+ * @param more The verbs that are allowed besides add, modify and remove.
+ */
 export function deviceChanges(device: object, ...more: readonly Verb[]): Param<readonly DeviceChange[]> {
   const verbs = ['add', 'modify', 'remove', ...more];
   const which = { type: ['integer', 'string'] };
   return {
-    expected: `a list of at most ${most_changes} changes such as ["add", -1, {…}], ["modify", 0, {…}] or ["remove", 0, {}]; the verbs are ${verbs.join(', ')}`,
+    expected: `a list of at most ${max_changes} changes such as ["add", -1, {…}], ["modify", 0, {…}] or ["remove", 0, {}]; the verbs are ${verbs.join(', ')}`,
     required: false,
     fallback: [],
     schema: {
       type: 'array',
-      maxItems: most_changes,
+      maxItems: max_changes,
       items: { anyOf: [tuple({ enum: verbs }, which, device), tuple(which, device)] },
     },
     read(value) {
-      if (!Array.isArray(value) || value.length > most_changes) return undefined;
+      if (!Array.isArray(value) || value.length > max_changes) return undefined;
       const changes = value.map((each) => readChange(each, verbs));
       return changes.every((change) => change !== undefined) ? changes : undefined;
     },
@@ -78,9 +82,9 @@ export function deviceChanges(device: object, ...more: readonly Verb[]): Param<r
 }
 
 /**
- * The devices after all changes, one after the other as Ganeti does it.
- * @param kind `disk` or `nic`
- * @throws OpError where a change names none, or there would be too many
+ * Returns the devices after all changes. As in Ganeti, the changes are applied one after the other.
+ * @param kind `disk` or `nic`.
+ * @throws OpError if a change refers to a device that does not exist, or if there would be too many devices.
  */
 export function changeDevices<T extends Device>(
   kind: string,
@@ -110,7 +114,7 @@ export function changeDevices<T extends Device>(
     }
     const index = indexOf(kind, after, which);
     if (takes(change)) {
-      // Or `remove:name=data` would take the last one.
+      // Fields are refused, because otherwise `remove:name=data` would silently remove the last device.
       if (Object.keys(fields).length > 0)
         throw wrongInput(
           `${kind} ${which}: ${verb} takes no settings; use --${kind === 'nic' ? 'net' : kind} NAME:${verb}`,

@@ -1,7 +1,7 @@
 /**
- * When the guest of an instance gets and loses what `instance modify` changes of its disks and NICs: while it
- * runs, if its hypervisor can do that, or at its next start. What it is to lose then stays reserved until it
- * has ended (src/config/instances/apply-retired.ts).
+ * Decides when a guest gets the disk and NIC changes of `instance modify`: by hotplug if its hypervisor
+ * supports that, or otherwise at its next start. In the latter case, removed devices stay reserved until the
+ * guest has stopped (src/config/instances/apply-retired.ts).
  */
 
 import { levelHasCommand } from '../../../../config/commands.ts';
@@ -15,7 +15,7 @@ import { appliesAtOnce } from '../../disk/own-params.ts';
 import { type DeviceChange, gives, takes } from './device-changes.ts';
 
 export interface PlugWish {
-  /** null: as if it were true, which is Ganeti's default since 3.1. */
+  /** Null is treated as true, which is Ganeti's default since 3.1, unless `hotplug_if_possible` is set. */
   readonly hotplug: boolean | null;
   readonly hotplug_if_possible: boolean;
 }
@@ -26,9 +26,9 @@ interface Changes {
 }
 
 export interface Plugging {
-  /** `down`: it has no guest, which is to be made sure of. */
+  /** `down` means that no guest is expected to run, which must be verified before a device is changed. */
   readonly when: 'now' | 'next-start' | 'down';
-  /** A NIC may get another bridge while the guest keeps it. */
+  /** Whether a NIC can be connected to another bridge without being unplugged from the guest. */
   readonly reconnects: boolean;
 }
 
@@ -44,7 +44,10 @@ const keepsDevice = ({ verb, fields }: DeviceChange): boolean =>
 /** Whether the change needs neither hotplug nor a restart. */
 export const keepsDevices = ({ disks, nics }: Changes): boolean => [...disks, ...nics].every(keepsDevice);
 
-/** Of a disk that stays, the mode may change: that waits for the next start. */
+/**
+ * Summarizes what must be hotplugged. A modified disk does not count, because a change of its mode waits for
+ * the next start.
+ */
 function changeOf({ disks, nics }: Changes): PlugChange {
   const all = [...disks, ...nics];
   return {
@@ -63,8 +66,9 @@ function refusal({ name }: InstanceFacts, why: string): OpError {
 }
 
 /**
- * Asks its host, if its guest runs.
- * @throws OpError where what is asked for can be neither now nor at the next start
+ * Decides when the changes take effect. If the guest is running, its host is asked whether hotplug is
+ * possible.
+ * @throws OpError if the changes can be applied neither now nor at the next start.
  */
 export async function whenToPlug(
   ctx: RunContext,
@@ -80,7 +84,8 @@ export async function whenToPlug(
   const change = changeOf(given);
   if (!change.disks && !change.nics) return later;
   const mirrored = change.disks && isReplicated(facts.disk_template);
-  // Its mirror would have to end under the guest, which may keep the disk all the same, and write on.
+  // Mirroring would have to stop while the guest runs, but the guest might keep the disk anyway and continue
+  // to write to it.
   if (mirrored && given.disks.some(takes)) throw refusal(facts, 'a mirrored disk cannot be hot-unplugged');
   const { hotplug, hotplug_if_possible } = given;
   const must = hotplug ?? !hotplug_if_possible;
@@ -95,7 +100,8 @@ export async function whenToPlug(
       facts,
       `the device cannot be hot-unplugged or changed (${problem}), and deferring the change to the next start needs feature level 3 (skein cluster upgrade)`,
     );
-  // The log would wait for copies that nobody makes.
+  // A mirrored disk cannot wait for the next start, because the configuration would expect a resync that no
+  // host performs.
   if (mirrored)
     throw refusal(
       facts,
@@ -121,8 +127,9 @@ function askHost(
 }
 
 /**
- * Before the log takes them from the instance. Undone, the guest has them again.
- * @param cables NICs that it keeps, on another bridge from then on
+ * Unplugs devices from the guest, before they are removed from the configuration. A rollback plugs them in
+ * again.
+ * @param cables The NICs that stay plugged in, but will be connected to another bridge.
  */
 export async function unplug(
   ctx: RunContext,
@@ -140,7 +147,10 @@ export async function unplug(
   await ctx.step('unplug', owner.node, 'instance.unplug', args, { undo });
 }
 
-/** After the log has given them to the instance: whatever goes wrong here, it has them at its next start. */
+/**
+ * Plugs devices into the guest, after they were added to the configuration. If this fails, the guest gets
+ * them at its next start.
+ */
 export async function plug(
   ctx: RunContext,
   { uuid: instance, name, owner }: InstanceFacts,

@@ -131,7 +131,7 @@ interface SetParams extends DeviceChanges, PlugWish {
   readonly runtime_mem: number | null;
   readonly hvparams: Params;
   readonly osparams: Params;
-  /** Sealed. */
+  /** The private OS parameters, which are encrypted. */
   readonly osparams_private: Params;
   readonly os_name: string | null;
   readonly skein_description: string | null;
@@ -139,12 +139,15 @@ interface SetParams extends DeviceChanges, PlugWish {
   readonly instance_communication: boolean | null;
   readonly ignore_ipolicy: boolean;
   readonly wait_for_sync: boolean;
-  /** Settings with which it could not start cause only a warning, and the OS definition is not looked for. */
+  /**
+   * If true, settings with which the instance could not start cause only a warning, and the OS definition is
+   * not checked.
+   */
   readonly force: boolean;
   readonly force_variant: boolean;
-  /** null: its disks stay as they are. */
+  /** The disk template conversion, or null if the disks are not converted. */
   readonly conversion: Conversion | null;
-  /** null: it stays on its node. */
+  /** The new primary node, or null if the instance stays on its node. */
   readonly pnode: string | null;
 }
 
@@ -347,7 +350,8 @@ export const instanceSetParams: Opcode<SetParams> = {
       devices = deferred && (await fitDevices(ctx, deferred));
     }
     ctx.foretell({ changed: { beparams: plan.changes.beparams, nics: devices?.nics ?? undefined } });
-    // A dry run ends at the first disk or NIC that it would touch, which is before the change is recorded.
+    // A dry run ends at the first step that would touch a disk or NIC, so it never reaches the commit. The
+    // commands are therefore checked here.
     if (isDryRun(ctx))
       refuseEarly(ctx, { type: 'batch', time: ctx.wall(), commands: setCommands(ctx, plan, devices) });
     if (devices !== null || plan.memory) await holdQuotaFor(ctx, plan.uuid, setCommands(ctx, plan, devices));
@@ -399,8 +403,8 @@ function setCommands(
   { uuid, changes }: { readonly uuid: string; readonly changes: Changes },
   devices: DevicePlan | null,
 ): readonly Command[] {
-  // A guest that has let go of something may have been given up meanwhile, and started elsewhere with all of
-  // it.
+  // After a hot-unplug the epoch must be unchanged. Otherwise the instance may have failed over in the
+  // meantime, and started elsewhere with the unplugged devices.
   const if_epoch = devices?.when === 'now' ? devices.facts.owner.epoch : null;
   return [
     ...(Object.keys(changes).length === 0 && if_epoch === null
@@ -410,7 +414,7 @@ function setCommands(
   ];
 }
 
-/** `instance_communication` is one more change of NICs. */
+/** Translates `instance_communication` into an additional NIC change. */
 async function withNicChanges(ctx: RunContext, asked: SetParams): Promise<SetParams> {
   const { instance, instance_communication: wanted } = asked;
   if (wanted === null) return asked;
@@ -420,7 +424,10 @@ async function withNicChanges(ctx: RunContext, asked: SetParams): Promise<SetPar
   return { ...asked, nics: [...asked.nics, ...more] };
 }
 
-/** A parameter that the definition does not take would fail the next installation, which may be a repair. */
+/**
+ * Returns the OS and the parameters that the node must check. A parameter that the OS definition does not
+ * accept would make the next installation fail, and that may be a repair.
+ */
 function osToCheck(
   after: Pick<Instance, 'os' | 'osparams' | 'osparams_private'>,
   { force, force_variant, os_name, osparams, osparams_private }: SetParams,
@@ -433,7 +440,10 @@ function osToCheck(
   return { os: os || neededOs(after.os, true), os_parameters };
 }
 
-/** A reservation may always shrink, also on a node that has become too full for it. */
+/**
+ * Runs the admission check for a forthcoming instance that grows. Shrinking is always allowed, even on a node
+ * that has become too full for the instance.
+ */
 async function admitLarger(
   ctx: RunContext,
   before: Instance,
@@ -448,8 +458,9 @@ async function admitLarger(
 }
 
 /**
- * Only a change of backend parameters, disks or NICs is looked at: what is of old, and stays, is for
- * `cluster verify` to say. Both minmem and maxmem have to fit.
+ * Checks the instance policy, but only if backend parameters, disks or NICs change. If only devices change,
+ * existing violations are left for `cluster verify` to report. Both minmem and maxmem must be within the
+ * policy.
  */
 function checkPolicy(
   state: StateView,
@@ -470,8 +481,8 @@ function checkPolicy(
   const least = { ...subject, memory_mib: fillBeParams(cluster, changed).minmem };
   const violations = [...violationsIn(cluster, group, subject), ...violationsIn(cluster, group, least)];
   const before = policySubjectOf(state, cluster, instance);
-  const of_old = beparams === undefined ? violationsIn(cluster, group, before) : [];
-  return obeyPolicy(instance.name, newViolations(violations, of_old), ignore);
+  const existing = beparams === undefined ? violationsIn(cluster, group, before) : [];
+  return obeyPolicy(instance.name, newViolations(violations, existing), ignore);
 }
 
 function changesOf(instance: Instance, given: SetParams, hvparams: Params): Changes {

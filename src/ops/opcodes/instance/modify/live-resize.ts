@@ -22,8 +22,8 @@ export interface ResizePlan {
 }
 
 /**
- * Null if the guest is not to be asked. Call it inside `learn`.
- * @param given the backend parameters of the request
+ * Plans the live resize, or returns null if the guest is not to be resized now. Call it inside `ctx.learn`.
+ * @param given The backend parameters and the `hotplug` flag of the request.
  */
 export async function planResize(
   ctx: RunContext,
@@ -37,7 +37,8 @@ export async function planResize(
   const cluster = clusterOf(ctx.state);
   const after = { ...before, beparams, hvparams };
   const [cpus, memory] = ['vcpus', 'maxmem'].map((key) => key in given.beparams);
-  // These parameters need a feature level at which every node knows the step.
+  // `max_vcpus` and `max_memory` can be set only at a feature level at which every node supports the resize
+  // step.
   const has_maximum = [before, after]
     .map((instance) => fillHvParams(cluster, instance))
     .some((params) => params['max_vcpus'] || params['max_memory']);

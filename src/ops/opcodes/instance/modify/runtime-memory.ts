@@ -1,4 +1,4 @@
-/** `runtime_mem`: the memory of a guest that runs. */
+/** Implements the parameter `runtime_mem`, which changes the memory of a running guest by ballooning. */
 import type { Cluster, Instance } from '../../../../config/model.ts';
 import { fillBeParams } from '../../../../config/params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
@@ -8,7 +8,11 @@ import type { NodeVerbs } from '../../../verbs/node-verbs.ts';
 
 type Asked = NodeVerbs['instance.balloon']['args'];
 
-/** @param instance with the other changes of the job. @param force also below minmem. @throws OpError */
+/**
+ * @param instance The instance with the job's other changes applied.
+ * @param force Allows a size below minmem.
+ * @throws OpError if the instance is not running, or the size is out of range.
+ */
 export function planMemory(
   cluster: Cluster,
   instance: Pick<Instance, 'uuid' | 'name' | 'admin_state' | 'beparams' | 'owner'>,
@@ -30,7 +34,10 @@ export function planMemory(
   return { instance: instance.uuid, epoch: instance.owner.epoch, memory_mib };
 }
 
-/** A guest that does not follow is warned of: it has been asked, and may yet. */
+/**
+ * Sets the balloon. If the guest has not reached the size yet, this only logs a warning, because it may still
+ * do so.
+ */
 export async function setMemory(ctx: RunContext, node: string, asked: Asked): Promise<void> {
   const { memory_mib } = await ctx.step('balloon', node, 'instance.balloon', asked);
   if (memory_mib === asked.memory_mib) return;

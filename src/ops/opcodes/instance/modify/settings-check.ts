@@ -1,4 +1,7 @@
-/** What its node would refuse at the next start is refused now, if it is this change that causes it. */
+/**
+ * Checks an instance's new settings on its node. A change is refused now if it would make the next start
+ * fail. Problems that existed before the change only cause a warning.
+ */
 
 import { nicLink } from '../../../../config/firewall/nic-link.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
@@ -16,13 +19,16 @@ import { type DryStartArgs, dryStartArgs, exceedsHost, mayTrySettings } from '..
 type Question = NodeVerbs['node.check']['args'];
 type NewSettings = { readonly node: string } & Omit<Question, 'memory_mib'>;
 
-/** It is recorded with the plan. The plan of an earlier release has none of it. */
+/**
+ * The inputs of the check, which are recorded with the plan. A plan of an earlier release has none of these
+ * fields.
+ */
 interface Trial {
   readonly is_standby?: boolean;
   readonly too_large?: string | null;
-  /** Why the node is not asked. */
+  /** The reason why the node cannot be asked, such as that it is down. */
   readonly unknown?: string;
-  /** The question about the settings before the change. */
+  /** The `node.check` request for the settings before the change. */
   readonly former?: Question;
   readonly dry_start?: Readonly<Record<'before' | 'after', DryStartArgs>>;
 }
@@ -44,7 +50,7 @@ export function changedHvParams({ state }: RunContext, before: Instance, after: 
   return Object.fromEntries(now.filter(([name, value]) => value !== old[name]));
 }
 
-/** For use inside `learn`. */
+/** Plans the checks of the new settings. Call it inside `ctx.learn`. */
 export function planTrial(ctx: RunContext, before: Instance, after: Instance): Trial {
   const { state } = ctx;
   const cluster = clusterOf(state);
@@ -56,7 +62,8 @@ export function planTrial(ctx: RunContext, before: Instance, after: Instance): T
   };
   if (!mayTrySettings(state)) return known;
   const { vcpus } = fillBeParams(cluster, after);
-  // A hypervisor takes as many vCPUs as its host has CPUs, unless they contradict a fixed topology.
+  // A hypervisor always accepts as many vCPUs as its host has CPUs, unless the number contradicts a fixed
+  // topology.
   const may_not_fit =
     vcpus > (ctx.ports.live(node.uuid)?.cpus ?? 0) ||
     ['cpu_sockets', 'cpu_cores', 'cpu_threads'].some((name) => fillHvParams(cluster, after)[name]);
@@ -69,7 +76,8 @@ export function planTrial(ctx: RunContext, before: Instance, after: Instance): T
   const nics = before.nics.map((nic) => nicLink(state, nic, groupOfNode(state, node.uuid)));
   return {
     ...known,
-    // Only changed paths are looked for, and a file that was missing before would hide the other problems.
+    // No paths are checked for the old settings. Only changed paths matter, and a file that was already
+    // missing would hide the other problems.
     former: { ...check, nics, paths_of: {} },
     ...(is_other_machine &&
       !before.forthcoming && { dry_start: { before: dryStartArgs(before), after: dryStartArgs(after) } }),
@@ -87,7 +95,8 @@ async function askHost(
     ...start,
     memory_mib: 0,
   });
-  // A changed filter applies at once, so it is never accepted on a host that cannot enforce it.
+  // A changed filter applies at once, so it is never accepted on a host that cannot enforce it, even if the
+  // problem existed before.
   const filters = start.nics.some(({ filtered }) => filtered);
   const before =
     former && !filters && problems.length > 0
@@ -107,8 +116,8 @@ async function findProblems(ctx: RunContext, start: NewSettings, trial: Trial): 
   if (!trial.dry_start || trial.too_large || found.introduced.length + found.earlier.length > 0) return found;
   const { problem } = await ctx.step('dry-start', start.node, 'takeover.dry-start', trial.dry_start.after);
   if (problem === null) return found;
-  // A hypervisor names only its first problem. Someone who corrects one of two mistakes must not be refused
-  // for the other.
+  // A hypervisor reports only its first problem. The old settings are tried too, so that a user who corrects
+  // one of two mistakes is not refused because of the other.
   const old = await ctx.step('dry-start-before', start.node, 'takeover.dry-start', trial.dry_start.before);
   return old.problem === null
     ? { introduced: [problem], earlier: [] }
@@ -116,8 +125,8 @@ async function findProblems(ctx: RunContext, start: NewSettings, trial: Trial): 
 }
 
 /**
- * Resolves with whether the change goes ahead although the guest could not start.
- * @throws OpError if the change would prevent a start; `force` makes that a warning
+ * Resolves to true if the change goes ahead although the guest could not start with it.
+ * @throws OpError if the change would prevent a start. With `force`, this is only a warning.
  */
 export async function checkSettings(
   ctx: RunContext,

@@ -1,4 +1,7 @@
-/** Decides when an instance gets a state disk. Such a disk is never hotplugged. */
+/**
+ * Decides when an instance gets a new state disk, which stores its UEFI variables or TPM state. Such a disk
+ * is never hotplugged.
+ */
 
 import { isReplicated } from '../../../../config/disk-templates.ts';
 import { disk_roles } from '../../../../config/disks/state-disks.ts';

@@ -8,7 +8,7 @@ import { awaitChild, hasEnded, parentSource, submitChildren } from '../../../eng
 import type { RunContext } from '../../../engine/op-context.ts';
 
 const removals_at_a_time = 8;
-const stop_patience_ms = 15_000;
+const stop_timeout_ms = 15_000;
 
 export const copiesOf = (state: StateView, site: string): readonly Instance[] =>
   state.list('instances').filter(({ rehearsal }) => rehearsal?.site === site);
@@ -20,7 +20,10 @@ const openJobs = (state: StateView, id: string, site: string): readonly Job[] =>
       ops.some(({ input }) => input.OP_ID === id && input['site_name'] === site && !input['clean_up']),
     );
 
-/** Those of a switch and those in the background have no parent job. */
+/**
+ * Returns the open comparison jobs of a rehearsal. Comparisons for a switch and background comparisons are
+ * excluded, because they have no parent job.
+ */
 const comparisonsOf = (state: StateView, site: string): readonly Job[] =>
   openJobs(state, 'OP_REPLICA_VERIFY', site).filter(({ reason }) => parentSource(reason) !== null);
 
@@ -44,7 +47,8 @@ export function submitCleanUp(ctx: RunContext, step: string, site_name: string):
 }
 
 async function removeCopies(ctx: RunContext, step: string, site: string): Promise<void> {
-  // Copies are named by UUID, so that no other instance can be meant by the time a job runs.
+  // The jobs refer to the copies by UUID, because a name could belong to another instance by the time a job
+  // runs.
   const ops = await ctx.learn(step, () =>
     copiesOf(ctx.state, site).map(({ uuid }) => ({
       OP_ID: 'OP_INSTANCE_REMOVE',
@@ -58,7 +62,10 @@ async function removeCopies(ctx: RunContext, step: string, site: string): Promis
   for (const [at, job] of jobs.entries()) await awaitChild(ctx, `${step}-${at}`, job);
 }
 
-/** Resolves to the names of the copies that could not be removed. @param step unique within the op */
+/**
+ * Removes the rehearsal's copies and networks. Resolves to the names of the copies that could not be removed.
+ * @param step A step name that is unique within the opcode.
+ */
 export async function cleanUp(ctx: RunContext, step: string, site: string): Promise<readonly string[]> {
   const { state } = ctx;
   const copying = await ctx.learn(`${step}-jobs`, () =>
@@ -89,7 +96,10 @@ export async function cleanUp(ctx: RunContext, step: string, site: string): Prom
   return ctx.learn(`${step}-left`, () => copiesOf(state, site).map(({ name }) => name));
 }
 
-/** It waits only briefly, and only for copies that run. */
+/**
+ * Cancels a site's rehearsal and submits its clean-up. It waits for the clean-up only briefly, and only if
+ * copies are running.
+ */
 async function endRehearsal(ctx: RunContext, step: string, site: string): Promise<void> {
   const { state } = ctx;
   const { jobs, exists, running } = await ctx.learn('rehearsal', () => ({
@@ -101,12 +111,13 @@ async function endRehearsal(ctx: RunContext, step: string, site: string): Promis
   await ctx.log(`ending the rehearsal of site ${site}, because its copies use memory`);
   await ctx.commit('end-rehearsal', [...jobs.map((job) => cancel(ctx, job)), submitCleanUp(ctx, step, site)]);
   if (running)
-    await ctx.until(() => copiesOf(state, site).length === 0, stop_patience_ms, 'the copies to be removed');
+    await ctx.until(() => copiesOf(state, site).length === 0, stop_timeout_ms, 'the copies to be removed');
 }
 
 /**
- * For promoted instances that are about to start, and may need the memory of the copies.
- * @param step unique within the op
+ * Ends the rehearsals at the sites of promoted instances that are about to start, because they may need the
+ * memory that the copies use.
+ * @param step A step name that is unique within the opcode.
  */
 export async function endRehearsals(ctx: RunContext, step: string, uuids: readonly string[]): Promise<void> {
   const sites = await ctx.learn('rehearsed-sites', () => [

@@ -1,14 +1,14 @@
-/** The name of a rehearsal's copy. */
+/** Chooses the name of the temporary copy that a rehearsal makes of a standby. */
 
 import { checkInstanceName } from '../../../../config/validate.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { findInstance } from '../../common/lookup.ts';
 
-/** For use inside `learn`. The usual name may be too long, or another instance may have it. */
+/** Returns `rehearsal.NAME`, or a random name if that is too long or taken. Call it inside `ctx.learn`. */
 export function freeCopyName({ state, draw }: RunContext, site: string, original: string): string {
   const usual = `rehearsal.${original}`;
   const holder = findInstance(state, usual);
-  // The copies of this site's last rehearsal are removed first.
+  // A copy from this site's previous rehearsal does not block the name, because it is removed first.
   const is_free = holder === undefined || holder.rehearsal?.site === site;
   return is_free && checkInstanceName(usual) === null ? usual : `rehearsal.${draw.uuid()}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Gives each network or link of the standbys a private twin without NAT, in which the copies keep their
- * addresses.
+ * Isolates the copies of a rehearsal. Each network or link of the standbys gets a private twin network
+ * without NAT, in which the copies keep their addresses.
  */
 
 import type { Command } from '../../../../config/commands.ts';
@@ -16,12 +16,15 @@ import type { NicRequest } from '../../instance/instance-spec.ts';
 export type NewNetwork = Extract<Command, { type: 'network-add' }>['network'];
 
 /**
- * The addresses on a plain link are unknown. Its twin only passes frames, and has a prefix that is reserved
- * for tests.
+ * The subnet of a link without a network is unknown. Its twin only forwards frames, and uses a prefix that is
+ * reserved for tests.
  */
 const unknown_subnet = { network: '198.18.0.0/24', gateway: null, network6: null, gateway6: null };
 
-/** A private network always has a gateway, and its default is the address that the first guest has got. */
+/**
+ * Returns the last usable address of a prefix, for use as the gateway. A private network always has a
+ * gateway, and the default gateway address would collide with that of the first guest.
+ */
 const lastAddress = (prefix: string | null): string | null =>
   prefix && addressText(prefixRange(prefix)!.last - 1n);
 
@@ -39,7 +42,7 @@ function subnetOf({ network, gateway, network6, gateway6, dns_domain }: Network)
 export const canIsolate = (hypervisor: string): boolean =>
   hypervisorHas(hypervisor, 'filter') || !hypervisorHas(hypervisor, 'network');
 
-/** For use inside `learn`. */
+/** Returns the twin network of a NIC, and the NIC connected to it. Call it inside `ctx.learn`. */
 export function isolate(
   ctx: RunContext,
   site: string,

@@ -1,6 +1,6 @@
 /**
- * Creates the stopped copy of one recovery point for a rehearsal. It locks neither the standby nor its
- * points.
+ * Creates a stopped copy of one recovery point for a rehearsal. The job locks neither the standby nor its
+ * recovery points.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -32,7 +32,10 @@ interface CopyPlan {
   readonly networks: readonly NewNetwork[];
 }
 
-/** These could connect the copy to a real network or device. */
+/**
+ * Clears the hypervisor parameters for host devices, because they could connect the copy to a real network or
+ * device.
+ */
 function withoutHostDevices(
   state: StateView,
   guest: Pick<Instance, 'hypervisor' | 'os' | 'hvparams'>,
@@ -42,7 +45,10 @@ function withoutHostDevices(
   return { ...guest.hvparams, ...Object.fromEntries(set.map((each) => [each, ''])) };
 }
 
-/** A copy needs no redundancy. */
+/**
+ * Chooses the copy's disk template. A copy needs no redundancy, so a local template replaces a replicated
+ * one.
+ */
 function copyTemplate(state: StateView, usual: string): string {
   const usable = usableTemplates(state);
   if (usable.includes(usual) && !isReplicated(usual)) return usual;
@@ -58,7 +64,8 @@ function planCopy(ctx: RunContext, given: Given, point: Point): CopyPlan {
   const isolated = canIsolate(wanted.hypervisor) ? wanted.nics.map((nic) => isolate(ctx, site, nic)) : [];
   const usual = standby?.disk_template ?? standbyTemplate(state, site, point.settings);
   const template = point.settings.disks.length > 0 ? copyTemplate(state, usual) : usual;
-  // That node has memory set aside for the standby, and is the one that a promotion would use.
+  // The standby's node is preferred. It has memory reserved for the standby, and a promotion would use it
+  // too.
   const node = state.get('nodes', standby?.owner.node ?? '');
   const settings: CreateSettings = {
     ...creationOf({ ...wanted, name: given.new_name }, point.settings, template),
@@ -102,7 +109,8 @@ export const replicaCopy: Opcode<Given> = {
           instance: instance.uuid,
           new_disks,
         });
-      // A compaction that had already begun may have replaced the point's files.
+      // The load is retried once, because a compaction that was already running may have replaced the point's
+      // files.
       await load(true).catch((error: unknown) =>
         error instanceof OpError ? load(false) : Promise.reject(error),
       );

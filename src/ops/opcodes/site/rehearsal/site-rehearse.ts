@@ -1,6 +1,6 @@
 /**
- * Boots copies of a site's recovery points on isolated networks, records how each has fared, and removes
- * them.
+ * Rehearses a failover to this site. It boots copies of the recovery points in isolated networks, records the
+ * result for each instance, and removes the copies.
  */
 
 import { fillHvParams } from '../../../../config/params.ts';
@@ -28,7 +28,7 @@ const parse = parser({
   before: promotion_params.before,
   boot_timeout: optional(integer(1, 3_600), 180),
   keep: optional(flag, false),
-  /** Only removes what an earlier rehearsal has left. */
+  /** If true, the job only removes what an earlier rehearsal has left behind. */
   clean_up: optional(flag, false),
 });
 
@@ -36,7 +36,7 @@ type Given = ReturnType<typeof parse>;
 
 interface Guest extends Chosen {
   readonly point: string | null;
-  /** A job of an earlier release has not recorded it. */
+  /** The name of the copy. Undefined in a job of an earlier release. */
   readonly copy_name?: string;
   /** The UUID of its copy. */
   copy?: string | undefined;
@@ -67,8 +67,8 @@ function choose(ctx: RunContext, given: Given): readonly Guest[] {
 }
 
 /**
- * A copy has other networks and disks than its standby, so its boot does not show that the standby could
- * start.
+ * Also checks whether the standbys themselves could start. A copy has other networks and disks than its
+ * standby, so its boot does not prove that.
  */
 async function withObstacles(ctx: RunContext, guests: readonly Guest[]): Promise<readonly Guest[]> {
   const obstacles = await checkHere(
@@ -108,7 +108,7 @@ async function copyAll(ctx: RunContext, site_name: string, guests: readonly Gues
   for (const guest of guests) guest.copy = copies.get(copyName(guest));
 }
 
-/** Resolves to why it has not booted, or null. */
+/** Resolves to the reason why the copy has not booted, or to null if it has. */
 async function awaitBoot(ctx: RunContext, guest: Guest, deadline_s: number): Promise<string | null> {
   const instance = guest.copy ?? '';
   const wait = await ctx.learn('boot', () => {
@@ -179,8 +179,8 @@ async function rehearse(ctx: RunContext, given: Given): Promise<unknown> {
   const guests = (await ctx.learn('instances', () => withObstacles(ctx, choose(ctx, given)))).map(
     (guest) => ({ ...guest }),
   );
-  // Whichever leader rolls this job back after a failure or a cancellation thereby submits the job that
-  // cleans up.
+  // The undo of this step submits the clean-up job, so any leader that rolls this job back after a failure or
+  // a cancellation also cleans up.
   await ctx.commit('begin', [], [submitCleanUp(ctx, 'undo', site)]);
   await removeAll(ctx, 'earlier', site);
   await copyAll(ctx, site, unfailed(guests));

@@ -1,4 +1,7 @@
-/** Gives a standby the name and the addresses that an outdated standby still has. */
+/**
+ * Takes a name and addresses away from an outdated standby that still has them, so that the standby which now
+ * needs them can get them.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Command } from '../../../../config/commands.ts';
@@ -24,7 +27,7 @@ export const hasOpenClaims = ({ warnings = [] }: SiteReplica): boolean =>
 const timeOf = ({ points }: SiteReplica, id: string | null): number =>
   points.find((point) => point.id === id)?.time ?? 0;
 
-/** The keys of the index of instances, for the addresses of the point's NICs. */
+/** Returns the keys under which the instance index lists the MAC and IP addresses of the point's NICs. */
 function addressKeys(state: StateView, site: string, { settings }: Point): readonly Term[] {
   const map = new Map(Object.entries(state.get('sites', site)?.networks ?? {}));
   return settings.nics.flatMap(({ mac, ips, network }): Term[] => {
@@ -53,9 +56,10 @@ function* yielding(ctx: RunContext, replica: SiteReplica, point: Point): Iterabl
     const { uuid, owner } = holder;
     const held = state.get('site_replicas', uuid);
     if (held?.site !== replica.site || held.role !== 'standby' || uuid === replica.instance) continue;
-    // Names are unique at the other site, so the later point says who has this one now.
+    // Names are unique at the other site, so the standby with the newer point is the current holder of the
+    // name.
     const is_older = held.created && timeOf(held, held.applied) <= timeOf(replica, point.id);
-    // A job locks an instance by its name.
+    // A locked instance is skipped. It must not be renamed, because jobs lock an instance by its name.
     if (locked.has(holder.name) || !(isRemoved(held) || is_older)) continue;
     const on = { time: ctx.wall(), uuid };
     const lost: string[] = [];

@@ -1,4 +1,4 @@
-/** The request that creates an instance with the settings of a recovery point, and with empty disks. */
+/** Builds the request that creates a standby with the settings of a recovery point, and with empty disks. */
 
 import type { StateView } from '../../../../config/api.ts';
 import { hasDisks, isReplicated, templateOf, usesProviders } from '../../../../config/disk-templates.ts';
@@ -11,7 +11,10 @@ import { type CreateSettings, recordedSettings } from '../../instance/create/cre
 import { diskRequests } from './disks.ts';
 import type { StandbySettings } from './settings.ts';
 
-/** The enabled templates that need nothing but a size, and that enough nodes are up for. */
+/**
+ * Returns the enabled disk templates that need only a size to create a disk, and for which enough nodes are
+ * up.
+ */
 export function usableTemplates(state: StateView): readonly string[] {
   const nodes = state.list('nodes').filter((node) => whyUnusable(node).length === 0);
   return clusterOf(state).enabled_disk_templates.filter(

@@ -6,8 +6,8 @@ import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
 import type { Params } from '../../../../config/model.ts';
 
 /**
- * How the harmless warnings begin. They are stored, and other releases send them, so these texts must not
- * change.
+ * The prefixes of harmless warnings. Warnings are stored, and other releases send them, so these texts must
+ * not change.
  */
 export const notes = {
   tags: 'tags for placement and repair are not replicated',
@@ -16,7 +16,7 @@ export const notes = {
   unchecked: 'its start was not checked',
 } as const;
 
-/** A warning holds up a switch unless it is known to be harmless. */
+/** Whether a warning blocks a switch. Every warning does, unless it is known to be harmless. */
 export const isDifference = (warning: string): boolean =>
   !Object.values(notes).some((note) => warning.startsWith(note));
 
@@ -27,12 +27,13 @@ export const isAboutHostParam = (warning: string): boolean =>
 
 interface Layers {
   readonly own: Params;
-  /** With what the instance inherits. */
+  /** The parameters including the inherited ones. */
   readonly filled: Params;
 }
 
 /**
- * Names the parameters that the original has, but that concern the host and so have not reached the standby.
+ * Returns warnings about the original's hypervisor parameters that concern the host, and so were not
+ * replicated to the standby.
  */
 export function hostParamWarnings(hypervisor: string, original: Layers, standby: Layers): readonly string[] {
   const lacking: string[] = [];
@@ -41,7 +42,7 @@ export function hostParamWarnings(hypervisor: string, original: Layers, standby:
     const [sent = null, here = null] = [original.filled[name], standby.filled[name]];
     if (row.concerns === 'guest' || sent === null || sent === here) continue;
     const is_needed = row.concerns !== 'host' && Boolean(sent);
-    // The administrator has said where this site has that resource.
+    // No warning is needed if the administrator has set this parameter on the standby.
     if (is_needed && standby.own[name]) continue;
     const is_chosen = name in original.own;
     if (is_needed && (!here || is_chosen)) lacking.push(name);

@@ -1,5 +1,6 @@
 /**
- * Gives a standby the disks of a recovery point. Where and how they are stored is for this site to decide.
+ * Changes a standby's set of disks to match a recovery point. This site decides where and how the disks are
+ * stored.
  */
 
 import type { Command } from '../../../../config/commands.ts';
@@ -26,12 +27,15 @@ import { type DiskRequest, planDisks, readDisk } from '../../instance/instance-s
 import { awaitDown } from '../../instance/need-down.ts';
 
 export interface DiskPlan {
-  /** In the point's order. Those that exist have their present sizes. */
+  /** The disks in the order of the recovery point. Existing disks have their current sizes. */
   readonly disks: readonly NewDisk[];
   readonly sizes_mib: readonly number[];
   readonly second: string | null;
   readonly interrupted: boolean;
-  /** The disks that the standby loses, but whose volumes a snapshot needs. Absent: none. */
+  /**
+   * The disks that are detached instead of deleted, because a snapshot needs their volumes. Undefined if
+   * there are none.
+   */
   readonly detach?: readonly Detached[];
 }
 
@@ -50,7 +54,7 @@ function kept(disk: Disk, { name, mode }: DiskRequest): NewDisk {
   return { uuid, dev_type, size, logical_id, iv_name, instance, name, mode, ...(params && { params }) };
 }
 
-/** For use inside `learn`. */
+/** Plans which disks the standby keeps, gets and loses. Call it inside `ctx.learn`. */
 export function planStandbyDisks(ctx: RunContext, instance: Instance, settings: InstanceBackup): DiskPlan {
   const { state } = ctx;
   const { disk_template, owner } = instance;
@@ -90,7 +94,10 @@ export function planStandbyDisks(ctx: RunContext, instance: Instance, settings: 
 export const keepsLayout = ({ disks }: Instance, plan: DiskPlan): boolean =>
   String(disks) === String(plan.disks.map(({ uuid }) => uuid));
 
-/** A disk never shrinks, so for an older point it may be larger than it was. */
+/**
+ * Grows the disks to the sizes in the point. Disks never shrink, so with an older point a disk may stay
+ * larger than it was then.
+ */
 async function growDisks(
   ctx: RunContext,
   facts: InstanceFacts,
@@ -122,8 +129,8 @@ async function growDisks(
 }
 
 /**
- * @param first take effect in the same entry as the new list of disks, so that a refusal of either changes
- * nothing
+ * @param first Commands that are committed in the same Raft log entry as the new list of disks, so that
+ * nothing changes if either is refused.
  */
 export async function changeDisks(
   ctx: RunContext,

@@ -1,6 +1,6 @@
 /**
- * Keeps jobs from writing the disks of a standby or diverged instance. An opcode that is not listed here is
- * refused. Pure.
+ * Keeps jobs from writing to the disks of a standby or diverged instance. Any opcode that is not listed here
+ * is refused for such an instance.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -12,7 +12,9 @@ import { findInstance } from '../../common/lookup.ts';
 
 type Rule = (input: OpInput, replica: SiteReplica) => boolean;
 
-/** They leave the data alone, move it intact, or remove the whole instance at a person's request. */
+/**
+ * These opcodes do not change the data, move it intact, or remove the whole instance at a person's request.
+ */
 const harmless = `
   INSTANCE_SHUTDOWN INSTANCE_REMOVE INSTANCE_CREATE INSTANCE_CONSOLE INSTANCE_EJECT INSTANCE_SET_PROJECT
   INSTANCE_FAILOVER INSTANCE_MIGRATE INSTANCE_MOVE INSTANCE_CHANGE_GROUP INSTANCE_REPLACE_DISKS
@@ -30,11 +32,14 @@ const conditional: Readonly<Record<string, Rule>> = {
   OP_BACKUP_EXPORT: ({ zero_free_space }) => !zero_free_space,
   // An instance that is marked offline could not be started after its promotion.
   OP_INSTANCE_SET_PARAMS: ({ disks, offline }) => isEmpty(disks) && !offline,
-  // The recovery points are a standby's history.
+  // A standby cannot have snapshots taken, because its recovery points already serve as its history.
   OP_SNAPSHOT_CREATE: (_input, { role }) => role === 'diverged',
 };
 
-/** Call it when the job has its locks. @throws OpError */
+/**
+ * Call it after the job has its locks.
+ * @throws OpError if the opcode is not allowed for a standby or diverged instance.
+ */
 export function guardStandby(state: StateView, input: OpInput): void {
   if (state.count('site_replicas') === 0 || harmless.includes(input.OP_ID)) return;
   for (const ref of [input['instance_uuid'], input['instance_name']]) {

@@ -1,4 +1,7 @@
-/** Connects the NICs of a recovery point to this site's networks. The point is untrusted. Pure. */
+/**
+ * Maps the NICs of a recovery point to this site's networks. The point comes from the other site, and is not
+ * trusted. The functions are pure.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { onlyTraffic, parseFilterParams, withoutTraffic } from '../../../../config/firewall/filter-params.ts';
@@ -32,7 +35,7 @@ export type SentNic = InstanceBackup['nics'][number] & GuestSettings['nics'][num
 export interface NicScene {
   readonly state: StateView;
   readonly site: Pick<Site, 'name' | 'networks'>;
-  /** Of the instance. */
+  /** The UUID of the instance. */
   readonly uuid: string;
   readonly project: string | null;
   warn(text: string): void;
@@ -43,7 +46,10 @@ interface Connection {
   readonly params: Params;
 }
 
-/** Without an entry in the site's map, a NIC reaches only a network of the same name, or the default link. */
+/**
+ * Chooses the NIC's network or link. Without an entry in the site's network map, a NIC can use only a network
+ * of the same name, or the default link.
+ */
 function connectionOf({ state, site }: NicScene, nic: SentNic): Connection {
   const cluster = clusterOf(state);
   const usual: Params = { ...fillNicParams(cluster, { nicparams: {} }) };
@@ -53,7 +59,7 @@ function connectionOf({ state, site }: NicScene, nic: SentNic): Connection {
     const to = site.networks[key]!;
     const network = findNetwork(state, to);
     if (network) return { network, params: {} };
-    // The name of a bridge may contain a dot too, so only a NIC with a VLAN is mapped to one.
+    // A bridge name may contain a dot too, so a VLAN suffix is split off only if the original NIC has a VLAN.
     const [, link = to, tags = ''] = (vlan && /^(.+?)([.:][\d:]+)$/.exec(to)) || [];
     return {
       params: checkNicParams({ link, vlan: tags, ...(usual['mode'] === 'user' && { mode: 'bridged' }) }),
@@ -91,14 +97,18 @@ function addressesIn(
   return ips.length > 0 ? eachFamily(network).filter((wish) => hasFree(scene, network, wish)) : [];
 }
 
-/** Other instances may have emptied the pool. A guest without an address is better than none. */
+/**
+ * Whether the pool has a free address. Other instances may have used it up, and a guest without an address is
+ * better than no guest.
+ */
 function hasFree({ state }: NicScene, network: Network, wish: string): boolean {
   const isUsed = (ip: string): boolean => state.find('instances', `address ${network.uuid} ${ip}`).length > 0;
   return isWish(wish) && nextFree(network, isUsed, wish) !== null;
 }
 
 /**
- * A host routes the addresses of a routed NIC to its guest, so the other site could take over any of them.
+ * Returns the addresses of a NIC that is in no network. A routed NIC does not get the sent addresses, because
+ * its host routes them to the guest, so the other site could hijack any address.
  */
 function addressesOnLink(
   { state }: NicScene,
@@ -114,8 +124,8 @@ function addressesOnLink(
 }
 
 /**
- * A new group is entered as missing, and the same log entry attaches it if it can. Its removal meanwhile
- * cannot fail the job.
+ * Returns the NIC's security group parameters. A new group is recorded as missing, and the same Raft log
+ * entry attaches it if it exists. The job therefore cannot fail if the group is removed in the meantime.
  */
 function groupsOf(
   { state, site, project, warn }: NicScene,
@@ -148,7 +158,10 @@ function groupsOf(
   return nicparams;
 }
 
-/** Protections travel. Exemptions do not, and those that this site's administrator has granted stay. */
+/**
+ * Returns the NIC's rate limits and filters. Restrictions are replicated, but exemptions from them are not.
+ * Exemptions that this site's administrator has granted are kept.
+ */
 function trafficOf(
   scene: NicScene,
   nic: SentNic,
@@ -172,7 +185,7 @@ function trafficOf(
   return nicparams;
 }
 
-/** @param had the standby's NIC with this MAC address */
+/** @param had The standby's existing NIC with this MAC address, if any. */
 export function mapNic(scene: NicScene, nic: SentNic, index: number, had: Nic | undefined): NicRequest {
   const { name, mac } = readNic({ name: nic.name, mac: nic.mac }, index);
   const { network, params } = connectionOf(scene, nic);
@@ -188,7 +201,7 @@ export function mapNic(scene: NicScene, nic: SentNic, index: number, had: Nic | 
   };
 }
 
-/** The original keeps its NIC on a failback. */
+/** Keeps the existing NIC of the original instance on a failback, and warns of filters that it lacks. */
 export function keepNic({ state, warn }: NicScene, nic: SentNic, had: Nic): NicRequest {
   const { name, mac, network, nicparams, slot } = had;
   const { groups, source_check } = nicFilter(had, state.get('networks', network ?? ''));

@@ -1,6 +1,6 @@
 /**
- * A member chooses the networks of an instance, so one that this site lacks costs only that NIC, and not the
- * standby. Pure.
+ * Leaves a NIC out of a project's standby if this site lacks its network. Project members choose the networks
+ * of their instances, so a missing network must cost only that NIC and not the whole standby.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -10,7 +10,10 @@ import { shorten } from '../../../params.ts';
 import { findNetwork } from '../../common/lookup.ts';
 import type { NicScene, SentNic } from './nics.ts';
 
-/** This site's network for one of the other site. Undefined if it is missing, or is mapped to a link. */
+/**
+ * Returns the local network that corresponds to a network of the other site. Returns undefined if there is
+ * none, or if it is mapped to a link.
+ */
 export function mappedNetwork(
   state: StateView,
   { networks }: Pick<Site, 'networks'>,
@@ -35,7 +38,7 @@ function isConnected(
     );
 }
 
-/** Warns if the standby must do without this NIC. */
+/** Returns whether the standby must do without this NIC, and warns if so. */
 export function leavesOut(scene: NicScene, nic: SentNic, had: Nic | undefined): boolean {
   const { state, site } = scene;
   const project = state.get('projects', scene.project ?? '');

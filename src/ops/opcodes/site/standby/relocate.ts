@@ -1,6 +1,6 @@
 /**
- * Takes a standby off a dead host: with its disks if another node has them, and otherwise with new, empty
- * ones.
+ * Moves a standby off a dead host. It keeps its disks if another node has them, and otherwise gets new, empty
+ * disks.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -19,7 +19,7 @@ import { usableTemplates } from './create.ts';
 interface Move {
   readonly facts: InstanceFacts;
   readonly target: Pick<Node, 'uuid' | 'name' | 'boot'>;
-  /** Null if it keeps its disks. */
+  /** The new disks, or null if the standby keeps its disks. */
   readonly disks: readonly NewDisk[] | null;
 }
 
@@ -41,7 +41,8 @@ async function newDisksOn(ctx: RunContext, instance: Instance, node: string): Pr
   const { state } = ctx;
   const own = instance.disk_template;
   const usable = usableTemplates(state);
-  // On the last node of a site, a guest without redundancy is better than none.
+  // If too few nodes are left for replicated disks, another template is used, because a guest without
+  // redundancy is better than no guest.
   const template = isReplicated(own) && !usable.includes(own) ? (usable[0] ?? own) : own;
   const second = isReplicated(template) ? await pickSecond(ctx, instance, [node, instance.owner.node]) : null;
   return planNewDisks(ctx, instance, template, node, second?.uuid ?? null);
@@ -68,8 +69,8 @@ async function planMove(ctx: RunContext, uuid: string, may_rebuild: boolean): Pr
 }
 
 /**
- * Does nothing if the standby's node answers.
- * @param verify throws unless the point that is to replace its disks can be read
+ * Moves the standby if its node is dead or offline, and otherwise does nothing.
+ * @param verify Throws unless the recovery point from which the new disks will be written can be read.
  */
 export async function leaveDeadHost(
   ctx: RunContext,

@@ -1,4 +1,4 @@
-/** The commands that give an existing standby the settings of a point. */
+/** Builds the commands that give an existing standby the settings of a recovery point. */
 
 import type { Command } from '../../../../config/commands.ts';
 import type { Instance } from '../../../../config/model.ts';
@@ -10,7 +10,10 @@ import { checkHvConflicts } from '../../common/param-check.ts';
 import { planNics } from '../../instance/instance-spec.ts';
 import type { StandbySettings } from './settings.ts';
 
-/** For use inside `learn`. The name is not among them, because the job's lock goes by it. */
+/**
+ * Call it inside `ctx.learn`. The commands do not rename the standby, because the job's lock is tied to its
+ * name.
+ */
 export function settingChanges(
   ctx: Pick<RunContext, 'state' | 'draw' | 'wall'>,
   instance: Instance,

@@ -1,6 +1,6 @@
 /**
- * The settings that a standby takes from a recovery point. The point is untrusted, so only what concerns the
- * guest travels. Pure.
+ * Derives a standby's settings from a recovery point. The point comes from the other site and is not trusted,
+ * so only settings that concern the guest are taken, and none that concern the host.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -56,8 +56,8 @@ const only = (names: readonly string[], params: Params): Params =>
   );
 
 /**
- * A value that the instance already has or inherits is left alone, so that an original keeps following its
- * cluster.
+ * Merges the sent parameters into the instance's own. A value that the instance already has or inherits is
+ * not stored, so that an original instance keeps following its cluster's defaults.
  */
 function merged(names: readonly string[], sent: Params, own: Params, filled: Params): Params {
   return Object.fromEntries([
@@ -66,7 +66,10 @@ function merged(names: readonly string[], sent: Params, own: Params, filled: Par
   ]);
 }
 
-/** No node checks the parameters of a later point before the guest is started. */
+/**
+ * Validates the values here, because no node checks the parameters of a later point before the guest is
+ * started.
+ */
 function checkValues(hypervisor: string, hvparams: Params): void {
   const table = hypervisorTraits(hypervisor)?.params ?? {};
   for (const [name, value] of Object.entries(hvparams)) {
@@ -95,7 +98,7 @@ function paramsOf(
     scene.warn('private OS parameters, such as private user data, are not replicated');
   const hv_names = parametersConcerning(hypervisor, 'guest');
   const os_names = Object.values(cloud_init_params);
-  // CD-ROM images do not travel.
+  // CD-ROM images are not replicated, so the standby cannot boot from one.
   const from_disk = guest.hvparams['boot_order'] === 'cdrom' &&
     !filled['cdrom_image_path'] && { boot_order: 'disk' };
   if (from_disk)
@@ -112,8 +115,8 @@ function paramsOf(
 }
 
 /**
- * Each site decides on the tags that placement and repair act on. A tag that a schedule here chooses is never
- * taken away.
+ * Returns the standby's tags. Each site sets its own tags for placement and repair, so these are not
+ * replicated. A tag by which a schedule of this site selects the instance is never removed.
  */
 function tagsOf(
   { state, warn }: NicScene,
@@ -136,8 +139,8 @@ function nameOf({ state, uuid, warn }: NicScene, sent: string, present: string):
 }
 
 /**
- * Cloud-init knows a re-created instance by its first UUID. That also owns backups, so it must not be another
- * instance's.
+ * Returns the original UUID, by which cloud-init recognizes a re-created instance. That UUID also determines
+ * the owner of backups, so it is dropped if it belongs to another instance.
  */
 function identityFor(
   state: StateView,

@@ -1,4 +1,7 @@
-/** Compares a standby's disks with the stored checksums, part by part, and repairs them from the points. */
+/**
+ * Compares a standby's disks with the stored checksums, one part at a time, and repairs them from the
+ * recovery points.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { comparisonOf, lacksComparison } from '../../../../config/sites/comparison.ts';
@@ -11,8 +14,8 @@ import { bringToPoint, needStandby } from '../bring-to-point.ts';
 import { isHostDown } from '../standby/relocate.ts';
 
 /**
- * A transfer waits for one part at most. Each part reads all of a disk's checksums, so it must not be small
- * either.
+ * The size of one part. A transfer may have to wait for one part, so it must not be large. Each part reads
+ * all checksums of a disk, so it must not be small either.
  */
 export const part_mib = 16_384;
 
@@ -28,7 +31,10 @@ interface PartPlan {
   readonly is_last: boolean;
 }
 
-/** A replica that is out of sync cannot run, so it is not read. */
+/**
+ * Plans the reads for the next part. Replicas that are out of sync are skipped, because the guest cannot run
+ * from them.
+ */
 function planPart({ state, job }: RunContext, { instance, id }: PointRef, since: number): PartPlan {
   const { disks, owner } = needInstance(state, instance);
   const begun = comparisonOf(needStandby(state, instance)).pass;
@@ -49,7 +55,10 @@ function planPart({ state, job }: RunContext, { instance, id }: PointRef, since:
   return { reads, pass: { ...pass, done_mib }, is_last: done_mib >= start_mib };
 }
 
-/** Resolves to a description of the first difference, which has been recorded by then. */
+/**
+ * Resolves to a description of the first difference, which is already recorded by then, or to null if there
+ * is none.
+ */
 async function findDamage(ctx: RunContext, point: PointRef, reads: readonly Read[]): Promise<string | null> {
   for (const { node, node_name, part } of reads) {
     const text = `disk ${part.disk} on node ${node_name} differed from recovery point ${point.id}`;
@@ -59,7 +68,8 @@ async function findDamage(ctx: RunContext, point: PointRef, reads: readonly Read
       'replica.verify',
       { ...point, ...part },
       {
-        // With a separate entry, a cancellation could lose what has been found.
+        // The damage is committed together with the step. With a separate Raft log entry, a cancellation
+        // could lose the finding.
         commit: (found) =>
           found.differing_bytes > 0
             ? [{ type: 'replica-damaged', time: ctx.wall(), ...point, job: ctx.job, text }]
@@ -107,7 +117,7 @@ async function comparePart(ctx: RunContext, point: PointRef, since: number): Pro
   if (damage !== null) {
     await ctx.log(`${damage}, so the standby's disks are written again`, 'warning');
     await bringToPoint(ctx, instance, id, { may_rebuild: false });
-    // The repair may have left a replica out of sync.
+    // The reads are planned again, because the repair may have left a replica out of sync.
     await recordingFailure(ctx, instance, needIntact(ctx, point, (await plan()).reads));
   }
   await ctx.commit('compared', [{ type: 'replica-compared', time: ctx.wall(), ...point, pass, is_last }]);
@@ -121,9 +131,9 @@ function pointToCompare(state: StateView, instance: string, since: number): stri
 }
 
 /**
- * The job must hold the locks of OP_REPLICA_RECEIVE.
- * @param since a pass that an earlier job than this one began does not count
- * @param mayContinue is asked after each part
+ * Compares the standby's disks. The job must hold the locks of OP_REPLICA_RECEIVE.
+ * @param since A job ID. A comparison pass that an earlier job began does not count.
+ * @param mayContinue Called after each part. The comparison stops if it returns false.
  */
 export async function compareDisks(
   ctx: RunContext,
@@ -133,7 +143,7 @@ export async function compareDisks(
 ): Promise<void> {
   const id = await ctx.learn('compared-point', () => pointToCompare(ctx.state, instance, since));
   if (id === null) return;
-  // A promotion would also finish an interrupted load, and leave a dead host.
+  // Like a promotion, this first finishes an interrupted load and moves the standby off a dead host.
   await bringToPoint(ctx, instance, id, { may_rebuild: false });
   while (!(await comparePart(ctx, { instance, id }, since)))
     if (!(await ctx.learn('continue', mayContinue))) return;

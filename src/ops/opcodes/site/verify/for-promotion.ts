@@ -1,13 +1,13 @@
 /**
- * A promotion compares nothing. The leader cancels the comparisons in its way
- * (src/node/local/sites/leader/comparisons.ts).
+ * Warns of known disk damage before a promotion. A promotion does not compare disks itself, and the leader
+ * cancels comparisons that would delay it (src/node/local/sites/leader/comparisons.ts).
  */
 
 import { comparisonOf } from '../../../../config/sites/comparison.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import type { Chosen } from '../chosen.ts';
 
-/** It records no step. */
+/** Only logs warnings, and records no step. */
 export async function warnOfDamage(ctx: RunContext, chosen: readonly Chosen[]): Promise<void> {
   for (const { uuid, name } of chosen) {
     const { damage, failure } = comparisonOf(ctx.state.get('site_replicas', uuid));

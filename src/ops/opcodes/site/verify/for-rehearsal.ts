@@ -1,6 +1,6 @@
 /**
- * A rehearsal boots copies of the points, but a promotion starts the standbys' own disks. So it compares
- * those too.
+ * Compares the standbys' own disks with their checksums during a rehearsal. A rehearsal boots only copies of
+ * the recovery points, but a promotion would start from these disks.
  */
 
 import {
@@ -15,7 +15,7 @@ import { type Chosen, namesOf, transferSlots } from '../chosen.ts';
 import { awaitEach, submitEach } from '../each-instance.ts';
 import { verifyOp } from './replica-verify.ts';
 
-/** Resolves to the problems by UUID. Damage that was repaired is only a warning. */
+/** Resolves to the problems by instance UUID. Damage that was repaired is only a warning. */
 export async function compareForRehearsal(
   ctx: RunContext,
   site: string,

@@ -1,4 +1,7 @@
-/** Has the other site compare its standbys, while their originals are still running. */
+/**
+ * Before a switch, has the other site compare its standbys' disks with their checksums, while the original
+ * guests are still running.
+ */
 
 import { mayCompare } from '../../../../config/sites/comparison.ts';
 import { hasReason } from '../../../../errors/error-info.ts';
@@ -11,11 +14,14 @@ import { type Chosen, wrongState } from '../chosen.ts';
 import { throwFailures } from '../each-instance.ts';
 import { sendEach } from '../replication-run.ts';
 
-/** A short outage must not waste hours of reading. */
-const max_silence_ms = 60_000;
-/** The other site gets this long, and a second for each MiB, which also covers a repair. */
+/** How long the other site may be unreachable. A short outage must not waste hours of reading. */
+const max_outage_ms = 60_000;
+/** The base timeout of the comparison. One second per MiB is added, which also leaves time for a repair. */
 const min_timeout_s = 600;
-/** After a longer comparison, the changes since the last transfer would add to the downtime. */
+/**
+ * If the comparison took longer than this, another point is sent first. Otherwise the changes since the last
+ * transfer would add to the downtime.
+ */
 const resend_after_s = 60;
 
 function timeoutSeconds({ state }: RunContext, chosen: readonly Chosen[]): number {
@@ -24,7 +30,10 @@ function timeoutSeconds({ state }: RunContext, chosen: readonly Chosen[]): numbe
     .reduce((sum, disk) => sum + (state.get('disks', disk)?.size ?? 0), min_timeout_s);
 }
 
-/** For use inside `learn`. Without `since` it returns the first answer. Null if that site cannot compare. */
+/**
+ * Polls the other site until its comparison is done, or returns its first answer if `since` is null. Returns
+ * null if that site cannot compare. Call it inside `ctx.learn`.
+ */
 async function poll(
   ctx: RunContext,
   site: string,
@@ -40,7 +49,7 @@ async function poll(
       if (answer === null || since === null || answer.pending === 0) return answer;
       answered_ms = ctx.now_ms();
     } else if (hasReason(answer, 'unknown-method')) return null;
-    else if (ctx.now_ms() - answered_ms > max_silence_ms)
+    else if (ctx.now_ms() - answered_ms > max_outage_ms)
       throw wrongState(`a switch needs an answer from site ${site}: ${answer.message}`);
     await ctx.pause(Math.min(2_000, 200 + (ctx.now_ms() - began_ms) / 20));
   }
@@ -50,8 +59,9 @@ async function poll(
 }
 
 /**
- * Below feature level 5 it does nothing, and the other site compares unasked.
- * @throws OpError if a standby is not intact
+ * Runs the comparison. Below feature level 5 this does nothing, and the other site compares on its own
+ * initiative.
+ * @throws OpError if a standby is not intact.
  */
 export async function compareForSwitch(
   ctx: RunContext,

@@ -1,6 +1,6 @@
 /**
- * Continues the comparison of one standby. It may end before the pass does, so its submitter reads the
- * record.
+ * Continues the disk comparison of one standby. The job may end before the comparison is complete, so its
+ * submitter must read the progress from the replication record.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -19,7 +19,7 @@ const parse = parser({
   instance_uuid: name,
   instance_name: nullable(name),
   since: integer(1, Number.MAX_SAFE_INTEGER),
-  /** It compares only one part. */
+  /** If true, the job compares only one part. */
   background: optional(flag, false),
 });
 
