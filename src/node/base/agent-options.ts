@@ -1,6 +1,6 @@
 /**
- * What an agent is told on its command line. Everything else is in its data directory or in the replicated
- * state.
+ * Parses the agent's command line and environment variables. All other settings are in its data directory or
+ * in the replicated state.
  */
 
 import { mkdirSync } from 'node:fs';
@@ -15,68 +15,88 @@ import { hasIpv6, wildcardAddress } from '../../drivers/network/ipv6.ts';
 
 export interface AgentOptions {
   readonly name: string;
-  /** Identity, log, state: survives reboots. */
+  /** The directory of the host's identity, the Raft log and the state. It survives reboots. */
   readonly data_dir: string;
-  /** Sockets and guests' run-time files: lost in a reboot. */
+  /** The directory of sockets and of the guests' run-time files. A reboot empties it. */
   readonly run_dir: string;
   readonly log_dir: string;
-  /** Multiaddrs for the mesh. */
+  /** The addresses, as libp2p multiaddrs, on which the mesh (the network between the agents) listens. */
   readonly listen: readonly string[];
-  /** What the command line said, if `listen` has been adapted to the node's address (listen-addresses.ts). */
+  /**
+   * The addresses from the command line. Set only if `listen` has been adapted to the node's address
+   * (listen-addresses.ts).
+   */
   readonly given_listen?: readonly string[];
-  /** Where the gate of mirrored disks listens: two ports above the mesh's. */
+  /**
+   * The address of the disk gate, the process that replicates mirrored disks. Its port is the mesh's port
+   * plus 2.
+   */
   readonly gate_listen: { readonly host: string; readonly port: number };
-  /** Absent: there is no remote API. */
+  /** Undefined if the remote API is disabled. */
   readonly rapi?: RapiOptions;
-  /** Where Ganeti's monitoring agent listens. Absent: there is none. */
+  /** The address of the Ganeti-compatible monitoring agent. Undefined if it is disabled. */
   readonly mond?: { readonly host: string; readonly port: number };
-  /** Nobody chose the address in `mond`, so it answers only while the cluster allows anonymous reading. */
+  /**
+   * True if `mond` is the default address. The monitoring agent then answers only while the cluster allows
+   * anonymous reads.
+   */
   readonly mond_by_default?: boolean;
   readonly timing: Timing;
   readonly test_hooks: boolean;
-  /** The operator's own, used when the cluster says `use_external_mip_script`. */
+  /**
+   * The operator's script that sets up the master IP. It is used if the cluster sets
+   * `use_external_mip_script`.
+   */
   readonly master_ip_script: string;
-  /** The operator's own, run by `skein maintenance run` to reboot this host. */
+  /** The operator's program that `skein maintenance run` calls to reboot this host. */
   readonly reboot_program: string;
-  /** Run by `skein cluster shutdown` to switch this host off. Absent: the driver's default. */
+  /**
+   * The program that `skein cluster shutdown` calls to switch this host off. If undefined, the driver's
+   * default is used.
+   */
   readonly poweroff_program?: string | undefined;
   /**
-   * The operator's own, run now and then to ask whether this host is well (docs/reference/repair.md,
+   * The operator's program that is run periodically to check this host's health (docs/reference/repair.md,
    * "Degraded nodes").
    */
   readonly health_program: string;
-  /** Of the operator's hook scripts. */
+  /** The directory of the operator's hook scripts. */
   readonly hooks_dir: string;
-  /** The operator's own, which connects taps where it exists. */
+  /** The operator's script that connects the guests' tap devices. It is used only if the file exists. */
   readonly vif_script: string;
-  /** Of the operator's restricted commands. */
+  /** The directory of the operator's restricted commands. */
   readonly restricted_dir: string;
-  /** Whether other members may have commands run and files put here. */
+  /** Whether other nodes may run commands on this host and copy files to it. */
   readonly remote_commands: boolean;
-  /** Guests may be emulated where KVM does not work, as in a lab. Absent: `cluster verify` reports them. */
+  /**
+   * True if guests may be emulated where KVM does not work, as in a lab. Otherwise `cluster verify` reports
+   * emulated guests.
+   */
   readonly emulation_allowed?: true;
   /**
    * Emulated guests migrate without a pause. Only tests may ask for this, because it can lose writes to
    * memory.
    */
   readonly live_emulated?: true;
-  /** Directories of OS definitions that are looked into before the usual ones. */
+  /** Directories that are searched for OS definitions before the standard directories. */
   readonly os_paths: readonly string[];
-  /** Searched for storage providers before the standard directories. */
+  /** Directories that are searched for storage providers before the standard directories. */
   readonly provider_paths?: readonly string[];
-  /** Of the replica: when its log is compacted, how a snapshot is cut up. Tests only; absent: the usual. */
+  /**
+   * Overrides when the Raft log is compacted and how snapshots are split into chunks. Only tests set this.
+   */
   readonly raft_limits?: Partial<ReplicaLimits>;
 }
 
-/** Of the remote API (docs/reference/remote-api.md). */
+/** The options of the remote API (docs/reference/remote-api.md). */
 export interface RapiOptions {
   readonly host: string;
   readonly port: number;
-  /** false: plain HTTP, on a loopback address only. */
+  /** If false, the API uses plain HTTP, which is allowed only on a loopback address. */
   readonly ssl: boolean;
-  /** The first file that exists counts. */
+  /** The possible paths of the users file. The first file that exists is used. */
   readonly users: readonly string[];
-  /** The operator's own: certificate and key. */
+  /** The path of the operator's PEM file, with a certificate and its key. */
   readonly certificate: string;
   readonly require_authentication: boolean;
 }
@@ -85,7 +105,7 @@ export class UsageError extends Error {}
 
 const default_port = 1820;
 
-/** The two ports above the mesh's are used too. */
+/** The highest port for the mesh. The agent also uses the next two ports. */
 const max_port = 65_533;
 
 /** The multiaddr for a value of `--listen`: `IP:PORT`, `[IPv6]:PORT`, an address alone, or a multiaddr. */
@@ -107,8 +127,8 @@ function listenMultiaddr(text: string): string {
 }
 
 /**
- * @param argv without node and script.
- * @throws UsageError naming the option, its value and what was expected.
+ * @param argv The arguments, without the paths of Node.js and of the script.
+ * @throws UsageError that names the option, its value and what was expected.
  */
 export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEnv): AgentOptions {
   let values: Record<string, string | undefined | string[] | boolean>;
@@ -183,7 +203,10 @@ const address_pattern = /^(?:\[([^\]]+)\]|([^:]*))(?::(\d{1,5}))?$/;
 
 type Address = { readonly host: string; readonly port: number };
 
-/** Agents that share a machine's loopback interface have an address of their own. */
+/**
+ * Returns the loopback address on which the mesh listens, if any. Agents that share a machine each have their
+ * own.
+ */
 function ownLoopback(listen: readonly string[]): string | undefined {
   return listen.map((address) => address.split('/')[2] ?? '').find((ip) => ip.startsWith('127.'));
 }
@@ -239,10 +262,13 @@ function rapiOptions(
   };
 }
 
-/** Above the mesh's port and the one next to it, where strangers ask who is there. */
+/**
+ * The disk gate's port relative to the mesh's port. The port between them belongs to the status page
+ * (`who_port`).
+ */
 export const gate_port_offset = 2;
 
-/** On the address that most can reach. */
+/** Returns the disk gate's address. It prefers the IPv6 wildcard address, which the most peers can reach. */
 export function gateListen(listen: readonly string[]): AgentOptions['gate_listen'] {
   const addresses = listen.map((address) => {
     const [, , host = '', , port] = address.split('/');
@@ -256,7 +282,7 @@ export function gateListen(listen: readonly string[]): AgentOptions['gate_listen
   );
 }
 
-/** The directories an agent needs, mode 0700. */
+/** Creates the agent's directories with mode 0700. */
 export function makeDirectories(options: AgentOptions): void {
   for (const directory of [options.data_dir, options.run_dir, options.log_dir])
     mkdirSync(directory, { recursive: true, mode: 0o700 });

@@ -1,4 +1,4 @@
-/** What a running member of a cluster offers to the APIs. It is started in member.ts. */
+/** The interface that a running cluster member offers to the APIs. member.ts creates it. */
 
 import type { Change, StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
@@ -32,7 +32,7 @@ import type { Mesh } from './typed-mesh.ts';
 export interface Member {
   readonly options: AgentOptions;
   readonly env: Env;
-  /** All work that users ask for goes through it. */
+  /** The scheduler through which all work that users request must go. */
   readonly requests: RequestScheduler;
   readonly drivers: Drivers;
   readonly mesh: Mesh;
@@ -42,7 +42,7 @@ export interface Member {
   /** Absent in simulations. */
   readonly inspectStandbys?: InspectNode | undefined;
   readonly state: StateView;
-  /** Writes the state image, as a compaction of the log does. */
+  /** Writes the state to its image on disk, as a compaction of the Raft log does. */
   flush(): Promise<unknown>;
   readonly events: EventLog;
   readonly lease: LeaseLoop;
@@ -52,48 +52,62 @@ export interface Member {
   readonly node_uuid: string;
   readonly file: MemberFile;
   readonly placement: PlacementService;
-  /** null: this host keeps none. */
+  /** Null if this host keeps no job archive. */
   readonly archive: SharedArchive | null;
   readonly measures: Pick<Host['measures'], 'lookUpName'>;
   readonly opcodeNames: readonly string[];
-  /** Tests only; null in a real agent. */
+  /** The crash injection for tests. Null in production. */
   readonly crash: CrashPoint | null;
   liveNodes(): ReadonlyMap<string, LiveNode>;
-  /** Storage directories that hang or fail on this node; on the leader, also those of the other nodes. */
+  /**
+   * Returns warnings about storage directories that hang or fail on this node. The leader also includes those
+   * of the other nodes.
+   */
   storageWarnings(): readonly Remark[];
-  /** Repeats this host's probes, and ends within seconds. */
+  /** Reruns this host's health checks. It finishes within seconds. */
   probeNow(): Promise<ProbeReport>;
-  /** Whether an instance of this node would start once its disks are here. */
+  /** Checks whether an instance would start on this node once its disks are here. */
   checkArrival(instance: Instance): Promise<DryStart>;
   addressProblems(): Promise<readonly AddressProblem[]>;
-  /** The copies of nodes that this host has refused, and this host itself if it is one. */
+  /**
+   * Returns the cloned hosts (copies of a node, with its key) that this host has refused. It includes this
+   * host if it is such a copy.
+   */
   copies(): readonly NodeCopy[];
   /** Whether other nodes are connected to another host with this host's key. */
   hasRival(): boolean;
   /**
-   * What holds repair back in the whole cluster, as the leader said with a read just now; '': nothing, or not
-   * known.
+   * Returns why automatic repair is on hold in the whole cluster, as the leader reported in a recent read.
+   * Empty if it is not on hold, or if that is unknown.
    */
   repairHeld(): string;
-  /** How many committed entries each member lacked when the leader last heard of it; by member number. */
+  /**
+   * Returns, by member ID, how many committed entries each member lacked at its last contact with the leader.
+   */
   lags(): ReadonlyMap<number, number>;
   /**
-   * Resolves when this replica has applied an index that the leader confirmed after the call. `with_live`:
-   * brings what the nodes reported last, too.
+   * Resolves when this replica has applied an index that the leader confirmed after the call. With
+   * `with_live`, it also fetches the nodes' latest reports.
    */
   readBarrier(timeout_ms: number, with_live: boolean): Promise<void>;
-  /** When something was last applied or confirmed (own clock). */
+  /** Returns when an entry was last applied or a read was last confirmed, on this host's clock. */
   appliedAt(): number;
   onApplied(handler: () => void): () => void;
   onChanges(handler: ChangesHandler): () => void;
   /** Encrypts a secret so that it can be put into the state. */
   seal(text: string): Promise<string>;
-  /** @throws Error while this host lacks the key of the cluster's secrets */
+  /**
+   * Decrypts a secret.
+   * @throws Error while this host lacks the cluster's encryption key.
+   */
   unseal(sealed: string): string;
   /** Computes a secret from the cluster's key. Rejects while this host lacks that key. */
   deriveSecret(purpose: string): Promise<Uint8Array>;
   stateEntries(): Iterable<Change>;
-  /** Await it before `stateHash`, which would otherwise block for long after many changes. */
+  /**
+   * Await this before `stateHash`, which would otherwise block the event loop for a long time after many
+   * changes.
+   */
   prepareHash(): Promise<void>;
   stateHash(): { readonly index: number; readonly hash: string };
   /**
@@ -101,7 +115,10 @@ export interface Member {
    * (docs/internals/consensus.md).
    */
   surveyRecovery(): Promise<RecoverLook>;
-  /** Before leaving the cluster for good: nothing is begun here any more, and no step's program runs. */
+  /**
+   * Prepares for leaving the cluster permanently. Afterwards, no new work starts on this node and no program
+   * of a job step is running.
+   */
   retire(reason: string): Promise<void>;
   close(hand_over: boolean): Promise<void>;
 }

@@ -41,14 +41,14 @@ type OfInstance = { instance: string };
 type OfDraft = { name: string; attempt: string };
 
 export interface MasterIpAnswer {
-  /** Why the node could not serve the master IP; '' if nothing is known against it. */
+  /** Why the node could not serve the master IP. Empty if no problem is known. */
   readonly problem: string;
   /**
-   * The members that it reaches over the network of the master IP. Null if it has no node address in that
-   * network.
+   * The members that the node reaches over the network of the master IP. Null if it has no node address in
+   * that network.
    */
   readonly reached: readonly number[] | null;
-  /** It has been the leader, and could not serve the address then. */
+  /** True if the node recently failed to serve the address when it was the leader. */
   readonly has_failed: boolean;
 }
 
@@ -101,12 +101,13 @@ export interface PeerMethods {
   /** `peers` is null unless the answering member's state is newer than `index`. */
   'member.peers': { params: { index: number }; result: { index: number; peers: MeshPeer[] | null } };
   /**
-   * Tells that `member` has applied the Raft log up to `index`. Returns what an earlier `life` of its agent
-   * has told.
+   * Reports that `member` has applied the Raft log up to `index`. `life` identifies one run of its agent.
+   * Returns the index that an earlier run has reported.
    */
   'member.witness': { params: { member: number; life: string; index: number }; result: { index: number } };
   /**
-   * Has the member dial these peers at new addresses. Returns those of its own `ips` that it does not have.
+   * Makes the member dial these peers at new addresses. `ips` are the addresses that it should have itself,
+   * and it returns those that it lacks.
    */
   'member.moved': {
     params: { peers: readonly Pick<MeshPeer, 'peer_id' | 'addresses'>[]; ips: readonly string[] };
@@ -117,7 +118,7 @@ export interface PeerMethods {
 
   /**
    * `is_on_interface` is false if an operator's script does not use the master netdev. Releases up to 0.2.0
-   * lack it.
+   * lack this method.
    */
   'master-ip.can-serve': {
     params: { members: readonly number[]; is_on_interface: boolean };
@@ -133,15 +134,19 @@ export interface PeerMethods {
   /** The result is that of the verb in `NodeVerbs`. */
   'node.call': { params: StepCall; note: Progress; result: unknown };
   /**
-   * Agents of feature level 3 first apply the Raft log up to `index`, and report as much as the verb does.
+   * Agents at feature level 3 or higher first apply the Raft log up to `index`, and then report the same
+   * details as the job step `node.verify`.
    */
   'node.verify': { params: { index?: number }; result: NodeVerifyReport };
   'storage.providers': { params: None; result: readonly ProviderReport[] };
   'storage.has-marker': { params: { name: string }; result: boolean };
-  /** These return null if the range matches the caller's hash. */
+  /**
+   * These two methods read a range of a disk or a snapshot. They return null if the range matches the
+   * caller's hash.
+   */
   'disk.read': { params: ReadAsk; result: Uint8Array | null };
   'snapshot.read': { params: ReadAsk & { snapshot: string; index: number }; result: Uint8Array | null };
-  /** See `WindowReader`. */
+  /** Returns which parts of one window of a snapshot are holes. See `WindowReader`. */
   'snapshot.holes': { params: { snapshot: string; index: number; window: number }; result: Uint8Array };
   'backup.read': { params: BackupReadAsk; result: Uint8Array | null };
   'backup.directory': { params: DirectoryCall; result: unknown };
@@ -149,20 +154,26 @@ export interface PeerMethods {
   'export.open': { params: OfDraft; result: null };
   'export.put': { params: OfDraft & { file: string; offset: number; chunk: PackedChunk }; result: null };
   'export.finish': { params: OfDraft & { file: string; size_bytes: number }; result: null };
-  /** These read a dump there, as a `ChunkReader` does. */
+  /** These methods read a disk dump on the node that stores the export, as a `ChunkReader` does. */
   'export.map': { params: { path: string; offset: number }; result: readonly number[] };
   'export.read': { params: { path: string; offset: number; compress: boolean }; result: PackedChunk | null };
-  /** A range of a cached image, by its UUID. */
+  /** Reads a range of a cached image. `image` is its UUID. */
   'image.read': { params: { image: string; offset: number; length: number }; result: Uint8Array };
   'mirror.hash': { params: HashAsk; result: readonly string[] };
-  /** Claims or returns the node's turn for a background comparison. False: another disk has it. */
+  /**
+   * Claims or releases the node's slot for a background comparison of replicas. Returns false if another disk
+   * holds the slot.
+   */
   'mirror.compare-turn': { params: { disk: string; is_over: boolean }; result: boolean };
   /**
-   * Asks the primary to compare a disk, unless its last comparison is no longer this one. Releases up to
-   * 0.2.0 lack it.
+   * Asks the primary node to compare a disk's replicas, unless it has compared them since `compared_at`.
+   * Releases up to 0.2.0 lack this method.
    */
   'mirror.compare-soon': { params: { disk: string; compared_at: number | null }; result: null };
-  /** Has the secondary advance the generations of its replicas after a stop. It needs feature level 6. */
+  /**
+   * Makes the secondary node advance the generations of its replicas after the guest has stopped. It needs
+   * feature level 6.
+   */
   'mirror.advance': { params: { instance: string }; result: null };
   'mirror.follow': { params: FollowAsk; result: MirrorPeer };
   /** These copy a disk of a stopped instance to its secondary (mirror/stopped-copy.ts). */
@@ -188,18 +199,25 @@ export interface PeerMethods {
   'firewall.counters': { params: { nics: readonly string[]; skip_zeros: boolean }; result: CounterReport };
   'firewall.drops': { params: { nics: readonly string[]; cursor: string }; result: DropReport };
   /**
-   * Whether this node can ask the BMC of another, as it must when it leads. The result is why not, or null.
+   * Checks whether the called node can query the BMC of `node`, which it must do as the leader. Returns the
+   * reason if it cannot, or null.
    */
   'bmc.check': { params: { node: string }; result: string | null };
   'firewall.enforced': {
     params: { index: number };
     result: { nics: readonly EnforcedNic[]; problems: readonly string[] };
   };
-  /** Gives the node a copy of what the caller has restored for its guests. Releases up to 0.2.0 lack it. */
+  /**
+   * Gives the node a copy of the caller's events about repairs to its guests' networking. Releases up to
+   * 0.2.0 lack this method.
+   */
   'network.events': { params: { events: readonly NetworkEvent[] }; result: null };
-  /** Whether the node sees that marker file in a backup target; null if it has no such directory. */
+  /**
+   * Returns whether the node sees the marker file `name` in a backup target, or null if it has no such
+   * directory.
+   */
   'probe.target-marker': { params: { target: string; name: string }; result: boolean | null };
-  /** What the node last saw of its bridges. With `fresh`, it looks again. */
+  /** Returns the node's last survey of its bridges. With `fresh`, the node surveys them again. */
   'probe.bridges': { params: { fresh?: boolean }; result: Bridges };
   /**
    * Broadcasts a frame on these bridges, and tests the mesh to these members. Returns the bridges that have
@@ -210,8 +228,8 @@ export interface PeerMethods {
     result: Readonly<Record<string, { mac: string; mtu: number }>>;
   };
   /**
-   * Which of the addresses each bridge has received frames from, and which members are reached over the
-   * primary network.
+   * Returns the addresses from which each bridge has received frames, and the members that are reachable over
+   * the primary network.
    */
   'probe.frames-heard': {
     params: {
@@ -228,12 +246,15 @@ export interface PeerMethods {
   'console.check': { params: OfInstance; result: ConsoleCheck | null };
   /** Returns null if the guest is not running on that node. */
   'console.survey': { params: OfInstance; result: ConsoleSurvey | null };
-  /** Returns base64. */
+  /** Returns the guest's console log in base64. */
   'console.log': { params: OfInstance; result: string };
-  /** The same from before the guest last ended. Releases up to 0.2.0 lack it. */
+  /**
+   * Like `console.log`, but returns the output from before the guest last ended. Releases up to 0.2.0 lack
+   * this method.
+   */
   'console.last-words': { params: OfInstance; result: string };
   'guest.details': { params: None; result: readonly GuestDetails[] };
-  /** The deliveries that fail on this node as the leader, by the UUID of the target. */
+  /** Returns the alert deliveries that fail on this node as the leader, by the UUID of the alert target. */
   'alerts.failures': { params: None; result: readonly (readonly [string, DeliveryFailure])[] };
   /** Opens the port for the ACME order that is open at this index. Returns why it cannot, or null. */
   'acme.listen': { params: { index: number }; result: string | null };
@@ -253,7 +274,7 @@ export interface PeerMethods {
     result: { jobs: readonly Job[]; more: readonly number[] };
   };
 
-  // Probes of paths. Older releases lack these methods.
+  // Health checks of the network paths between nodes. Older releases lack these methods.
   /** Whether a program listens on a TCP port of `node`. Any other node passes the question on. */
   'paths.listens': { params: { node: string; port: number; is_gate: boolean }; result: boolean };
   /** The node accepts one connection on each of the ports that it returns, for a few seconds. */
@@ -286,8 +307,8 @@ export interface PeerMethods {
   /** Counts a login on the leader. Returns the milliseconds that the client must wait, or 0. */
   'login.note': { params: LoginEvent; result: number };
   /**
-   * For the events `right` and `wrong`, which the `login.note` of an older release would take for
-   * `undecided`.
+   * Like `login.note`, for the events `right` and `wrong`. An older release's `login.note` would mistake them
+   * for `undecided`.
    */
   'login.outcome': { params: LoginEvent; result: number };
 
@@ -304,7 +325,7 @@ export type PeerParams<M extends PeerMethod> = PeerMethods[M]['params'];
 export type PeerResult<M extends PeerMethod> = PeerMethods[M]['result'];
 export type PeerNote<M extends PeerMethod> = PeerMethods[M] extends { note: infer Note } ? Note : never;
 
-/** Calls a method on the node with this UUID. Settles in bounded time. */
+/** Calls a method on the node with this UUID. The call always settles within a timeout. */
 export type AskNode = <M extends PeerMethod>(
   node_uuid: string,
   method: M,
@@ -315,7 +336,7 @@ export type AskNode = <M extends PeerMethod>(
 export interface HeldPort {
   readonly host: string;
   readonly port: number;
-  /** All ports that its service needs. */
+  /** The whole range of ports that the service needs. */
   readonly range: readonly [first: number, last: number];
 }
 
@@ -331,16 +352,16 @@ export interface ReadAsk {
   readonly disk: string;
   readonly offset: number;
   readonly length: number;
-  /** Of what is here: the same is not sent. */
+  /** The hash of the data that the caller already has. If the range has the same hash, it is not sent. */
   readonly hash: string;
-  /** The answer may be gzipped: it is if it is shorter than the range. */
+  /** Allows a gzipped answer. An answer is gzipped exactly if it is shorter than the range. */
   readonly compress?: true;
 }
 
 export interface BackupReadAsk extends ReadAsk {
-  /** Of the backup. */
+  /** The name of the backup. */
   readonly name: string;
-  /** uuid of the image. */
+  /** The UUID of the disk image in the backup. */
   readonly image: string;
   readonly size_mib: number;
 }
@@ -361,7 +382,7 @@ export interface HashAsk {
   readonly disk: string;
   readonly offset: number;
   readonly length: number;
-  /** One hash for each so many bytes. */
+  /** One hash is returned for each block of this size. */
   readonly block_bytes: number;
 }
 
@@ -371,22 +392,22 @@ export interface SyncAsk {
 }
 
 export interface FollowAsk extends SyncAsk {
-  /** Of the primary's gate. */
+  /** The fingerprint of the primary node's disk gate. */
   readonly fingerprint: string;
-  /** The copy answered writes with errors before. */
+  /** True if the secondary replica has failed writes before. */
   readonly failed?: true;
   /** The secondary's recorded generation. After a reboot, that node's own state may have an earlier one. */
   readonly generation?: { readonly id: string; readonly number: number };
 }
 
-/** A host's answer to one that wants to switch off. */
+/** A host's answer to another host that is about to switch off. */
 export interface ShutdownStatus {
   readonly shutting_down: boolean;
   /** Whether its guests would be paused without a lease. */
   readonly armed: boolean;
   /**
-   * The names of its guests whose writes could wait for secondary replicas, by the UUID of the secondary
-   * node.
+   * The names of this host's guests whose writes could wait for secondary replicas, by the UUID of the
+   * secondary node.
    */
   readonly replicating: Readonly<Record<string, readonly string[]>>;
 }
@@ -409,15 +430,19 @@ export interface ConsoleCheck {
   readonly started_paused: boolean;
 }
 
-/** What a host says of its own replica. */
+/** A host's report on its own Raft replica, for a cluster recovery. */
 export interface RecoverAnswer {
-  /** Whom it follows, or itself; 0: nobody. */
+  /** The member ID of the leader that the host knows, which may be the host itself. 0 if it knows none. */
   readonly leader: number;
   readonly term: number;
   readonly last_index: number;
   readonly last_term: number;
-  /** Wall clock of its last command, in Unix seconds; null: not in its log any more. */
+  /**
+   * The Unix time in seconds of the host's last command. Null if that command is no longer in its Raft log.
+   */
   readonly last_time: number | null;
-  /** Its storage is damaged: it has no vote and its log may lack anything. */
+  /**
+   * True if the host's storage is damaged. The host then cannot vote, and its Raft log may lack any entry.
+   */
   readonly faulty: boolean;
 }

@@ -1,4 +1,4 @@
-/** The mesh carries any method and payload. This file gives the agents' calls their types. */
+/** Adds types to the mesh, the RPC layer between agents, which itself accepts any method name and payload. */
 
 import type { CallOptions, RawMesh, RpcHandler } from '../../mesh/mesh-types.ts';
 import type { PeerMethod, PeerNote, PeerParams, PeerResult } from './peer-calls.ts';
@@ -19,5 +19,8 @@ export interface Mesh extends Omit<RawMesh, 'call' | 'handle'> {
   ): void;
 }
 
-/** The one place where payloads get their types. Only authenticated members can send them. */
+/**
+ * This cast is the only place where payloads get their types. They are not validated, because only
+ * authenticated members can send them.
+ */
 export const typedMesh = (mesh: RawMesh): Mesh => mesh as Mesh;

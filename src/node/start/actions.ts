@@ -1,4 +1,4 @@
-/** The implementation of each verb that src/ops/verbs declares. */
+/** Maps each verb (a type of job step, declared in src/ops/verbs) to its implementation on a node. */
 
 import type { Actions } from '../base/steps/types.ts';
 import { lackedAddresses } from '../cluster/membership/address-check.ts';

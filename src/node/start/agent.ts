@@ -1,5 +1,6 @@
 /**
- * The life of an agent: it starts its member if this host is in a cluster, and serves the APIs either way.
+ * Starts and stops the agent. It starts the cluster member if this host is in a cluster, and serves the APIs
+ * in either case.
  */
 
 import { mkdir } from 'node:fs/promises';
@@ -46,9 +47,9 @@ export interface AgentDeps {
   readonly drivers: HostDrivers;
   readonly version: string;
   readonly supervisor: Supervisor;
-  /** Tests only; null in a real agent. */
+  /** The crash injection for tests. Null in production. */
   readonly crash: CrashPoint | null;
-  /** Ends the process: the keeper starts it again, into its new life. */
+  /** Ends the process. The keeper then starts a new agent. */
   exit(code: number): void;
 }
 
@@ -64,14 +65,19 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   let services: MemberServices | null = null;
   const record: Recorder = async (event) => services?.record(event);
   const watchChanges: ChangeWatcher = async (method, params) => services?.watchChanges(method, params);
-  /** The membership of a host that stands down: its cluster was recovered without it. */
+  /**
+   * The content of `member.json` if this host has stood down, because its cluster was recovered without it.
+   */
   let stood: MemberFile | null = null;
   let restarting = false;
   const node_warning = nodeVersionWarning(process.version);
   if (node_warning) env.log('warn', node_warning);
   let outside: ReadonlyMap<string, ApiHandler> = new Map();
   let methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'> = outside;
-  /** Looks the method up at each call: founding and joining change what there is. */
+  /**
+   * Looks the method up at each call, because the set of methods changes when the host creates or joins a
+   * cluster.
+   */
   const current: ReadonlyMap<string, ApiHandler> = {
     get: (name: string) => methods.get(name),
     has: (name: string) => methods.get(name) !== undefined,
@@ -86,7 +92,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       const stopped = member;
       member = null;
       methods = outside;
-      // No other membership may begin here until the agent has restarted.
+      // This host must not create or join a cluster until the agent has restarted.
       restarting = true;
       await services?.stopServing();
       await services?.close();
@@ -113,7 +119,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       setImageAside: () => setImageAside(options.data_dir),
       certificate: async () => services?.certificate() ?? null,
       left(reason) {
-        // What is left of its state is nothing to answer from.
+        // Stop answering from the remaining state, which is no longer valid.
         methods = outside;
         leave(reason, Number.POSITIVE_INFINITY).catch((error: Error) =>
           env.fatal(
@@ -137,15 +143,15 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   }
 
   /**
-   * Guests first, membership after: a host that dies in between is still a member, and ends them when asked
-   * again.
+   * Stops the guests before it deletes `member.json`. A host that crashes in between is still a member, and
+   * stops them when it is asked to leave again.
    */
   async function leave(reason: string, tries: number): Promise<void> {
     env.log('warn', 'leaving the cluster', { reason });
     await Promise.all([services?.retire(), member?.retire(reason)]);
     await endGuests({ env, hypervisors: deps.drivers.hypervisors }, tries);
     await removeMemberFile(host.membership);
-    // After the answer to whoever asked.
+    // Exit after a delay, so that the answer reaches the caller first.
     env.after(50, () => deps.exit(0));
   }
 
@@ -156,7 +162,8 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     member: () => member,
     stood: () => stood,
   };
-  // These methods use the core directly, and some of them start it.
+  // These methods use the agent's core directly, and some of them start it. They therefore run outside the
+  // supervised service that received the call.
   const inCore = ([name, handler]: readonly [string, ApiHandler]): [string, ApiHandler] => [
     name,
     (...args) => supervisor.outside(() => handler(...args)),

@@ -1,7 +1,7 @@
 /**
- * What a leader does beyond replicating: grants leases, runs jobs, decides on repairs, keeps the voters in
- * order. Made when its term's own entry is applied, ended at once when the lead is lost; a new one knows
- * nothing of an old one but what is in the log.
+ * Starts the work that a leader does besides replication: granting leases, running jobs, deciding on repairs
+ * and adjusting the voters. The duties begin when the first entry of the leader's term is applied, and stop
+ * at once when the leadership is lost. They know nothing about earlier terms except what is in the Raft log.
  */
 
 import type { Change } from '../../config/api.ts';
@@ -50,23 +50,29 @@ export interface LeaderDuties {
   readonly sites: SiteLoop;
   live(): ReadonlyMap<string, LiveNode>;
   evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
-  /** Takes an operator's word that a node is off in that boot. @throws CommandRefused while it is heard */
+  /**
+   * Records an operator's confirmation that a node is powered off in the given boot.
+   * @throws CommandRefused if the node has sent a heartbeat recently.
+   */
   vouch(uuid: string, vouch: { boot: number; by: string; text: string }): Promise<void>;
-  /** What the choice of voters waits for or lacks, in words; '' when all is as it should be. */
+  /** Describes what the choice of voters lacks or waits for. Empty if the voters are as they should be. */
   votersReason(): string;
-  /** Something that the choice of voters or of the leader depends on has changed outside the state. */
+  /**
+   * Call it when something outside the replicated state has changed that affects the choice of voters or of
+   * the leader.
+   */
   wakeVoters(): void;
-  /** {@link HaLoop.awaitsPeer} */
+  /** See {@link HaLoop.awaitsPeer}. */
   awaitsPeer(): boolean;
-  /** {@link HaLoop.held} */
+  /** See {@link HaLoop.held}. */
   held(): string;
-  /** {@link HaLoop.liftBrake} */
+  /** See {@link HaLoop.liftBrake}. */
   liftBrake(): Promise<readonly string[] | null>;
   readonly leave: HaLoop['leave'];
   standings(): readonly MemberStanding[];
-  /** @throws CommandRefused `invalid` with nothing proposed, for a command that no replica would take */
+  /** @throws CommandRefused `invalid`, without proposing anything, if the command is malformed. */
   propose(command: Command): Promise<{ index: number; value: unknown }>;
-  /** Entries were applied. */
+  /** Call it when entries have been applied. */
   wake(): void;
   stop(): void;
 }
@@ -82,24 +88,24 @@ export interface LeaderDutiesDeps {
   readonly checkStandbys: SiteLoopDeps['checkStandbys'];
   readonly self_member: number;
   readonly self_boot: number;
-  /** {@link ColdStartDeps.is_cold} */
+  /** See {@link ColdStartDeps.is_cold}. */
   readonly is_cold: boolean;
   readonly placement: PlacementEngine;
-  /** Since when this agent's mesh listens, on its own clock. */
+  /** When this agent's mesh began to listen, on the agent's own clock. */
   readonly mesh_since_ms: number;
-  /** A member was taken out of the Raft group: tell it while it may still hear. */
+  /** Notifies a member that it was removed from the Raft group, while it can still be reached. */
   memberRemoved(member: number): Promise<void>;
-  /** {@link HaLoopDeps.onUnconfirmed} */
+  /** See {@link HaLoopDeps.onUnconfirmed}. */
   onUnconfirmed(node_uuid: string): void;
-  /** Of another host, by an out-of-band program. */
+  /** These two methods query and switch off another host's power through an out-of-band program. */
   isPowered(program: string, node: string): Promise<boolean>;
   powerOff(program: string, node: string): Promise<void>;
-  /** Tests only; null in a real agent. */
+  /** The crash injection for tests. Null in production. */
   readonly crash: CrashPoint | null;
 }
 
 /**
- * What is of the wrong shape is refused before it costs an entry of every log.
+ * Refuses a malformed command before it takes up an entry in every member's Raft log.
  * @throws CommandRefused `invalid`
  */
 function checkShape(command: Command): void {
@@ -142,7 +148,10 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
   let stopped = false;
   const since_ms = env.now_ms();
 
-  /** A turn later: then the granter has the report, and there is an engine. */
+  /**
+   * Deferred to a microtask, because by then the granter has stored the node's report and `engine` is
+   * initialized.
+   */
   const nodesChanged = () => queueMicrotask(() => engine.nodesChanged());
   const clocks = createClockRates();
   const overload = createOverloadWatch();
@@ -246,8 +255,8 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     isOverloaded,
     async removeMember(member) {
       await voters.removeMember(member);
-      // Before its removal is recorded: from then on the mesh does not reach it, and a later leader has no
-      // reason to try.
+      // Notify the member before the node's removal is recorded. Afterwards the mesh no longer reaches it,
+      // and a later leader has no reason to try.
       await deps.memberRemoved(member);
     },
   };

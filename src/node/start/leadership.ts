@@ -1,4 +1,7 @@
-/** Follows this member's Raft role: while it leads, it runs the leader's duties and holds the master IP. */
+/**
+ * Follows this member's Raft role. While the member is the leader, it runs the leader's duties
+ * (leader-duties.ts) and holds the master IP.
+ */
 
 import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
 import type { KeeperClient } from '../../keeper/keeper-client.ts';
@@ -18,23 +21,29 @@ import type { EventLog } from '../services/api/events.ts';
 import type { LeaderDutiesDeps } from './leader-duties.ts';
 import { type LeaderDuties, startLeaderDuties } from './leader-duties.ts';
 
-/** For one run of an out-of-band script, as in Ganeti. */
+/** The timeout for one run of an out-of-band script, as in Ganeti. */
 const power_off_timeout_ms = 60_000;
 
-/** Time for a predecessor's stop script, and for the difference between two clocks. */
+/**
+ * The time allowed for the previous leader's stop script to remove the master IP, and for the difference
+ * between two clocks.
+ */
 const removal_ms = 300;
-/** An operator's script may be slow. After a second, the address is removed without it. */
+/**
+ * The same allowance if an operator's script is used, which may be slow. After a second, the address is
+ * removed without the script.
+ */
 const external_removal_ms = 1_300;
 
 /**
- * The duties of a new leader keep its event loop busy, so they wait this long at most for the master IP to
- * come up.
+ * A new leader's duties keep its event loop busy, so they are delayed by at most this long to let the master
+ * IP come up first.
  */
 const address_head_start_ms = 50;
-/** For that, and for the commit of the term's first entry. */
+/** How long calls wait for a new leader. It covers that delay and the commit of the term's first entry. */
 const takeover_ms = 500;
 
-/** No election takes this long, so the cluster had no quorum. */
+/** No election takes this long, so a longer time without a leader means that the cluster had no quorum. */
 const outage_ms = 30_000;
 
 export interface LeadershipDeps
@@ -63,13 +72,16 @@ export interface LeadershipDeps
 
 export interface Leadership {
   readonly master: MasterRole;
-  /** Why this member does not serve the master IP although it leads; '' if nothing is wrong. */
+  /**
+   * Returns why this member does not serve the master IP although it is the leader. Empty if nothing is
+   * wrong.
+   */
   masterIpProblem(): Promise<string>;
-  /** Null while this member does not lead. */
+  /** Returns null while this member is not the leader. */
   duties(): LeaderDuties | null;
   /**
-   * Resolves when this member, which was just elected, has its duties, or soon if it gets none. Otherwise
-   * null.
+   * If this member was just elected and has not started its duties, returns a promise that resolves when it
+   * has, or after a short timeout. Otherwise returns null.
    */
   takingOver(): Promise<void> | null;
   /** Starts or stops the duties to match the role. Call it once when all peer calls have their handlers. */
@@ -85,7 +97,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
   let duties: LeaderDuties | null = null;
   let closing = false;
   let leaderless_since_ms: number | null = env.now_ms();
-  /** When a predecessor that is cut off has removed the master IP. */
+  /** The time by which a previous leader that is cut off will have removed the master IP. */
   let address_free_ms = 0;
   let head_start = { term: 0, is_over: true };
   let takeover: { readonly done: Promise<void>; end(): void } | null = null;
@@ -96,7 +108,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
       const status = replica.status();
       if (closing || status.role !== 'leader' || !status.established) return null;
       if (duties?.awaitsPeer() ?? status.configuration.voters.length === 1) return null;
-      // A copy of the only voter elects itself.
+      // A clone of the only voter would elect itself, and must not take the master IP.
       if (deps.admission.isOnOtherMachine()) return null;
       const now_ms = env.now_ms();
       if (now_ms < address_free_ms) return null;
@@ -137,7 +149,10 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
     return !head_start.is_over;
   }
 
-  /** A working leader would have recorded this host's boot. */
+  /**
+   * Whether the whole cluster was probably down. If this host's boot is not recorded yet, there was no
+   * working leader to record it.
+   */
   function isColdStart(): boolean {
     const is_new_boot = keeper.boot > (state.get('nodes', file.node_uuid)?.boot ?? Infinity);
     return is_new_boot || env.now_ms() - (leaderless_since_ms ?? Infinity) > outage_ms;
@@ -159,7 +174,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
     return done;
   }
 
-  /** A member that loses the lead first stops granting leases, then releases the address. */
+  /** A member that loses the leadership first stops granting leases, and then releases the master IP. */
   function reconcile(): void {
     const status = replica.status();
     const leads = !closing && status.role === 'leader' && status.established;
@@ -197,7 +212,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
         status.term,
       );
       leaderless_since_ms = null;
-      // Only the duties know whether a lone voter may hold the address.
+      // Check the master IP again, because only the duties know whether a single voter may hold it.
       master.wake();
       env.log('info', 'leader', { term: status.term });
       proposePendingInit().catch((error: Error) =>
@@ -244,7 +259,7 @@ function masterParams({ machine, options }: LeadershipDeps): MasterIpParams | nu
   };
 }
 
-/** Null on a host that has no interfaces to watch. */
+/** Returns null on a host that has no network interfaces to watch. */
 function watchMaster(
   deps: LeadershipDeps,
   role: MasterRole,
@@ -275,7 +290,7 @@ function watchMaster(
   });
 }
 
-/** @param deadline until when this member may hold the master IP; null if it may not */
+/** @param deadline Returns until when this member may hold the master IP, or null if it may not hold it. */
 function startMasterRole(
   deps: LeadershipDeps,
   deadline: () => number | null,

@@ -1,7 +1,8 @@
 /**
- * The agent process: started by the keeper with a pipe on descriptor 3. It makes the real world's parts and
- * hands them to the agent; it ends when its keeper is gone, on a signal after handing the lead on, and on
- * anything unforeseen that is not the failure of a service.
+ * The entry point of the agent process. The keeper (the host's supervisor process) starts it with a pipe on
+ * file descriptor 3. It creates the real environment, host and drivers, and passes them to the agent. The
+ * process exits when the keeper is gone, on a signal after handing over the leadership, and on any unexpected
+ * error that is not the failure of a supervised service.
  */
 
 import '../base/host/heap-limits.ts';
@@ -28,13 +29,19 @@ import { Supervisor } from './supervision/supervisor.ts';
 const exit_usage = 2;
 const close_timeout_ms = 8_000;
 
-/** The gate's bundle is beside the agent's, its source in a folder of its own. */
+/**
+ * Returns the command that starts the disk gate. Its bundle is next to the agent's bundle, and its source is
+ * in src/gate.
+ */
 function gateArgv(): readonly string[] {
   const program = import.meta.url.endsWith('.ts') ? '../../gate/main.ts' : './gate.cjs';
   return [process.execPath, fileURLToPath(new URL(program, import.meta.url))];
 }
 
-/** The bundle of the agent has imported it already, in its first line. */
+/**
+ * Returns the start guard, which holds the connection to the keeper. The agent's bundle has already imported
+ * that module in its first line.
+ */
 async function startGuard(): Promise<StartGuard> {
   const program = import.meta.url.endsWith('.ts') ? '../../keeper/start-guard/guard.ts' : './start-guard.mjs';
   const { start_guard } = (await import(new URL(program, import.meta.url).href)) as {
@@ -65,7 +72,7 @@ async function main(): Promise<void> {
   makeDirectories(given);
   const { stream, leased } = await startGuard();
   const keeper = await connectKeeper({ stream, data_dir: given.data_dir, onLease: leased });
-  // An agent without its keeper may not hold a lease, hence may do nothing.
+  // Without its keeper, an agent may not hold a lease, so it cannot do any work.
   keeper.onClosed(() => {
     env.log('error', 'lost the connection to the keeper');
     process.exit(1);
@@ -104,8 +111,8 @@ async function main(): Promise<void> {
 // Standard error may be a file on a full disk, and a lost line must not end the agent.
 process.stderr.on('error', () => undefined);
 main().catch((error: Error) => {
-  // A damaged log is set aside; this one was begun just now and reads back wrong. The keeper must not try it
-  // for ever.
+  // An existing damaged Raft log is set aside, so this error means that a newly created log reads back wrong.
+  // Exit with the fatal status, so that the keeper does not restart the agent forever.
   if (error instanceof LogCorruptError) {
     const what = {
       time: new Date().toISOString(),

@@ -1,6 +1,4 @@
-/**
- * The real drivers of this host.
- */
+/** Creates the real drivers of this host. */
 
 import { join } from 'node:path';
 import type { StateView } from '../../config/api.ts';
@@ -49,11 +47,12 @@ const power_program_timeout_ms = 60_000;
 const health_program_timeout_ms = 30_000;
 
 export interface HostDrivers extends Drivers {
-  /** Only simulations have it. They delay some verbs, and replace those that copy data. */
+  /** Only simulations define this. They delay some verbs, and replace those that copy data. */
   readonly adaptActions?: (real: Actions) => Actions;
   /**
-   * A member follows its configuration: it says where disks may be, and, with the lease, what may start.
-   * @param mayStart why this `uuid:epoch` may not start here in this moment; null: it may.
+   * Connects the drivers to a member's state, which determines where disks may be stored and, together with
+   * the lease, which guests may start.
+   * @param mayStart Returns why the guest `uuid:epoch` may not start on this host now, or null if it may.
    */
   follow(
     state: StateView,
@@ -62,13 +61,13 @@ export interface HostDrivers extends Drivers {
     isCatchingUp?: () => boolean,
   ): void;
   /**
-   * Has these hypervisors find out now what they find out once in a boot (KVM's is tried for seconds): no
-   * guest waits for it.
+   * Makes these hypervisors detect their capabilities now, so that no guest's start has to wait for that. It
+   * is done once per boot, and takes seconds for KVM.
    */
   warmUp?(hypervisors: readonly string[]): void;
 }
 
-/** @param gate_argv how the gate of mirrored disks is started */
+/** @param gate_argv The command that starts the disk gate, which replicates mirrored disks. */
 export function createDrivers(
   options: AgentOptions,
   keeper: KeeperClient,

@@ -1,4 +1,7 @@
-/** The first half of a member's start: its stores, its connections to the other members, and Raft. */
+/**
+ * The first half of a member's start: it opens the stores and the connections to the other members, and
+ * starts Raft.
+ */
 
 import { levelHas } from '../../config/levels.ts';
 import { openReplica } from '../../consensus/index.ts';
@@ -34,26 +37,32 @@ import { type Services, unsupervised } from './supervision/services.ts';
 export interface MemberDeps {
   readonly options: AgentOptions;
   readonly env: Env;
-  /** The agent's scheduler. A simulation leaves it out. */
+  /** The agent's request scheduler. Simulations omit it. */
   readonly requests?: RequestScheduler;
   readonly host: Host;
   readonly keeper: KeeperClient;
   readonly drivers: HostDrivers;
   readonly file: MemberFile;
   readonly version: string;
-  /** Without it, a failure of a service ends the agent. */
+  /** The supervisor of services. If undefined, the failure of a service ends the agent. */
   readonly services?: Services;
-  /** Tests only; null in a real agent. */
+  /** The crash injection for tests. Null in production. */
   readonly crash: CrashPoint | null;
-  /** Moves a damaged state image out of the way, durably; absent: a member with one cannot start. */
+  /**
+   * Durably moves a damaged state image out of the way. If undefined, a member with a damaged image cannot
+   * start.
+   */
   readonly setImageAside?: () => Promise<void>;
-  /** Of its remote API; absent: it has none. */
+  /** Returns the certificate of this node's remote API. Undefined if the node has no remote API. */
   readonly certificate?: ActionWorld['certificate'];
-  /** This host was removed from the cluster, or the cluster is no more. */
+  /** Is called when this host has been removed from the cluster, or the cluster has been destroyed. */
   left(reason: string): void;
-  /** This life of the agent is to end and another to begin; the guests go on. */
+  /** Restarts the agent. The guests keep running. */
   restart(reason: string): void;
-  /** Absent: that a later generation of the cluster was heard of is only logged. Called each time. */
+  /**
+   * Is called each time that a peer of a later cluster generation makes contact. If undefined, the contact is
+   * only logged.
+   */
   superseded?(theirs: ClusterGeneration): void;
 }
 
@@ -148,7 +157,8 @@ export function openRaft({
 export function startCore(opened: OpenedMember, directory: PeerDirectory, replica: Member['replica']) {
   const { env, file, state, mesh, last } = opened;
   const { peers } = directory;
-  // The latest configuration counts, so that replaying the log does not dial every former voter.
+  // Use the latest configuration and not the applied one, so that replaying the Raft log does not dial every
+  // former voter.
   const followVoters = (): void => directory.setConfiguration(replica.status().configuration);
   followVoters();
   replica.on('configuration', followVoters);

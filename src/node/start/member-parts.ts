@@ -1,6 +1,6 @@
 /**
- * The second half of a member's start: its work on this host, its duties as a leader, and its answers to
- * peers.
+ * The second half of a member's start: it starts the work on this host, the leader's duties, and the handlers
+ * of peer calls.
  */
 
 import type { Member } from '../base/member-types.ts';

@@ -36,9 +36,9 @@ export interface MemberServices {
   readonly record: Recorder;
   readonly watchChanges: ChangeWatcher;
   certificate: ReturnType<typeof runRapi>['certificate'];
-  /** Stops the services that act for the cluster by themselves. */
+  /** Stops the services that act for the cluster on their own initiative: alerts and ACME. */
   retire(): Promise<void>;
-  /** Stops all others too, except the two that {@link close} stops. */
+  /** Stops all services except the two that {@link close} stops. */
   stopServing(): Promise<void>;
   /** Call it when no more requests arrive, and while the member can still send the last records. */
   closeAudit(): Promise<void>;

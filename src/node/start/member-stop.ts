@@ -1,8 +1,8 @@
-/** The order in which the parts of a member stop. */
+/** Stops the parts of a member in the right order. */
 
 import type { MemberParts } from './member-parts.ts';
 
-/** The host leaves its cluster, so its guests end. */
+/** Stops the member's work because the host is leaving its cluster. Its guests are then stopped too. */
 export async function retire(
   { directory, addresses, own_number, restore, witnesses, node }: MemberParts,
   reason: string,
@@ -13,7 +13,10 @@ export async function retire(
   await node.retire(reason);
 }
 
-/** The agent ends, and the guests keep running. @param onClosing is called before the first part stops */
+/**
+ * Stops the member because the agent is exiting. The guests keep running.
+ * @param onClosing Is called before the first part stops.
+ */
 export async function close(parts: MemberParts, hand_over: boolean, onClosing: () => void): Promise<void> {
   const { env, machine, replica, mesh, placement, directory, addresses, own_number } = parts;
   const { node, leftovers, lifetimes, site_server, leadership } = parts;

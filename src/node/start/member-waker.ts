@@ -1,4 +1,4 @@
-/** Tells the parts of a member what an applied entry has changed. */
+/** Notifies the parts of a member of the changes that an applied Raft entry has made. */
 
 import type { Change } from '../../config/api.ts';
 import type { Member } from '../base/member-types.ts';
@@ -18,7 +18,7 @@ interface WokenParts extends Pick<Member, 'env' | 'events'> {
   readonly services: Pick<Services, 'run'>;
 }
 
-/** Returns the function that tells the parts of the changes of one applied entry. */
+/** Returns the handler that notifies the parts of the changes of one applied entry. */
 export function createWaker(
   parts: WokenParts,
   isClosing: () => boolean,
@@ -27,7 +27,8 @@ export function createWaker(
   let wake_is_due = false;
   let nodes_changed = false;
   /**
-   * These parts look only at the present state, so one look serves all entries that were applied together.
+   * These parts read only the current state, so one call is enough for all entries that were applied
+   * together.
    */
   function wakeParts(): void {
     wake_is_due = false;

@@ -19,7 +19,9 @@ import { type MemberParts, servePeers, startParts } from './member-parts.ts';
 import { close, retire } from './member-stop.ts';
 import { createWaker } from './member-waker.ts';
 
-/** What the services of the agent may use of the parts. */
+/**
+ * Builds the part of the `Member` interface that simply exposes the member's parts to the agent's services.
+ */
 function viewOf(
   parts: MemberParts,
 ): Omit<Member, 'shutdown' | 'liveNodes' | 'archive' | 'requests' | 'retire' | 'close'> {
@@ -112,7 +114,7 @@ function runMember(parts: MemberParts, archive: JobArchive | null): Member {
   endWithCluster();
   const unwatch = stepDownWhenOverloaded(env, replica);
 
-  // A spread would call the getter `file` only once.
+  // `Object.assign` keeps the getter `file`. A spread would evaluate it only once.
   return Object.assign(viewOf(parts), served, {
     requests,
     archive: archive && shareArchive(archive, { state, mesh, env, member: file.member, requests }),
@@ -141,7 +143,8 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     status: () => replica.status(),
     ownNumber: (member) => core.own_number.take(member),
   });
-  // Replaying the log may remove jobs from the state that the previous agent had not archived yet.
+  // Connect the archive before Raft starts. Replaying the Raft log may remove jobs from the state that the
+  // previous agent had not archived yet.
   const archive = host.openJobArchive?.() ?? null;
   if (archive) {
     const feed = feedArchive(state, archive);

@@ -1,5 +1,6 @@
 /**
- * Wires together what every member runs, leader or not: its lease, job steps, mirrored disks and the guard.
+ * Wires together what every member runs, whether or not it is the leader: its lease, job steps, mirrored
+ * disks, and the guard that fences guests if the lease is late.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -51,7 +52,7 @@ import { real_actions } from './actions.ts';
 import type { HostDrivers } from './make-drivers.ts';
 import type { Services } from './supervision/services.ts';
 
-/** For a call to another node during a job step. */
+/** The default timeout of a call to another node during a job step. */
 const ask_timeout_ms = 10_000;
 const propose_timeout_ms = 8_000;
 
@@ -100,7 +101,7 @@ export interface NodeServices extends Pick<NodeLease, 'lease' | 'releases' | 'up
   retire(reason: string): Promise<void>;
   /** The first half of a shutdown: stops everything that proposes to the Raft log. */
   stopProposing(): void;
-  /** The second half: stops the lease and the guard. */
+  /** The second half of a shutdown: stops the lease and the guard. */
   stop(): void;
 }
 
@@ -118,7 +119,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const volumes = guardVolumes({ ...deps.drivers, storage: drbd.storage });
   const drivers = { ...deps.drivers, storage: volumes.storage };
   const node = { env, state, drivers, volumes, node_uuid, boot: keeper.boot };
-  // The lease starts before these, and uses them as soon as it runs.
+  // These are assigned later. The lease starts first and uses them at once, so they need initial values.
   let mirrors: readonly MirrorLoop[] = [];
   let probes: ProbeLoop | undefined;
   let onLeaseChange: () => void = () => undefined;
@@ -227,7 +228,8 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     }),
     createStoppedLoop(mirror_deps),
   ];
-  // Simulated hosts have no data that could decay.
+  // Simulated hosts need no background comparison of replicas, because they have no data that could be
+  // corrupted.
   const comparisons = host.measures.facts && new ComparisonLoop(mirror_deps, mesh);
   drbd.wake();
   drivers.follow(

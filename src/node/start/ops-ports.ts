@@ -1,5 +1,6 @@
 /**
- * What the job engine sees of the world, on the leader, for one term.
+ * Implements the interface through which the leader's job engine reaches the state, Raft, placement and the
+ * nodes. It is created for one term.
  */
 
 import type { State } from '../../config/api.ts';
@@ -23,7 +24,10 @@ import { surveyProviders } from '../services/query/fields/provider-fields.ts';
 import { answerJob } from '../services/query/for-jobs.ts';
 import { surveyOs } from '../services/query/os-survey.ts';
 
-/** The job holds its locks meanwhile, so this is well below the time until a failover. */
+/**
+ * The timeout for asking a node about its firewall filters. The job holds its locks meanwhile, so this is
+ * well below the failover timeout.
+ */
 const filters_timeout_ms = 3_000;
 
 /** Proposes, waits until applied here, and turns a refusal into an error. */
@@ -37,14 +41,17 @@ export async function proposeCommand(
   return { index, value: applied.value };
 }
 
-/** How long one attempt at a verb may stay unanswered. A second attempt with the same key joins the first. */
+/**
+ * The default timeout of one call of a verb (a job step) on a node. A retry with the same key joins the step
+ * if it is still running.
+ */
 const default_attempt_minutes = 2;
 /**
- * `closed`: the node's agent is being stopped, and comes back; the act goes on or is done again under its
- * key.
+ * The error codes after which a call is retried. `closed` means that the node's agent is restarting. The step
+ * then continues, or runs again under the same key.
  */
 const retry_codes = new Set(['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed']);
-/** How often evidence against the node is looked for while a call waits for it. */
+/** How often a waiting call checks whether there is evidence that its node is lost. */
 const evidence_every_ms = 1_000;
 
 export interface OpsPortsDeps {
@@ -57,7 +64,10 @@ export interface OpsPortsDeps {
   live(node_uuid: string): LiveNode | undefined;
   evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
   barLease(node_uuid: string): () => void;
-  /** Resolves when it has heard, or did not for a while; never rejects. */
+  /**
+   * Notifies a member of its removal. Resolves when it has received the notice or the attempts have timed
+   * out, and never rejects.
+   */
   memberRemoved(member: number): Promise<void>;
 }
 
@@ -75,7 +85,10 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     return live;
   }
 
-  /** A node that hangs answers nothing: evidence of its loss must end the wait. */
+  /**
+   * Aborts `lost` when there is evidence that the node is lost. A node that hangs never answers, so nothing
+   * else would end the wait early.
+   */
   function watchEvidence(node_uuid: string, lost: AbortController): () => void {
     return startTask(env, null, {
       every_ms: evidence_every_ms,
@@ -104,7 +117,8 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       try {
         return await send(node.member, {
           timeout_ms: (minutes ?? default_attempt_minutes) * 60_000,
-          // The act itself belongs to its step in the log (steps/step-server.ts): this ends the wait for it.
+          // Aborting only ends the wait. The work on the node is controlled by its step in the Raft log
+          // (steps/step-server.ts).
           signal: AbortSignal.any([signal, found_lost.signal]),
         });
       } catch (error) {
@@ -133,7 +147,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
         mesh.call(member, 'node.verify', { index: state.index }, options),
       ),
     async ping(node_uuid, signal) {
-      // Older releases also have this method, and it answers from memory.
+      // `member.peers` serves as the ping, because older releases have it too and it answers from memory.
       await untilAnswered(node_uuid, 'ping', signal, (member, options) =>
         mesh.call(member, 'member.peers', { index: state.index }, options),
       );
@@ -174,8 +188,8 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       if (configuration.voters.includes(member) || configuration.learners.includes(member)) {
         await replica.changeMembers([{ type: 'remove', id: member }]);
       }
-      // Before its removal is recorded: from then on the mesh does not reach it, and a later leader has no
-      // reason to try.
+      // Notify the member before the node's removal is recorded. Afterwards the mesh no longer reaches it,
+      // and a later leader has no reason to try.
       await deps.memberRemoved(member);
     },
     voters() {

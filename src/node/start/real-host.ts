@@ -1,4 +1,7 @@
-/** The real host: directories under the agent's data directory, libp2p, and what the kernel says. */
+/**
+ * The real implementation of `Host`. It uses directories under the agent's data directory, libp2p, and
+ * measurements from the kernel.
+ */
 
 import { constants } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
@@ -35,7 +38,7 @@ export function createRealHost(options: AgentOptions, identity: Identity, env: E
   return {
     peer_id: identity.peer_id,
     machine_id: readMachineId(process.env),
-    // The first half of it is the key, the second one its public half.
+    // The first 32 bytes of the raw key are the private seed, and the rest is the public key.
     sealer: createSealer(identity.private_key.raw.subarray(0, 32)),
     measures: createRealMeasures((message, fields) => env.log('warn', message, fields)),
     addresses: hostAddresses,
@@ -68,7 +71,7 @@ export function createRealHost(options: AgentOptions, identity: Identity, env: E
   };
 }
 
-/** JSON files in a directory that exists. */
+/** Stores records as JSON files in a directory, which must exist. */
 export function recordsIn(directory: string): Records {
   const pathOf = (name: string) => join(directory, name);
   return {
@@ -80,13 +83,14 @@ export function recordsIn(directory: string): Records {
   };
 }
 
-/** @param warn is told of a directory that cannot be looked at, once for each reason. */
+/** @param warn Is called for a directory that cannot be read, once for each error code. */
 export function createRealMeasures(
   warn: (message: string, fields: Record<string, unknown>) => void,
 ): Measures {
-  const told = new Map<string, string>();
+  const warned = new Map<string, string>();
   return {
-    // Well within a lease: an agent that has just started renews it only once it has facts.
+    // This must be well below the lease duration, because a newly started agent renews its lease only after
+    // it has measured the host.
     storage_patience_ms: 3_000,
     storage: storage_probe,
     facts: host_facts,
@@ -94,22 +98,22 @@ export function createRealMeasures(
       try {
         const stats = await filesIn(directory).statfs(directory);
         const mib = (blocks: number) => Math.floor((blocks * stats.bsize) / (1024 * 1024));
-        told.delete(directory);
+        warned.delete(directory);
         return { total: mib(stats.blocks), free: mib(stats.bavail) } satisfies Space;
       } catch (error) {
-        // Not made yet, or not to be reached: nothing can be put there. A lease is renewed all the same: a
-        // host must not lose its guests because a mount of it is stale.
+        // A directory that is missing or unreachable counts as having no space. The lease is still renewed,
+        // because a host must not lose its guests over a stale mount.
         const { code = '', message } = error as NodeJS.ErrnoException;
-        if (code !== 'ENOENT' && told.get(directory) !== code)
+        if (code !== 'ENOENT' && warned.get(directory) !== code)
           warn('cannot read a storage directory', { directory, error: message });
-        told.set(directory, code);
+        warned.set(directory, code);
         return { total: 0, free: 0 };
       }
     },
     async usedBy(directory) {
       let blocks = 0;
       for (const path of await filesIn(directory).filesUnder(directory)) {
-        // Removed meanwhile: it takes nothing.
+        // A file that was deleted meanwhile takes no space.
         const stat = await filesIn(directory)
           .lstat(path)
           .catch((error: NodeJS.ErrnoException) => {

@@ -12,7 +12,7 @@ import type { MemberStanding } from '../../cluster/voters/standing.ts';
 
 export { type PresetName, preset_names } from '../../../config/access/realm-presets.ts';
 
-/** Of the Ganeti whose interfaces Skein has: clients compare it. */
+/** The Ganeti version whose interfaces Skein implements. Clients check this version. */
 export const ganeti_version = '3.0.2';
 
 export interface ApiError {
@@ -28,14 +28,14 @@ export interface ApiError {
     | 'internal'
     | 'unknown-outcome';
   readonly message: string;
-  /** The command to try. */
+  /** A command that the user could try next. */
   readonly next: string;
   /** Releases up to 0.2.0 send neither the reason nor its fields. */
   readonly reason?: ErrorInfo['reason'];
   readonly fields?: ErrorInfo['fields'];
 }
 
-/** What `cluster init` uses unless it is told otherwise. */
+/** The default settings of `cluster init`. */
 export const default_host_settings = {
   bridge: 'br0',
   file_storage_dir: cluster_parameters.file_storage_dir.default,
@@ -45,17 +45,22 @@ export const default_host_settings = {
 
 export interface RecoverLook {
   readonly cluster_name: string;
-  /** Of this node. */
+  /** The name of this node. */
   readonly name: string;
-  /** Why it may not be recovered here, and what to do instead; null: it may. */
+  /**
+   * Why the cluster may not be recovered from this host, or null if it may. `next` says what to do instead.
+   */
   readonly refusal: string | null;
   readonly next: string;
-  /** Where this host's log ends; `time` in Unix seconds, null: of a command that is in the log no more. */
+  /**
+   * The last entry of this host's Raft log. `time` is that of the last command, in Unix seconds. It is null
+   * if that command is no longer in the Raft log.
+   */
   readonly last: { readonly index: number; readonly term: number; readonly time: number | null };
   readonly commit: number;
   /**
-   * This one first. `silent_since` in Unix seconds, null: it answers, or was not heard since this agent
-   * started.
+   * All nodes, beginning with this node. `silent_since` is the Unix time in seconds since which the node has
+   * been unreachable. It is null if the node answers, or has not been reachable since this agent started.
    */
   readonly nodes: readonly {
     readonly name: string;
@@ -64,20 +69,28 @@ export interface RecoverLook {
     readonly silent_since: number | null;
     readonly last_index: number | null;
   }[];
-  /** Jobs that have not ended. */
+  /** The IDs of the jobs that have not ended. */
   readonly jobs: readonly number[];
   readonly instances: readonly { readonly name: string; readonly node: string; readonly guarded: boolean }[];
-  /** After an earlier recovery: nodes not seen since. */
+  /**
+   * The nodes that have not been seen since an earlier recovery. `word` is true if an administrator confirmed
+   * that the node is off.
+   */
   readonly unseen: readonly { readonly name: string; readonly word: boolean }[];
 }
 
 export interface HaStatus {
-  /** What a cluster of one or two hosts cannot do; '': it has more. */
+  /** Describes what a cluster of only one or two hosts cannot do. Empty if the cluster has more hosts. */
   readonly too_few: string;
-  /** What holds repair back now, such as the storm brake, and the way on; '': nothing. */
+  /**
+   * Why automatic repair is on hold, such as mass-failure protection, and how to resume it. Empty if it is
+   * not on hold.
+   */
   readonly held: string;
   readonly disarmed: { readonly left_s: number } | null;
-  /** Names of nodes that were disarmed and have not said yet that they guard their guests again. */
+  /**
+   * The names of the nodes on which HA was disarmed, and which have not yet confirmed that it is armed again.
+   */
   readonly unconfirmed: readonly string[];
   /**
    * Names of the nodes that are shutting down or were shut down. Agents of earlier releases leave this out.
@@ -88,17 +101,22 @@ export interface HaStatus {
    * out.
    */
   readonly jobs?: readonly { readonly instance: string; readonly reason: string }[];
-  /** Nodes without a watchdog that is proven, and why. */
+  /**
+   * The nodes that have no proven hardware watchdog, with the reason. They are fenced by their lease alone.
+   */
   readonly time_only: readonly { readonly node: string; readonly reason: string }[];
 }
 
-/** Of what is to run on a node: what would be started elsewhere, and what would stay. */
+/**
+ * The preview of a manual fence confirmation: which of the node's instances would start elsewhere, and which
+ * would stay.
+ */
 export interface VouchLook {
   readonly name: string;
   readonly boot: number;
   readonly moves: readonly string[];
   readonly stays: readonly string[];
-  /** It is recreated on empty disks once the node is marked offline too. */
+  /** The instances that are re-created with empty disks once the node is also marked offline. */
   readonly given_up: readonly string[];
   readonly offline: boolean;
 }
@@ -106,7 +124,7 @@ export interface VouchLook {
 export interface RaftStatus {
   readonly leader: string;
   readonly term: number;
-  /** What the choice of voters lacks or waits for; '' when all is as it should be. */
+  /** What the leader's selection of voters lacks or waits for. Empty if the voters are as they should be. */
   readonly waits_for: string;
   readonly members: readonly MemberStanding[];
 }
@@ -124,7 +142,7 @@ export interface AgentStatus {
   readonly term: number;
   readonly leader: string;
   readonly established: boolean;
-  /** Numbers of the members of the Raft group, voters first, as this host's log has them. */
+  /** The member IDs of the Raft group according to this host's Raft log, voters first. */
   readonly raft_members: readonly number[];
   readonly commit: number;
   readonly applied: number;
@@ -134,14 +152,14 @@ export interface AgentStatus {
   readonly master_ip_held: boolean;
   readonly keeper: boolean;
   /**
-   * `up`: a connection is open. For a node that this host connects to only on demand, the leader's view
-   * counts too.
+   * `up` is true if a connection is open. For a node that this host connects to only on demand, the leader's
+   * view counts too.
    */
   readonly peers: readonly {
     name: string;
     member: number;
     up: boolean;
-    /** On which networks a connection is open. It is absent unless both hosts have two. */
+    /** The networks on which a connection is open. Undefined unless both hosts have two networks. */
     networks?: { primary: boolean; secondary: boolean; in_use: 'primary' | 'secondary' | null };
   }[];
   /** The number of nodes to which a connection is open. Older agents do not report it. */
@@ -170,7 +188,7 @@ export type JobEvent =
 export interface ClusterEvent {
   readonly index: number;
   readonly time: number;
-  /** e.g. `node`, `instance`, `job`, `leader`. */
+  /** For example `node`, `instance`, `job` or `leader`. */
   readonly kind: string;
   readonly name: string;
   readonly text: string;
@@ -194,7 +212,7 @@ export interface UserRow {
 
 /** A new TOTP secret, in the forms that authenticator apps accept. */
 export interface TotpOffer {
-  /** In base32. */
+  /** The secret in base32. */
   readonly secret: string;
   readonly uri: string;
   /** The rows of a QR code of the URI, without a border. True is dark. */

@@ -1,6 +1,7 @@
 /**
- * The local API: JSON lines over a unix socket of mode 0600. It parses, bounds and answers; what methods mean
- * is in api-methods.ts. A client that sends garbage loses its connection and nothing else.
+ * The server of the local API, which exchanges lines of JSON over a Unix socket of mode 0600. It parses
+ * requests, enforces limits and sends answers. The methods are defined in api-methods.ts. A client that sends
+ * invalid data loses its connection, and other clients are not affected.
  */
 
 import { chmod, mkdir, rm } from 'node:fs/promises';
@@ -23,17 +24,17 @@ import {
   type ScheduledRequest,
 } from './request-scheduler.ts';
 
-/** One request line at most. */
+/** The maximum size of one request line. */
 const max_line_bytes = input_limits.request;
 const too_long = `the request is too long: the limit is ${max_line_bytes} bytes`;
 const max_connections = 512;
 const max_calls_per_connection = 64;
-/** Longest path of a unix socket that Linux takes. */
+/** The longest path that Linux accepts for a Unix socket. */
 const max_socket_path_bytes = 107;
 
 export class ApiFailure extends Error {
   readonly code: ApiError['code'];
-  /** The command to try, or ''. */
+  /** A command that the user could try next, or an empty string. */
   readonly next: string;
   constructor(code: ApiError['code'], message: string, next = '', info?: ErrorInfo) {
     super(message);
@@ -46,12 +47,12 @@ export class ApiFailure extends Error {
 
 export interface ApiContext {
   readonly signal: AbortSignal;
-  /** Long work calls this in its loops (request-scheduler.ts). */
+  /** Long-running methods call this in their loops, so that other work can run (request-scheduler.ts). */
   readonly pace: Pace;
-  /** The same for all calls of one token, user, anonymous address or connection to the socket. */
+  /** A key that is the same for all calls from one token, user, anonymous address or socket connection. */
   readonly caller?: string;
   event(event: unknown): void;
-  /** After the result has been sent, the connection becomes this stream. */
+  /** Connects the client to this raw stream after the result has been sent. */
   upgrade(stream: FlowStream): void;
 }
 
@@ -61,7 +62,7 @@ export interface ApiServer {
   close(): Promise<void>;
 }
 
-/** What a client is told of an error, whoever threw it. */
+/** Converts any thrown value to the error that is sent to the client. */
 export function toApiError(error: unknown): ApiError {
   const described = describeError(error);
   const is_implied = described.code === 'no-quorum' && hasReason(error, 'other');
@@ -139,7 +140,10 @@ function serveConnection(
   open: (signal: AbortSignal) => ScheduledRequest,
 ): void {
   const calls = new Map<number | string, AbortController>();
-  /** What came after the last whole line. Kept as bytes: a character may be cut in two on the way. */
+  /**
+   * The data after the last complete line. It is kept as bytes, because a UTF-8 character may be split
+   * between two reads.
+   */
   let rest: Buffer = Buffer.alloc(0);
   const closed = new AbortController();
   let is_waiting = false;
@@ -152,7 +156,7 @@ function serveConnection(
   const refuse = (id: number | string | null, message: string, info: ErrorInfo = because('other')) =>
     send({ id, error: { code: 'invalid', message, next: '', ...info } satisfies ApiError });
 
-  /** The answer so far still leaves; nothing more is taken. */
+  /** Sends an error and closes the connection. Pending output is still sent, but further input is ignored. */
   function hangUp(message: string): void {
     refuse(null, message);
     mode = 'closing';
@@ -177,7 +181,8 @@ function serveConnection(
     let scheduled: ScheduledRequest | null = null;
     try {
       scheduled = open(abort.signal);
-      // Many methods wait for a job or for events, and the limits of the connections bound their number.
+      // Many methods wait for a job or for events. The limits on connections and calls already bound their
+      // number.
       scheduled.mayIdle();
       const { pace, caller } = scheduled;
       await pace();
@@ -207,7 +212,7 @@ function serveConnection(
       }
       send({ id: request.id, error: api_error });
     } finally {
-      // Given to us, and not passed on: nobody else closes it.
+      // If the handler provided a stream that was not connected to the client, nothing else would close it.
       (stream as FlowStream | null)?.close();
       scheduled?.close();
       calls.delete(request.id);
@@ -224,11 +229,12 @@ function serveConnection(
     rest = Buffer.alloc(0);
     if (early.length > 0) stream.write(early);
     const client = socketStream(socket, max_unread_bytes);
-    // What the stream still has to say must reach the client before its end does.
+    // End the socket instead of destroying it, so that the stream's remaining output still reaches the
+    // client.
     pipeStreams({ ...client, close: () => socket.end() }, stream);
   }
 
-  /** Stops reading until there is a slice in which to parse a long line. */
+  /** Stops reading until the scheduler grants a time slice in which to parse a long line. */
   async function takeLinesInSlice(): Promise<void> {
     is_waiting = true;
     socket.pause();
@@ -279,14 +285,14 @@ function serveConnection(
 }
 
 /**
- * Listens at `path`, replacing a socket that a former agent left. Refuses a path that is too long for a
- * socket.
+ * Listens at `path`, and replaces a socket file that an earlier agent left behind. Rejects if the path is too
+ * long for a socket.
  */
 export async function startApiServer(
   path: string,
   methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
   env: Pick<Env, 'after' | 'log' | 'now_ms'>,
-  /** What whoever types a command should know; '' for nothing. */
+  /** Returns a notice for the user that is attached to every result, or an empty string. */
   notice: () => string = () => '',
   requests: RequestScheduler = new RequestScheduler(env, setImmediate),
 ): Promise<ApiServer> {
@@ -303,8 +309,8 @@ export async function startApiServer(
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket));
     connections += 1;
-    // Only root can connect. Each connection is a caller, so that a busy script does not delay a typed
-    // command.
+    // Only root can connect. Each connection counts as a separate caller, so that a busy script does not
+    // delay an interactive command.
     const caller: RequestCaller = { key: `socket ${connections}`, is_admin: true };
     serveConnection(socket, methods, env, notice, (signal) => requests.open(caller, signal));
   });
@@ -313,7 +319,8 @@ export async function startApiServer(
     server.once('error', reject);
     server.listen(path, resolve);
   });
-  // Later errors (no descriptors left, say) cost the connection concerned, not the agent.
+  // A later error, such as running out of file descriptors, must affect only one connection and not crash the
+  // agent.
   server.on('error', (error) => env.log('error', 'API socket error', { error: error.message }));
   await chmod(path, 0o600);
   return {

@@ -1,4 +1,6 @@
-/** The checks that all access rules are made of. Pure. */
+/**
+ * The permission checks from which the access rules of all API methods are built. They are pure functions.
+ */
 
 import {
   isAmong,
@@ -18,24 +20,24 @@ import { findVisibleInstance } from '../../../ops/members/object-rules.ts';
 import type { NamedKind } from '../../../ops/rights.ts';
 import { HttpError, shortened } from './http-error.ts';
 
-/** Who asks, and the state that it is judged by. */
+/** The authenticated caller of a request, and the cluster state against which its rights are checked. */
 export interface Bearer {
   readonly token: Pick<ApiToken, 'name' | 'uuid' | 'rights'> & Partial<Pick<ApiToken, 'expires' | 'owner'>>;
-  /** `token` stands for a user of the cluster who has logged in. */
+  /** True if `token` represents a logged-in user of the cluster instead of an API token. */
   readonly is_user?: true;
-  /** Its roles in projects, which apply in addition to its rights. */
+  /** The caller's roles in projects, which apply in addition to its rights. */
   readonly roles?: Roles;
   readonly state: StateView;
 }
 
 /**
- * Whether it has at least this role in the project. Nobody has a role for an object that is in no project.
+ * Whether the caller has at least this role in the project. Always false for an object that is in no project.
  */
 export function hasRole({ roles }: Bearer, project: string | undefined, needed: Role): boolean {
   return project !== undefined && includesRole(roles?.get(project), needed);
 }
 
-/** The refusal that names the right which is lacking. */
+/** Creates the 403 error that names the missing right. */
 export function lacks({ token, is_user }: Bearer, kind: RightKind, verb: RightVerb, what: string): HttpError {
   return new HttpError(
     403,
@@ -44,12 +46,12 @@ export function lacks({ token, is_user }: Bearer, kind: RightKind, verb: RightVe
   );
 }
 
-/** Whether it may do that to every object of the kind. */
+/** Whether the caller has this right for every object of the kind. */
 export function mayAll({ token }: Bearer, kind: RightKind, verb: RightVerb): boolean {
   return namesAllowed(token.rights, kind, verb).includes('*');
 }
 
-/** @throws HttpError 403 unless {@link mayAll} */
+/** @throws HttpError 403 unless the caller has this right for every object of the kind. */
 export function needAll(who: Bearer, kind: RightKind, verb: RightVerb, what: string): void {
   if (!mayAll(who, kind, verb)) throw lacks(who, kind, verb, what);
 }
@@ -60,8 +62,10 @@ const find = ({ state }: Bearer, kind: NamedKind, word: string) =>
     : findNamed<{ name: string; uuid: string }>(state.list(`${kind}s`), word);
 
 /**
- * Answers the UUID of the object that was judged: a word may mean another one by the time the job runs. One
- * that is not there is refused as another's is. Roles count only for instances.
+ * Checks the caller's right for the object that `word` (a name or UUID) refers to, and returns the object's
+ * UUID, because the name may refer to another object by the time the job runs. If the caller has the right
+ * for all objects, `word` is returned unchanged. A missing object gets the same refusal as a forbidden one.
+ * Project roles count only for instances.
  */
 export function pinned<W>(who: Bearer, kind: NamedKind, verb: RightVerb, word: W): W | string {
   if (mayAll(who, kind, verb)) return word;
@@ -74,7 +78,10 @@ export function pinned<W>(who: Bearer, kind: NamedKind, verb: RightVerb, word: W
   throw lacks(who, kind, verb, shortened(word));
 }
 
-/** Of a name that something is to get: nor may it be the UUID or the short name of another's. */
+/**
+ * Checks that the caller may give an object this new name. The name also must not be the UUID or the short
+ * name of an object for which the caller lacks the right.
+ */
 export function needName(who: Bearer, kind: NamedKind, verb: RightVerb, name: unknown): void {
   if (mayAll(who, kind, verb)) return;
   if (typeof name !== 'string' || !isAmong(name, namesAllowed(who.token.rights, kind, verb)))
@@ -95,7 +102,10 @@ export type Pass<P> = (params: P) => Promise<unknown>;
  */
 export type AccessRule<P> = (who: Bearer, params: P, pass: Pass<P>) => Promise<unknown>;
 
-/** The rule that needs a right for all objects of these kinds. `what` completes the refusal. */
+/**
+ * Creates a rule that requires a right for all objects of these kinds. `what` describes the subject in the
+ * error message.
+ */
 export function needs(kinds: readonly [RightKind, ...RightKind[]] | '*', verb: RightVerb, what: string) {
   return <P>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> => {
     for (const kind of kinds === '*' ? right_kinds : kinds) needAll(who, kind, verb, what);
@@ -112,18 +122,21 @@ export const readsCluster = needs(['cluster'], 'read', 'the cluster');
 export const readsHosts = needs(['cluster', 'node', 'instance'], 'read', 'the state of the hosts');
 export const modifiesCluster = needs(['cluster'], 'modify', 'administration');
 
-/** For an administrator who may also read everything. */
+/** Requires the right to modify the cluster and the rights to read everything. */
 export function inspectsCluster<P>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
   return modifiesCluster(who, params, () => needs('*', 'read', 'the whole configuration')(who, params, pass));
 }
 
-/** For an administrator who may also take the data of every guest. */
+/** Requires the right to modify the cluster and the right to export the data of every guest. */
 export function readsGuestData<P>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
   needAll(who, 'instance', 'export', 'the files of guests');
   return modifiesCluster(who, params, pass);
 }
 
-/** For calls that give lasting access to everything. No credential may create access that outlives it. */
+/**
+ * The rule for calls that grant lasting access to the whole cluster. No credential may create access that
+ * outlives it.
+ */
 export function ownsCluster<P>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
   const { name, rights, expires, owner } = who.token;
   const missing = missingRight({ rights, is_token: !who.is_user }, { rights: ['*:*'], is_token: false });

@@ -4,10 +4,10 @@
  */
 
 export interface FairQueueLimits {
-  /** The tasks that may wait, of all callers together. */
+  /** The maximum number of waiting tasks, for all callers together. */
   readonly total: number;
   readonly of_caller: number;
-  /** The error of a task that finds no room, or that must give up its place. */
+  /** Creates the error for a task that is refused or evicted because the queue is full. */
   refusal(): Error;
 }
 
@@ -31,15 +31,18 @@ export class FairQueue {
   run<T>(caller: string, task: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const own = this.#callers.get(caller) ?? [];
-      if (!this.#makeRoom(own)) throw this.#limits.refusal();
+      if (!this.#admit(own)) throw this.#limits.refusal();
       own.push({ start: () => Promise.try(task).then(resolve, reject), reject });
       this.#callers.set(caller, own);
       if (!this.#is_running) void this.#work();
     });
   }
 
-  /** In a full queue, the caller with the most tasks loses its newest one to a caller that has fewer. */
-  #makeRoom(own: readonly Waiting[]): boolean {
+  /**
+   * Returns whether the caller may add a task. In a full queue, the newest task of the caller with the most
+   * tasks is evicted for a caller that has fewer.
+   */
+  #admit(own: readonly Waiting[]): boolean {
     const { total, of_caller, refusal } = this.#limits;
     if (own.length >= of_caller) return false;
     const lists = [...this.#callers.values()];

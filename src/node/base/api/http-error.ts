@@ -1,4 +1,7 @@
-/** What a request is refused with: Ganeti's three keys, and its words (Python's) for each status. */
+/**
+ * HTTP errors in Ganeti's format. The body has the keys `code`, `message` and `explain`, and the explanation
+ * of each status is the one that Ganeti takes from Python.
+ */
 import { because, type ErrorInfo, infoOf, withInfo } from '../../../errors/error-info.ts';
 import { redactUrls } from '../../../text/redact.ts';
 
@@ -18,9 +21,9 @@ const explanations: Readonly<Record<number, string>> = {
   504: 'The gateway server did not receive a timely response',
 };
 
-/** What an answer has besides the status and the message. */
+/** Optional details of an error, besides its status and message. */
 interface Extras {
-  /** Who was refused, for the audit trail. It is not sent. */
+  /** The user who was refused, for the audit trail. It is not sent to the client. */
   readonly user?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Readonly<Record<string, unknown>>;
@@ -48,8 +51,9 @@ const entities: Readonly<Record<string, string>> = {
 };
 
 /**
- * Clients make their exception of exactly these keys; the text is escaped as for HTML. Some tell that an
- * object does not exist by the whole body of a 404, so that never says more than Ganeti's does.
+ * Returns the JSON body of an error. Ganeti's clients build their exceptions from exactly these keys, and the
+ * message is HTML-escaped. Some clients detect a missing object by comparing the whole body of a 404, so a
+ * 404 never has more detail than Ganeti's.
  */
 export function errorBody({ status, message, extras }: HttpError) {
   return {
@@ -66,7 +70,7 @@ export function errorBodyWithReason(error: HttpError): object {
   return { ...errorBody(error), ...(error.status === 404 ? because('not-found') : infoOf(error)) };
 }
 
-/** A value as an error message quotes it. */
+/** Formats a value for an error message, as JSON of at most 80 characters. */
 export function shortened(value: unknown): string {
   const text = JSON.stringify(value) ?? 'nothing';
   return text.length > 80 ? `${text.slice(0, 77)}...` : text;

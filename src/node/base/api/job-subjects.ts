@@ -1,10 +1,13 @@
-/** The objects that jobs are about. Unlike Ganeti's summaries, this covers every kind of object. Pure. */
+/**
+ * Pure functions that find the object on which a job operates. Unlike Ganeti's job summaries, they cover
+ * every kind of object.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { name_source } from '../../../config/jobs/reason-trail.ts';
 import type { Job, OpInput } from '../../../config/model.ts';
 
-/** The first of these parameters that an opcode has names its object. */
+/** An opcode's object is named by the first of these parameters that is set. */
 const subject_params = [
   'instance_name',
   'instance_uuid',
@@ -34,8 +37,8 @@ export function subjectOf(input: OpInput): string | null {
 }
 
 /**
- * The check of rights replaces names with UUIDs. This entry of the reason trail keeps the name for when the
- * object is gone.
+ * Returns an entry for the job's reason trail that records the name of its object. The permission check
+ * replaces names with UUIDs, so the name would otherwise be lost when the object is deleted.
  */
 export function nameEntry(state: StateView, input: OpInput | undefined, time_ns: number): Job['reason'] {
   const uuid = (input && subjectOf(input)) ?? '';

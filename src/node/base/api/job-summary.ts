@@ -3,7 +3,7 @@
 import { withNames } from '../../../config/jobs/reason-trail.ts';
 import type { Job, OpInput } from '../../../config/model.ts';
 
-/** The first of these parameters that an opcode has says what it is about. */
+/** An opcode's subject is the first of these parameters that is set. */
 const subjects = [
   'instance_name',
   'image_name',
@@ -19,7 +19,7 @@ export function opSubject(input: OpInput): string | null {
   return typeof subject === 'string' || typeof subject === 'number' ? String(subject) : null;
 }
 
-/** `INSTANCE_CREATE(web1)`, as Ganeti writes it. */
+/** Returns a summary in Ganeti's format, such as `INSTANCE_CREATE(web1)`. */
 export function opSummary(input: OpInput): string {
   const subject = opSubject(input);
   const name = input.OP_ID.replace(/^OP_/, '');

@@ -9,7 +9,7 @@ import { endWithCluster, isDestroyed } from '../store/destroyed.ts';
 import type { JobEvent } from './api-data.ts';
 import { ApiFailure } from './api-server.ts';
 
-/** Watchers of progress ask a new leader again after this. */
+/** The delay before the progress stream is requested again, for example from a new leader. */
 const progress_retry_ms = 500;
 const end_timeout_ms = 5_000;
 
@@ -24,7 +24,8 @@ const clusterGone = (member: Member): ApiFailure =>
   new ApiFailure('no-cluster', `cluster ${member.file.cluster_name} was destroyed`, 'skein status');
 
 /**
- * Resolves with the job when it has ended; shows each change, and the leader's notes of progress, meanwhile.
+ * Resolves with the job when it has ended. Until then, calls `show` for each change of the job and for each
+ * progress note from the leader.
  */
 export async function watchJob(
   member: Member,
@@ -45,7 +46,8 @@ export async function watchJob(
         signal,
       },
     );
-    // A non-voter of a large cluster gets the job's end at once only if it asks for it.
+    // In a large cluster, a non-voter receives the entry that ends the job promptly only if it explicitly
+    // waits for that index.
     if (ended) await member.replica.waitApplied(ended.index, end_timeout_ms);
   }
   const progress = startTask(member.env, null, {
@@ -62,7 +64,8 @@ export async function watchJob(
         if (!job) {
           stop();
           const destroyed = isDestroyed(member.state);
-          // Archived while we watched: what was shown last is its end.
+          // The job was archived, or its cluster destroyed, while it was being watched. The last version that
+          // was shown is the result.
           const last = shown && destroyed ? endWithCluster(shown, member.env.wall_s()) : shown;
           if (last) resolve(shownJob(last));
           else if (destroyed) reject(clusterGone(member));

@@ -10,8 +10,8 @@ import { isSmall, piece_bytes } from './paced.ts';
 import type { Pace } from './request-scheduler.ts';
 
 /**
- * A client loses its connection when this much waits for it, or when it reads nothing of a large answer for
- * so long.
+ * A client is disconnected if more than `max_unread_bytes` are queued for it, or if it reads nothing of a
+ * large answer for `read_timeout_ms`.
  */
 export const max_unread_bytes = 16 * bytes_per_mib;
 const read_timeout_ms = 60_000;
@@ -19,7 +19,7 @@ const read_timeout_ms = 60_000;
 const isWhole = (value: unknown): boolean =>
   typeof value !== 'object' || value === null || 'toJSON' in value || isSmall(value);
 
-/** The text of `JSON.stringify`, in pieces. */
+/** Yields the same text as `JSON.stringify`, in pieces. */
 export function* jsonPieces(value: unknown): Generator<string, void, void> {
   if (isWhole(value)) yield JSON.stringify(value) ?? 'null';
   else if (Array.isArray(value)) {
@@ -46,7 +46,7 @@ export class JsonWriter {
   readonly #env: Pick<Env, 'after'>;
   readonly #large_values = createQueue();
   #is_in_line = false;
-  /** Lines that wait for the end of a large one. */
+  /** Lines that must wait until the current large line is complete. */
   #backlog = '';
 
   constructor(out: Writable, env: Pick<Env, 'after'>) {
@@ -54,7 +54,10 @@ export class JsonWriter {
     this.#env = env;
   }
 
-  /** Writes a value in one piece, or an empty line. Does nothing if the client has gone. */
+  /**
+   * Writes a value in one piece, or an empty line if there is no value. Does nothing if the client has
+   * disconnected.
+   */
   send(value?: unknown): void {
     const out = this.#out;
     if (out.destroyed || out.writableEnded) return;
@@ -86,7 +89,7 @@ export class JsonWriter {
       }
       if (!this.#out.writableEnded) this.#out.write(`${text}\n${this.#backlog}`);
     } catch (error) {
-      // Nothing can follow half a line.
+      // The line is incomplete, so nothing valid can be sent on this connection any more.
       this.#out.destroy();
       throw error;
     } finally {
@@ -100,7 +103,8 @@ export class JsonWriter {
     if (out.destroyed || out.writableEnded) throw new Error('the client disconnected');
     if (out.write(text)) return;
     await new Promise<void>((resolve) => {
-      // A pipelined response that has not been given its socket yet reports no close.
+      // The timeout is also needed because a pipelined HTTP response emits no `close` event before it has
+      // been given its socket.
       const cancel = this.#env.after(read_timeout_ms, () => {
         out.destroy();
         done();

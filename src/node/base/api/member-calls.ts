@@ -1,4 +1,4 @@
-/** What several API methods need from the cluster. */
+/** Helpers that several API methods use to find the leader, propose commands and look up nodes. */
 import type { Command } from '../../../config/commands.ts';
 import type { Node } from '../../../config/model.ts';
 import { findNamed } from '../../../ops/engine/full-names.ts';
@@ -9,7 +9,10 @@ import { ApiFailure } from './api-server.ts';
 export const read_timeout_ms = 10_000;
 export const submit_timeout_ms = 30_000;
 
-/** The member that leads, even if this node reaches it only through a peer; 0 if none is known. */
+/**
+ * Returns the leader's member ID, even if this node reaches the leader only through a peer. Returns 0 if no
+ * leader is known.
+ */
 export const knownLeader = ({ replica, leader }: Pick<Member, 'replica' | 'leader'>): number =>
   replica.status().leader || leader.relayed();
 

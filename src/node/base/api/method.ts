@@ -15,7 +15,7 @@ export type Input<S> = DeepReadonly<z.input<S>>;
 
 interface Implementation<Deps, S extends z.ZodType, Result> {
   readonly params: S;
-  /** The command to suggest if the parameters are invalid. */
+  /** The command to suggest to the user if the parameters are invalid. */
   readonly help?: string;
   /** If this returns false, the agent does not have the method. */
   readonly enabled?: (deps: Deps) => boolean;
@@ -24,8 +24,8 @@ interface Implementation<Deps, S extends z.ZodType, Result> {
 
 interface Method<Deps, S extends z.ZodType, Result> extends Implementation<Deps, S, Result> {
   /**
-   * What tokens and users need; `root` refuses them all. The socket is not checked, because only root can
-   * open it.
+   * The access rule for tokens and users. `root` refuses all of them. Calls over the local socket are not
+   * checked, because only root can open it.
    */
   readonly access: 'root' | NoInfer<AccessRule<Input<S>>>;
 }
@@ -42,7 +42,7 @@ export const clusterMethod = declarer(true);
 /** Declares a method that also runs on a host outside a cluster. */
 export const hostMethod = declarer(false);
 
-/** Makes handlers that validate their parameters. */
+/** Creates handlers that validate their parameters before they run the method. */
 export function bindMethods<Deps>(
   methods: Readonly<Record<string, Implementation<Deps, z.ZodType, unknown>>>,
   deps: Deps,

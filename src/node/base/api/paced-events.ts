@@ -1,11 +1,14 @@
 /**
- * Hands events to a client in the slices of its request. They arise while entries are applied, where the work
- * for hundreds of clients would add up to one long turn of the event loop.
+ * Sends events to a client within the time slices of its request (request-scheduler.ts). Events arise while
+ * Raft entries are applied. Sending them to hundreds of clients right then would block the event loop.
  */
 import { ApiFailure } from './api-server.ts';
 import type { Pace } from './request-scheduler.ts';
 
-/** It is more than an agent keeps for clients that resume. */
+/**
+ * The maximum number of queued events. It exceeds the number of events that an agent keeps for clients that
+ * resume.
+ */
 const max_waiting = 20_000;
 
 export class PacedEvents<Event> {
@@ -22,7 +25,7 @@ export class PacedEvents<Event> {
     this.#failure.promise.catch(() => undefined);
   }
 
-  /** @param replaces picks waiting events that the client no longer needs */
+  /** @param replaces Selects the queued events that the new event makes obsolete. */
   add(event: Event, replaces?: (waiting: Event) => boolean): void {
     if (this.#has_failed) return;
     if (replaces) this.#waiting = this.#waiting.filter((each) => !replaces(each));
@@ -32,7 +35,7 @@ export class PacedEvents<Event> {
   }
 
   /**
-   * Resolves with the result of `source` when all events have been sent. Rejects as soon as they cannot be.
+   * Resolves with the result of `source` when all events have been sent. Rejects as soon as sending fails.
    */
   async until<T>(source: Promise<T>): Promise<T> {
     const result = await Promise.race([source, this.#failure.promise]);

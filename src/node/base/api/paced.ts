@@ -1,4 +1,7 @@
-/** Loops over large values that give way to other work (request-scheduler.ts). */
+/**
+ * Helpers that process large values in small steps, so that other work can run in between
+ * (request-scheduler.ts).
+ */
 import { redactSecrets } from '../../../text/redact.ts';
 import type { Pace } from './request-scheduler.ts';
 
@@ -6,8 +9,8 @@ import type { Pace } from './request-scheduler.ts';
 export const piece_bytes = 32 * 1024;
 
 /**
- * Estimates both the memory of a JSON value and the length of its text.
- * @param enough counting stops beyond this, so that the call is cheap for a value of any size
+ * Estimates both the memory size of a JSON value and the length of its text.
+ * @param enough Counting stops beyond this size, so that the call is cheap for a value of any size.
  */
 export function sizeOf(value: unknown, enough = Number.POSITIVE_INFINITY): number {
   if (typeof value === 'string') return 8 + value.length;
@@ -27,7 +30,10 @@ export function sizeOf(value: unknown, enough = Number.POSITIVE_INFINITY): numbe
 
 export const isSmall = (value: unknown): boolean => sizeOf(value, piece_bytes) <= piece_bytes;
 
-/** Like `items.map(change)`. @param bytesOf the new memory that a result takes, such as {@link sizeOf} */
+/**
+ * Like `items.map(change)`, but lets other work run between the items.
+ * @param bytesOf Returns the memory that a result adds, such as {@link sizeOf}.
+ */
 export async function mapPaced<T, R>(
   items: Iterable<T>,
   pace: Pace,
@@ -45,7 +51,8 @@ export async function mapPaced<T, R>(
 }
 
 /**
- * Work that can be done with or without pauses. It yields the memory that it has taken since it last yielded.
+ * A computation that can run with or without pauses. Each step yields the bytes that it has allocated since
+ * the previous step.
  */
 export type Steps<T> = Generator<number, T, void>;
 
@@ -57,7 +64,7 @@ export async function runPaced<T>(steps: Steps<T>, pace: Pace): Promise<T> {
   }
 }
 
-/** For work that is known to be small. */
+/** Runs all steps without a pause. Use it only for work that is known to be small. */
 export function runAtOnce<T>(steps: Steps<T>): T {
   for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
 }
@@ -67,7 +74,8 @@ function* redactionSteps(value: unknown): Steps<unknown> {
     yield 0;
     return redactSecrets(value);
   }
-  // A text is redacted beside its key, or beside the item before it, because either may name it as a secret.
+  // A string is redacted together with its key, or with the first item of its pair, because that name may
+  // mark it as a secret.
   if (Array.isArray(value)) {
     const items: unknown[] = [];
     for (const [at, item] of value.entries()) {

@@ -1,6 +1,6 @@
 /**
- * Checks what a client has sent against a schema. A large request may have a mistake in each of its many
- * values.
+ * Validates a client's request against a schema, and limits the work and the error text for a large request
+ * with many invalid values.
  */
 import * as z from 'zod';
 import { isSmall } from './paced.ts';
@@ -13,7 +13,7 @@ export function parseRequest<T>(schema: z.ZodType<T>, given: unknown): z.ZodSafe
   return schema.safeParse(given, isSmall(given) ? undefined : stop_early);
 }
 
-/** The first mistakes, in one line. */
+/** Formats the first validation errors as one line. */
 export function describeIssues({ issues }: z.ZodError): string {
   return z.prettifyError({ issues: issues.slice(0, max_issues) }).replaceAll('\n', ' ');
 }

@@ -1,12 +1,13 @@
-/** How every method that reads begins. */
+/** The first step of every API method that reads the state: waiting until the local copy is recent enough. */
 import type { Member } from '../member-types.ts';
 import { read_timeout_ms } from './member-calls.ts';
 
 /**
- * Resolves when this host's replica may be read.
- * @param stale as it is; otherwise with all that was committed before the call
- * @param with_live brings what the nodes reported last, too
- * @returns how old the state may be; null: it is not
+ * Resolves when this host's copy of the state may be read.
+ * @param stale If true, does not wait. Otherwise waits until everything that was committed before the call
+ * has been applied.
+ * @param with_live Whether to fetch the nodes' latest reports too.
+ * @returns How old the state may be, or null if it is current.
  */
 export async function readState(
   member: Member,

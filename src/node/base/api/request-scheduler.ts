@@ -1,23 +1,24 @@
 /**
  * Shares the agent's thread and memory between the requests of users (docs/internals/requests.md). Requests
- * work in slices of a few milliseconds, one at a time, and the event loop runs between any two. Raft, leases,
- * steps and repair do not use the scheduler, so they wait for one slice at most.
+ * work in time slices of a few milliseconds, one at a time, and the event loop runs between any two slices.
+ * Raft, leases, job steps and repair do not use the scheduler, so they wait for one slice at most.
  *
- * Both API servers open a request here, pace before its method runs, and send its answer in slices. A method
- * gets `ctx.pace`, and a route gets `request.pace`. Call it before costly work that follows any other
- * `await`, and in loops:
+ * Both API servers open a request here, wait for a slice before its method runs, and send its answer in
+ * slices. A method gets `ctx.pace`, and a route gets `request.pace`. Call it before costly work that follows
+ * any other `await`, and in loops:
  *
  *     await readState(member, false);
  *     for (const instance of member.state.list('instances')) {
  *       await ctx.pace();
  *       const row = describe(instance);
  *       rows.push(row);
- *       await ctx.pace(sizeOf(row)); // Only for what grows with the cluster and is kept until the answer is sent.
+ *       // Report only data that grows with the cluster and is kept until the answer is sent.
+ *       await ctx.pace(sizeOf(row));
  *     }
  *
- * `mapPaced` in paced.ts is that loop. Entries are applied between slices, but an array from `state.list` and
- * the objects in it never change. Work that a user causes in another way, such as a call from a peer, opens
- * its own request:
+ * `mapPaced` in paced.ts implements that loop. Raft entries are applied between slices, but an array from
+ * `state.list` and the objects in it never change. Work that a user causes in another way, such as a call
+ * from a peer, opens its own request:
  *
  *     member.requests.run(peerCaller(from), signal, (pace) => ...)
  */
@@ -25,20 +26,20 @@ import type { Env } from '../../../runtime/env.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 
 /**
- * Resolves at once while the request's slice lasts, and otherwise when it is given the next one.
- * @param bytes memory that the request has taken since the last call, and keeps until it ends; negative if it
- * has freed some
- * @throws Overloaded, AnswerTooLarge, or an Error if the client has gone
+ * Resolves at once while the request's time slice lasts, and otherwise when the request gets its next slice.
+ * @param bytes The memory that the request has allocated since the last call and keeps until it ends.
+ * Negative if it has freed some.
+ * @throws Overloaded, AnswerTooLarge, or an Error if the client has disconnected.
  */
 export type Pace = (bytes?: number) => Promise<void>;
 
-/** For work that no user has asked for, and for tests. */
+/** A `Pace` that never pauses, for tests and for work that no user has requested. */
 export const unpaced: Pace = () => Promise.resolve();
 
 export interface RequestCaller {
   /** Requests with the same key share one caller's part of the capacity. */
   readonly key: string;
-  /** Administrators have limits of their own and half of the time, however many other callers there are. */
+  /** Administrators have separate limits and get half of the time, however many other callers there are. */
   readonly is_admin: boolean;
 }
 
@@ -49,11 +50,11 @@ export interface ScheduledRequest {
   readonly caller: string;
   readonly pace: Pace;
   /**
-   * Says that the request may wait for long. From now on it counts only while it waits for a slice or holds
-   * much memory.
+   * Declares that the request may wait for a long time. From now on, it counts against the limits only while
+   * it waits for a slice or holds much memory.
    */
   mayIdle(): void;
-  /** Frees its place and its memory. */
+  /** Ends the request, and releases its slot and its memory allowance. */
   close(): void;
 }
 
@@ -63,31 +64,34 @@ export interface ScheduledRequest {
  */
 export const request_limits = {
   slice_ms: 4,
-  /** For one slice, or for memory. */
+  /** The longest time that a request waits for a slice or for memory. */
   wait_ms: 30_000,
   requests_of_caller: 64,
   requests: 128,
   answer_bytes: 64 * bytes_per_mib,
-  /** A request never waits for this much memory. */
+  /** A request that holds no more than this never waits for memory. */
   small_bytes: bytes_per_mib / 4,
-  /** Beyond this, only the oldest of a caller's requests may take more. */
+  /** When a caller holds more than this, only its oldest large request may allocate more. */
   caller_bytes: 8 * bytes_per_mib,
   /** Beyond this total, callers that hold more than `caller_bytes` wait. */
   shared_bytes: 80 * bytes_per_mib,
-  /** Beyond this total, all callers wait. The oldest request never does, so that one of them always ends. */
+  /**
+   * Beyond this total, all callers wait. The oldest large request never waits, so that some request can
+   * always finish.
+   */
   total_bytes: 112 * bytes_per_mib,
 };
 type Limits = typeof request_limits;
 
 /**
- * After a full slice, requests pause for this share of its length, because a renewal needs many turns of the
- * loop.
+ * After a full slice, requests pause for this fraction of its length, because a lease renewal needs many
+ * turns of the event loop.
  */
 const pause_share = 0.25;
 const max_pause_ms = 50;
 const memory_poll_ms = 20;
 
-/** The same request may succeed later. `toApiError` knows the code. */
+/** The node is too busy, but the same request may succeed later. `toApiError` recognizes the `code`. */
 export class Overloaded extends Error {
   override readonly name = 'Overloaded';
   readonly code = 'busy';
@@ -109,17 +113,20 @@ export class AnswerTooLarge extends Error {
   }
 }
 
-/** What one caller uses, or one of the two classes of callers. */
+/** The resources that are used by one caller, or by one class of callers (administrators, or all others). */
 class Share {
   /** The requests that count against the limits. */
   readonly active = new Set<Request>();
-  /** The requests that hold more than a little memory, the oldest first. */
+  /** The requests that hold more than `small_bytes`, oldest first. */
   readonly large = new Set<Request>();
   open = 0;
   bytes = 0;
-  /** The share with the lowest value gets the next slice. */
+  /** The time used so far. The share with the lowest value gets the next slice. */
   used_ms = 0;
-  /** Of a class: `used_ms` of the caller that was served last. */
+  /**
+   * For a class, the `used_ms` of its caller that was served last. New and idle callers start from this
+   * value.
+   */
   floor_ms = 0;
 }
 
@@ -145,7 +152,8 @@ const gone = (): Error => new Error('the client disconnected');
 const isFirst = (request: Request, { large }: Share): boolean => large.values().next().value === request;
 
 /**
- * Negative if `a` is served first: the class, then the caller, then the request that has had the least time.
+ * Returns a negative number if `a` is served first. It compares the time used by the class, then by the
+ * caller, then by the request.
  */
 function order({ request: a }: Waiter, { request: b }: Waiter): number {
   return a.group.used_ms - b.group.used_ms || a.caller.used_ms - b.caller.used_ms || a.used_ms - b.used_ms;
@@ -165,7 +173,10 @@ export class RequestScheduler {
   /** `used_ms` of the class that was served last. */
   #floor_ms = 0;
 
-  /** @param soon `setImmediate`. The default suits a simulation, whose clock stands still while code runs. */
+  /**
+   * @param soon Normally `setImmediate`. The default suits a simulation, whose clock does not advance while
+   * code runs.
+   */
   constructor(
     env: Pick<Env, 'after' | 'now_ms'>,
     soon: (fn: () => void) => void = (fn) => void Promise.resolve().then(fn),
@@ -176,10 +187,17 @@ export class RequestScheduler {
     this.#limits = { ...request_limits, ...limits };
   }
 
-  /** Lets the event loop run, for work that must be finished even if its client has gone. */
+  /**
+   * Yields to the event loop. It replaces `pace` in work that must finish even if the client has
+   * disconnected.
+   */
   readonly nextTurn = (): Promise<void> => new Promise((resolve) => this.#soon(resolve));
 
-  /** The request must be closed. @param signal aborted when the client has gone. @throws Overloaded */
+  /**
+   * Opens a request, which the caller must close.
+   * @param signal Aborted when the client disconnects.
+   * @throws Overloaded
+   */
   open({ key, is_admin }: RequestCaller, signal: AbortSignal): ScheduledRequest {
     const { requests, requests_of_caller } = this.#limits;
     const group = is_admin ? this.#admins : this.#others;
@@ -231,7 +249,7 @@ export class RequestScheduler {
     };
   }
 
-  /** Opens a request, begins `work` in its first slice, and closes it. */
+  /** Opens a request, starts `work` in its first slice, and closes the request when `work` has ended. */
   async run<T>(caller: RequestCaller, signal: AbortSignal, work: (pace: Pace) => Promise<T>): Promise<T> {
     const { pace, close } = this.open(caller, signal);
     try {
@@ -253,7 +271,7 @@ export class RequestScheduler {
     const has_time = slice?.request === request && now_ms - slice.since_ms < this.#limits.slice_ms;
     if (has_time && (!grows || this.#mayGrow(request))) return Promise.resolve();
     const { caller, group } = request;
-    // Time that a caller has not used is not saved up.
+    // An idle caller must not accumulate credit for the time that it has not used.
     group.used_ms = Math.max(group.used_ms, this.#floor_ms - this.#limits.slice_ms);
     caller.used_ms = Math.max(caller.used_ms, group.floor_ms);
     return new Promise((resolve, reject) => {
@@ -297,7 +315,7 @@ export class RequestScheduler {
     return waiter;
   }
 
-  /** Gives out the next slice. */
+  /** Grants the next slice to a waiting request. */
   #next(): void {
     this.#cancelPoll?.();
     this.#cancelPoll = null;
@@ -325,7 +343,8 @@ export class RequestScheduler {
   #endSlice(request: Request, since_ms: number): void {
     const length_ms = this.#env.now_ms() - since_ms;
     for (const user of [request, request.caller, request.group]) user.used_ms += length_ms;
-    // The floor moves on with each slice, or a stream of new callers would starve the others.
+    // Raise the starting value for new callers with each slice. Otherwise a stream of new callers would
+    // starve the others.
     request.group.floor_ms += length_ms / (this.#waiters.size + 1);
     this.#slice = null;
     if (length_ms < this.#limits.slice_ms) {

@@ -1,28 +1,33 @@
 /**
- * A place to die, for tests: ends the agent's process by SIGKILL at the n-th log entry of a job, so that a
- * test can kill a leader in every step of a job without racing it. Exists only in agents started with
- * SKEIN_TEST=1, and does nothing until it is armed through the API (`test.crash`); once per process. It must
- * never change what is proposed.
+ * Crash injection for tests. It kills the agent with SIGKILL at the n-th Raft entry of a job, so that a test
+ * can kill the leader at every step of a job without depending on timing. It exists only in agents started
+ * with SKEIN_TEST=1, does nothing until it is armed through the API method `test.crash`, and fires once per
+ * process. It must never change what is proposed.
  */
 import type { Command } from '../../../config/commands.ts';
 
 /**
- * `before`: what the entry would record has happened, the entry has not. `during`: the entry is on its way,
- * its fate is up to the race. `after`: it is committed and applied, and nobody was told.
+ * When the agent is killed:
+ * - `before`: The action that the entry would record has happened, but the entry has not been proposed.
+ * - `during`: The entry has been proposed, and may or may not be committed.
+ * - `after`: The entry has been committed and applied, but the proposer has not been notified.
  */
 export type CrashMoment = 'before' | 'during' | 'after';
 
 export interface CrashOrder {
   readonly job: number;
-  /** Counts the job's entries that this process proposes, from 0. null: only count. */
+  /**
+   * The entry at which to crash, counted from 0 among the job's entries that this process proposes. If null,
+   * entries are only counted.
+   */
   readonly entry: number | null;
   readonly moment: CrashMoment;
 }
 
 export interface CrashPoint {
-  /** Replaces an earlier order and counts from 0 again. */
+  /** Replaces any earlier crash order, and restarts the count at 0. */
   arm(order: CrashOrder): void;
-  /** Entries of the ordered job, as `type name`, since it was armed. */
+  /** Returns the labels (`type name`) of the job's entries that have been proposed since `arm`. */
   seen(): readonly string[];
   wrap<T>(propose: (command: Command) => Promise<T>): (command: Command) => Promise<T>;
 }
@@ -32,7 +37,7 @@ interface JobEntry {
   readonly label: string;
 }
 
-/** What a command does for which job; null for everything but the job engine's own entries. */
+/** Returns the job and a label for a command of the job engine, or null for any other command. */
 function jobEntry(command: Command): JobEntry | null {
   switch (command.type) {
     case 'job-start':
@@ -58,10 +63,10 @@ function jobEntry(command: Command): JobEntry | null {
   }
 }
 
-/** Less than a synced write and an answer take. */
+/** This delay is shorter than a synced write plus a reply takes. */
 const during_ms = 1;
 
-/** @param die ends the process at once; nothing of this process runs afterwards. */
+/** @param die Ends the process immediately, so that no further code runs. */
 export function createCrashPoint(
   after: (delay_ms: number, fn: () => void) => unknown,
   die: () => void,

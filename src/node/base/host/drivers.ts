@@ -1,5 +1,6 @@
 /**
- * The drivers of this host, by name: what the rest of node/ asks for an implementation.
+ * The drivers of this host. The rest of src/node looks up its hypervisor, storage and network implementations
+ * here.
  */
 
 import type { BackupFilesDriver } from '../../../drivers/backup-files/types.ts';
@@ -31,7 +32,7 @@ export interface Drivers {
   readonly takeover?: Takeover;
   /** Absent in simulations. */
   readonly images?: ImageDriver;
-  /** By NIC mode. Taps are made by the hypervisor's driver. */
+  /** The network drivers by NIC mode. Tap devices are created by the hypervisor driver. */
   readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check' | 'mtuOf' | 'bridges'>>;
   /** Absent in simulations. */
   readonly guest_networks?: GuestNetworks;

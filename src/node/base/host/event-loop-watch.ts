@@ -1,7 +1,7 @@
 /**
- * Notices an event loop that cannot keep up (docs/internals/fencing.md, "Rules for the leader"): a timer that
- * comes more than a second late three times running. One long pause (a frozen process, a suspended host) is
- * no such thing: the lease and the election timeout deal with that.
+ * Detects an overloaded event loop (docs/internals/fencing.md, "Rules for the leader"). The loop counts as
+ * overloaded if a timer fires more than a second late three times in a row. A single long pause, as of a
+ * frozen process or a suspended host, does not count, because the lease and the election timeout handle it.
  */
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -10,17 +10,17 @@ import { startTask } from '../../../runtime/task.ts';
 export interface EventLoopWatchDeps {
   now_ms(): number;
   after(delay_ms: number, fn: () => void): () => void;
-  /** Called at the third late timer running, and at every one after it. */
+  /** Called for the third consecutive late timer, and for each further one. */
   stalled(lag_ms: number): void;
 }
 
-/** Between two looks. */
+/** The interval between two checks. */
 export const watch_every_ms = 500;
-/** Later than this is a lag. */
+/** A timer counts as late if its delay exceeds this. */
 export const most_lag_ms = 1_000;
 export const lags_running = 3;
 
-/** Returns what ends it. */
+/** Starts watching the event loop, and returns a function that stops watching. */
 export function watchEventLoop(deps: EventLoopWatchDeps): () => void {
   let lags = 0;
   let due_ms = deps.now_ms() + watch_every_ms;
@@ -36,7 +36,8 @@ export function watchEventLoop(deps: EventLoopWatchDeps): () => void {
 }
 
 /**
- * Watches the event loop while this node leads, and gives up the lead when it lags. Returns what ends that.
+ * Watches the event loop while this node is the leader, and steps down if the loop is overloaded. Returns a
+ * function that stops watching.
  */
 export function stepDownWhenOverloaded(
   env: Pick<Env, 'now_ms' | 'after' | 'log'>,

@@ -1,6 +1,7 @@
 /**
- * What an agent has of its host besides drivers and keeper: where it keeps things, its network, and what the
- * machine measures of itself. The real one is in real-host.ts; a simulation brings its own.
+ * The interface between an agent and its machine, apart from the drivers and the keeper: persistent storage,
+ * the network, and measurements of the host. real-host.ts has the real implementation, and simulations
+ * provide their own.
  */
 import type { LogDisk } from '../../../consensus/types.ts';
 import type { StorageProbe } from '../../../drivers/health/types.ts';
@@ -15,83 +16,106 @@ import type { Image } from '../store/image.ts';
 import type { JobArchive } from '../store/job-archive.ts';
 import type { Mesh } from '../typed-mesh.ts';
 
-/** Small JSON values by name, each written whole and durable when the promise resolves. */
+/** A store of small JSON values by name. Each write is atomic, and is durable when its promise resolves. */
 export interface Records {
   list(): Promise<readonly string[]>;
-  /** null: there is none of that name. Rejects, naming it, when it is not JSON. */
+  /**
+   * Resolves with null if the record does not exist. Rejects with an error that names the record if it is not
+   * valid JSON.
+   */
   read(name: string): Promise<unknown>;
   write(name: string, value: unknown): Promise<void>;
-  /** Gone already: fine. */
+  /** Also succeeds if the record does not exist. */
   remove(name: string): Promise<void>;
-  /** For messages. */
+  /** Returns the record's path, for use in messages. */
   pathOf(name: string): string;
 }
 
-/** Among the records of the membership: the peers to which the secondary network has carried the mesh. */
+/**
+ * The record in `Host.membership` that lists the peers which the mesh has reached over the secondary network.
+ */
 export const secondary_network_file = 'secondary-network.json';
 
-/** In MiB. `free`: what could be given away. */
+/** Storage space in MiB. `free` is the space that is available for allocation. */
 export interface Space {
   readonly total: number;
   readonly free: number;
 }
 
 export interface Measures {
-  /** Absent: storage always works, as in simulations. */
+  /** Undefined if storage always works, as in simulations. */
   readonly storage?: StorageProbe;
   /**
-   * How long the facts of a lease renewal wait for storage. Absent: storage never hangs, as in simulations.
+   * How long a lease renewal waits for the measurements that need storage. Undefined if storage never hangs,
+   * as in simulations.
    */
   readonly storage_patience_ms?: number;
   /** Absent in simulations. */
   readonly facts?: HostFacts;
-  /** For directories that are not storage pools. Nothing is free in one that does not exist. */
+  /**
+   * Returns the space of a directory that is not a storage pool. A directory that does not exist has no free
+   * space.
+   */
   disk(directory: string): Promise<Space>;
-  /** What its files take, in MiB, holes not counted. */
+  /** Returns the space in MiB that the directory's files occupy, without the holes of sparse files. */
   usedBy(directory: string): Promise<number>;
-  /** null: it has no address. `probe`: also whether that is in use. */
+  /**
+   * Resolves a host name, or returns null if it has no address. With `probe`, it also checks whether the
+   * address is in use.
+   */
   lookUpName(name: string, probe: boolean): Promise<FoundName | null>;
   isProgram(path: string): Promise<boolean>;
   /** Rejects with the package to install if the program is missing. Absent in simulations. */
   requireProgram?(name: string): Promise<string>;
-  /** Whether this IP address is configured on the host. If it is absent, every address counts as present. */
+  /**
+   * Whether this IP address is configured on the host. If this method is undefined, every address counts as
+   * configured.
+   */
   hasAddress?(ip: string): Promise<boolean>;
 }
 
-/** Text that only the holder of one key can read. Keys are in base64url. */
+/** Encrypts ("seals") text so that only the holder of one private key can read it. Keys are in base64url. */
 export interface Sealer {
   makeKey(): { readonly public_key: string; readonly private_key: string };
-  /** @param to a public key, or a host by its PeerId */
+  /** @param to The recipient: a public key, or the PeerId of a host. */
   seal(to: { readonly public_key: string } | { readonly peer_id: string }, text: string): string;
-  /** @param private_key null: this host's own. @throws Error, which does not tell what was given */
+  /**
+   * @param private_key If null, this host's own key is used.
+   * @throws An error that does not reveal the input.
+   */
   unseal(private_key: string | null, sealed: string): string;
 }
 
 export interface Host {
   readonly peer_id: string;
-  /** The identity of the machine, which a copy of its disks does not carry; '' if it has none. */
+  /** The identity of the machine, which a copy of its disks does not share. Empty if the machine has none. */
   readonly machine_id: string;
-  /** Absent: it keeps no secrets. */
+  /** Undefined if this host cannot encrypt or decrypt secrets. */
   readonly sealer?: Sealer;
   readonly measures: Measures;
-  /** These three are absent in simulations. */
+  /** These three methods are undefined in simulations. */
   addresses?(): readonly HostAddress[];
   check?(settings: HostCheckSettings, context: HostCheckContext): Promise<readonly Finding[]>;
   readLog?(cursor: LogCursor | null, count: number): Promise<LogPage>;
-  /** Holds `member.json` only. */
+  /** The records about this host's membership, such as `member.json`. */
   readonly membership: Records;
-  /** The three stores of a membership, made if missing. */
+  /** These three methods open the stores of a cluster member, and create them if they are missing. */
   openLogDisk(): Promise<LogDisk>;
   openImage(): Promise<Image>;
   openJournalRecords(): Promise<Records>;
-  /** Absent: it keeps none, as in simulations. */
+  /** Undefined if the host keeps no job archive, as in simulations. */
   openJobArchive?(): JobArchive;
-  /** Log, state, journal and archive of an earlier membership: gone, durably, before another begins. */
+  /**
+   * Durably deletes the Raft log, state, journal and job archive of an earlier membership, before a new
+   * membership begins.
+   */
   wipe(): Promise<void>;
-  /** The log alone, before this host goes on under a new member number. */
+  /** Deletes only the Raft log, before this host continues under a new member ID. */
   wipeLog(): Promise<void>;
-  /** For the life of one member. */
+  /** Starts a placement service, which is used until the member closes. */
   openPlacement(): PlacementService;
-  /** @param self_member 0 while in no cluster; it then listens nowhere. */
+  /**
+   * @param self_member This host's member ID. It is 0 outside a cluster, and the mesh then does not listen.
+   */
   openMesh(self_member: number, cluster?: MeshCluster): Promise<Mesh>;
 }

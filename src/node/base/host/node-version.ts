@@ -1,14 +1,21 @@
 /**
- * Whether the Node.js that runs this agent has known holes: the agent listens on a network, so it says so.
+ * Warns if the running Node.js version has known security vulnerabilities. This matters because the agent
+ * listens on a network.
  */
 
-/** The first release of each supported line without known holes: [major, minor, patch]. */
+/**
+ * For each supported major version, the first release without known vulnerabilities, as [major, minor,
+ * patch].
+ */
 const security_releases: readonly (readonly [number, number, number])[] = [
   [24, 22, 1],
   [26, 12, 1],
 ];
 
-/** @param version as `process.version` says it, `v26.1.0`. null: nothing to warn of. */
+/**
+ * Returns a warning about this Node.js version, or null if there is nothing to warn about.
+ * @param version In the format of `process.version`, such as `v26.1.0`.
+ */
 export function nodeVersionWarning(version: string): string | null {
   const [major = 0, minor = 0, patch = 0] = version
     .replace(/^v/, '')

@@ -1,2 +1,5 @@
-/** On this port, every node says who it is, and accepts the releases of other hosts' keepers. */
+/**
+ * The port of every node's HTTP status page, which identifies the node. The keepers of other hosts also post
+ * their releases here, which say that their guests may fail over.
+ */
 export const who_port = 1821;

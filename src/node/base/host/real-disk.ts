@@ -1,6 +1,6 @@
 /**
- * The log store's directory on the real file system. A write to a full disk is repeated with space from the
- * reserve. Any other failure, and every failed sync, is passed on to the replica.
+ * Implements the Raft log's storage on the real file system. A write that fails on a full disk is retried
+ * with space from the reserve. Any other failure, and every failed sync, is passed on to the Raft replica.
  */
 import { constants, write } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -10,7 +10,7 @@ import type { LogDisk, LogFile } from '../../../consensus/types.ts';
 import { withReserve } from '../../../drivers/process/data-reserve.ts';
 import { copyDurable, syncDirectory } from '../../../drivers/process/durable-file.ts';
 
-/** @param directory made if it is missing. */
+/** @param directory It is created if it does not exist. */
 export async function openRealDisk(directory: string): Promise<LogDisk> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const at = (name: string) => join(directory, name);
@@ -24,7 +24,10 @@ export async function openRealDisk(directory: string): Promise<LogDisk> {
   };
 }
 
-/** The log's own reserve is the last resort, and is not rebuilt from that of the data directory. */
+/**
+ * Runs a write, and retries it with the data directory's reserve if the disk is full. The Raft log's own
+ * reserve file is excluded: it is the last resort, and must not be rebuilt from the other reserve.
+ */
 function persist<T>(path: string, act: () => Promise<T>): Promise<T> {
   return basename(path).startsWith(reserve_file) ? act() : withReserve(path, act);
 }
@@ -68,7 +71,10 @@ function writeAll({ fd }: FileHandle, offset: number, bytes: Uint8Array): Promis
   });
 }
 
-/** Old state is kept under numbered names, so that an administrator can still inspect it. */
+/**
+ * Returns the first numbered path that is unused. Old state is kept under such paths, so that an
+ * administrator can still inspect it.
+ */
 async function unusedPath(directory: string, nameOf: (n: number) => string): Promise<string> {
   const taken = await readdir(directory);
   let n = 1;
@@ -76,7 +82,9 @@ async function unusedPath(directory: string, nameOf: (n: number) => string): Pro
   return join(directory, nameOf(n));
 }
 
-/** Moves a damaged state image next to the damaged log. Both are deleted when this host rejoins. */
+/**
+ * Moves a damaged state image into the directory of the Raft log. Both are deleted when this host rejoins.
+ */
 export async function setImageAside(data_dir: string): Promise<void> {
   const log_dir = join(data_dir, 'log');
   await rename(join(data_dir, 'state'), await unusedPath(log_dir, (n) => `damaged-${n}-state`));
@@ -84,7 +92,7 @@ export async function setImageAside(data_dir: string): Promise<void> {
   await syncDirectory(data_dir);
 }
 
-/** Copies everything that belongs to the membership, and returns the path of the copy. */
+/** Copies the Raft log, the state, the journal and `member.json`, and returns the path of the copy. */
 export async function keepCopy(data_dir: string, name: string): Promise<string> {
   const to = await unusedPath(data_dir, (n) => `${name}-${n}`);
   await copyDurable(data_dir, ['log', 'state', 'journal', 'member.json'], to);

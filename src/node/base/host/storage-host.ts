@@ -1,4 +1,4 @@
-/** What the storage drivers may know about this host. */
+/** Gives the storage drivers the cluster's settings and the disk and node parameters of this host. */
 
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
@@ -10,7 +10,7 @@ export interface Membership {
   readonly node_uuid: string;
 }
 
-/** @param membership null until this host is in a cluster */
+/** @param membership Returns null while this host is not in a cluster. */
 export function storageHost(membership: () => Membership | null): StorageHost {
   const cluster: StorageHost['cluster'] = () => membership()?.state.get('cluster', cluster_key);
   return {

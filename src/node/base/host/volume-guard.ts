@@ -1,7 +1,8 @@
 /**
- * The only way to delete a volume on this host (docs/internals/deletion.md). A deletion takes turns with the
- * creation of the same volume, and is decided when its turn has come. A disk that returns is therefore either
- * not deleted, or is created again after the deletion has ended.
+ * The only way to delete a volume on this host (docs/internals/deletion.md). The deletion and the creation of
+ * the same volume are serialized, and whether to delete is decided only when the deletion's turn has come. A
+ * disk that is needed here again is therefore either not deleted, or is created again after the deletion has
+ * finished.
  */
 
 import { usesDiskGate } from '../../../config/disk-templates.ts';
@@ -11,18 +12,19 @@ import { createTurns } from '../../../runtime/turns.ts';
 import { type Drivers, storageOf } from './drivers.ts';
 
 export interface VolumeGuard {
-  /** The storage drivers for all other code. Their `remove` rejects. */
+  /** The storage drivers that all other code uses. Their `remove` method always rejects. */
   readonly storage: Drivers['storage'];
   /**
-   * Deletes the volume of a disk or a snapshot, and resolves to false if it has decided not to.
-   * @param isUnwanted must read the present state. It is called last, with no await between it and the
+   * Deletes the volume of a disk or a snapshot. Resolves to false, without deleting it, if `isUnwanted`
+   * returns false.
+   * @param isUnwanted Must read the current state. It is called last, with no await between it and the
    * driver's call.
-   * @param remove replaces the driver's `remove`, for a snapshot that is part of its disk's volume
+   * @param remove Replaces the driver's `remove`, for a snapshot that is part of its disk's volume.
    */
   delete(volume: PlacedDisk, isUnwanted: () => boolean, remove?: () => Promise<void>): Promise<boolean>;
   /**
-   * Runs `use` while the volume is neither created nor deleted, nor activated if it is mirrored. `use` must
-   * not do these itself.
+   * Runs `use` while the volume cannot be created, deleted or, if it is mirrored, activated. `use` must not
+   * start these operations itself.
    */
   inTurn<T>(uuid: string, use: () => Promise<T>): Promise<T>;
 }
@@ -37,8 +39,8 @@ export function guardVolumes(drivers: Pick<Drivers, 'storage' | 'mirror'>): Volu
       create: (disk) => turns.take(disk.uuid, () => driver.create(disk)),
       copy: (disk, source, options) => turns.take(disk.uuid, () => driver.copy(disk, source, options)),
       remove: (disk) => Promise.reject(new Error(`volume ${disk.uuid} must be deleted by the volume guard`)),
-      // The agent writes the replicas of stopped instances itself, and such a write must end before the next
-      // user begins.
+      // The agent itself writes to the replicas of stopped instances. Such a write must finish before the
+      // volume is activated for another use.
       ...(usesDiskGate(template) && {
         activate: (disk, use) => turns.take(disk.uuid, () => driver.activate(disk, use)),
       }),

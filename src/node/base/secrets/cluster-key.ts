@@ -1,12 +1,12 @@
 /**
- * What only the cluster's nodes are to read (private and secret OS parameters) is sealed by the leader before
- * it is proposed: neither the log nor the state ever has it in the clear. It is sealed to the cluster's key.
- * The log has that key's public half, and its private half once for each node, sealed to the node's own
- * identity; so it is where the log is, and no host has a file of it.
+ * Manages the cluster's encryption key. The leader encrypts ("seals") secrets such as private and secret OS
+ * parameters before it proposes them, so neither the Raft log nor the state ever contains them in plain text.
+ * The state holds the public key, and one copy of the private key for each node, encrypted to that node's
+ * identity. The key is thus replicated with the Raft log, and no host has a key file.
  *
- * The key is made with the first secret, or when a domain secret is first needed, in one entry with all that
- * may read it, and never replaced: what was sealed to it would be lost. A node that joins later is given it
- * by the first that has it.
+ * The key is created with the first secret, or when a domain secret is first needed, in one Raft entry
+ * together with the copies for all nodes. It is never replaced, because everything encrypted with it would be
+ * lost. A node that joins later gets its copy from the healthy key holder with the lowest member ID.
  */
 import { createHash } from 'node:crypto';
 import type { StateView } from '../../../config/api.ts';
@@ -29,19 +29,22 @@ export interface ClusterKeyDeps {
   readonly state: Pick<StateView, 'get' | 'list'>;
   readonly sealer: Sealer | undefined;
   readonly node_uuid: string;
-  /** Resolves when it is applied here. */
+  /** Resolves when the command has been applied on this node. */
   propose(command: Command): Promise<void>;
 }
 
 export interface ClusterKey {
-  /** On the leader alone. @throws an error with code `invalid` that names the parameter, and not its value */
+  /**
+   * Encrypts the secret parameters of jobs. Only the leader calls it.
+   * @throws An error with the code `invalid` that names the parameter, but not its value.
+   */
   sealJobs<J extends { readonly ops: readonly OpInput[] }>(jobs: readonly J[]): Promise<readonly J[]>;
-  /** Makes the cluster's key if there is none yet. */
+  /** Encrypts a text. It creates the cluster's key if there is none yet. */
   seal(text: string): Promise<string>;
   unseal(sealed: string): string;
   /** Returns 32 bytes that are the same on every node, and that nobody else can compute. */
   deriveSecret(purpose: string): Promise<Uint8Array>;
-  /** Nodes were changed, or a lease was granted. */
+  /** Sends the key to nodes that lack it. Call it when nodes have changed or a lease was granted. */
   wake(): void;
   stop(): void;
 }
@@ -55,7 +58,10 @@ const needsDomainSecret = ({ OP_ID, mode }: OpInput): boolean =>
 export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
   const { env, state, sealer, node_uuid } = deps;
   let making: Promise<void> | null = null;
-  /** The list of nodes in which none lacked the key. It is the same array until a node changes. */
+  /**
+   * The last list of nodes in which every node had the key. The state returns the same array until a node
+   * changes.
+   */
   let all_have_key: readonly Node[] | null = null;
 
   const publicKey = () => state.get('cluster', cluster_key)?.secrets_key;
@@ -79,10 +85,11 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
     changes: { secrets_key: needSealer().seal({ peer_id }, private_key) },
   });
 
-  async function make(): Promise<void> {
+  async function createKey(): Promise<void> {
     const { public_key, private_key } = needSealer().makeKey();
     const time = env.wall_s();
-    // In the key's own entry, so that it cannot replace a domain secret that somebody has given.
+    // The domain secret is set in the entry that creates the key, so that it cannot overwrite a domain secret
+    // that a user has set.
     const random = createHash('sha256').update(`domain secret ${private_key}`).digest('hex');
     const cluster_domain_secret = needSealer().seal({ public_key }, random);
     const changes = { secrets_key: public_key, cluster_domain_secret };
@@ -91,14 +98,17 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
     await deps.propose({ type: 'batch', time, commands: [publish, ...nodes] });
   }
 
-  /** One at a time, and none once the state has one: a second key is refused by the state as well. */
+  /**
+   * Returns the public key, and creates the key if there is none. Only one creation runs at a time. The state
+   * machine would also refuse a second key.
+   */
   async function needPublicKey(): Promise<string> {
     if (publicKey() === undefined) {
-      making ??= make().finally(() => {
+      making ??= createKey().finally(() => {
         making = null;
       });
       await making.catch((error: unknown) => {
-        // An earlier one, whose outcome was not known, may have been applied after all.
+        // An earlier attempt with an unknown outcome may have been applied after all.
         if (publicKey() === undefined) throw error;
       });
     }
@@ -106,7 +116,7 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
   }
 
   function sealed(value: unknown, name: string, key: string, public_key: string): string | null {
-    // In sets that are merged: not set any more.
+    // In parameter sets that are merged with existing values, `default` removes the parameter.
     if (value === 'default' && name !== 'osparams_secret') return null;
     const text = needSealer().seal({ public_key }, String(value));
     if (name === 'osparams_private' && user_data_params.includes(key)) {
@@ -120,7 +130,10 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
     );
   }
 
-  /** The first that has the key gives it to whoever lacks it; two who both think so do no harm. */
+  /**
+   * The healthy key holder with the lowest member ID sends the key to the nodes that lack it. It is harmless
+   * if two nodes do so at once.
+   */
   function recipients(): readonly Node[] {
     if (publicKey() === undefined) return [];
     const nodes = state.list('nodes');
@@ -180,7 +193,7 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
   };
 }
 
-/** No job can check user data, because jobs see it only sealed. */
+/** Validates cloud-init user data before it is encrypted, because a job sees only the encrypted form. */
 function checkUserData(key: string, text: string): void {
   const invalid = (why: string): Error =>
     Object.assign(new Error(`OS parameter ${key} ${why}`), { code: 'invalid' });

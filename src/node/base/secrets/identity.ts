@@ -1,8 +1,8 @@
 /**
- * Who this host is: an Ed25519 key in one file, made once and never replaced by itself. The file is created
- * whole and synced before anyone is told the peer id, and refused, never repaired, when anyone but its owner
- * could read it or its content is not such a key: a host that silently becomes another one would lose its
- * place in the cluster.
+ * Loads or creates this host's identity, an Ed25519 key in one file. The key is created once and never
+ * replaced automatically. The file is written completely and synced before the peer ID is used. If other
+ * users could read the file, or if it holds no such key, it is refused and not repaired, because a host whose
+ * identity silently changed would lose its place in the cluster.
  */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
@@ -14,7 +14,10 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { syncDirectory } from '../../../drivers/process/durable-file.ts';
 
 export const identity_file = 'identity.key';
-/** Protobuf of an Ed25519 private key: two field headers and 64 bytes of key; more is something else. */
+/**
+ * An Ed25519 private key in Protobuf has two field headers and 64 bytes. A file above this limit cannot be
+ * such a key.
+ */
 const max_key_bytes = 256;
 
 export interface Identity {
@@ -27,7 +30,10 @@ export class IdentityError extends Error {
   override readonly name = 'IdentityError';
 }
 
-/** Reads `identity.key` in `dir`, or makes it (and `dir`) if there is none. Throws {@link IdentityError}. */
+/**
+ * Reads `identity.key` in `dir`, or creates the file and the directory if they are missing. Throws
+ * {@link IdentityError}.
+ */
 export async function loadOrCreateIdentity(dir: string): Promise<Identity> {
   const path = join(dir, identity_file);
   const present = await readIdentity(path);
@@ -43,7 +49,8 @@ export async function loadOrCreateIdentity(dir: string): Promise<Identity> {
     } finally {
       await file.close();
     }
-    // Not a rename: of two that start at once, both must end with the same key.
+    // Unlike a rename, a link never overwrites. Two processes that start at once thus end up with the same
+    // key.
     await linkUnlessPresent(temporary, path);
   } finally {
     await unlink(temporary);

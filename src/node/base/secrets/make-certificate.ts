@@ -1,6 +1,6 @@
 /**
- * Certificates for the remote API, made by openssl: the cluster's authority, and what each node shows, signed
- * by it.
+ * Creates the certificates of the remote API with openssl: the cluster's CA, and each node's server
+ * certificate, which the CA signs.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -18,26 +18,26 @@ export interface PemPair {
 
 const timeout_ms = 30_000;
 
-/** In Unix seconds. */
+/** Returns when the certificate expires, in Unix seconds. */
 export function endOf(cert: string): number {
   return Date.parse(new X509Certificate(cert).validTo) / 1000;
 }
 
-/** In Unix seconds. */
+/** Returns when the certificate becomes valid, in Unix seconds. */
 export function startOf(cert: string): number {
   return Date.parse(new X509Certificate(cert).validFrom) / 1000;
 }
 
 /**
- * Why a server cannot show an operator's certificate, chain and key, in words that tell nothing of the key;
- * '': it can.
+ * Returns why a server cannot use an operator's PEM file (certificate, chain and key), or an empty string if
+ * it can. The message reveals nothing about the key.
  */
 export function pemProblem(pem: string, wall_s: number): string {
   if (!pem.includes('CERTIFICATE-----')) return 'the file contains no certificate';
   if (!pem.includes('PRIVATE KEY-----')) return 'the file contains no private key';
   try {
     const first = new X509Certificate(pem);
-    // A context would take a key of another kind, and fail at each handshake.
+    // `createSecureContext` would accept a key of another type, and every handshake would then fail.
     if (!first.checkPrivateKey(createPrivateKey(pem)))
       return 'the private key does not match the first certificate';
     createSecureContext({ cert: pem, key: pem });
@@ -48,9 +48,9 @@ export function pemProblem(pem: string, wall_s: number): string {
   }
 }
 
-/** Names go into a configuration file: what could be more than a name stays out. */
+/** Replaces special characters, so that a name cannot inject anything into openssl's configuration file. */
 const plain = (text: string) => text.replace(/[^\w.:-]/g, '_');
-/** Of a common name, which clients only show. */
+/** The maximum length of a common name. Truncation is harmless, because clients only display that name. */
 const max_common_name = 64;
 
 function config(name: string, extensions: readonly string[]): string {
@@ -91,13 +91,17 @@ async function make(
   }
 }
 
-/** What clients may pin: good for ten years, and for nothing but signing what nodes show. */
+/**
+ * Creates the CA, which clients may pin. It is valid for ten years, and can only sign the nodes'
+ * certificates.
+ */
 export function makeAuthority(dir: string, cluster_name: string): Promise<PemPair> {
   return authorityCalled(dir, `Remote API of ${cluster_name}`);
 }
 
 /**
- * Ten years from now, with the same key and name: what it signs is good for who trusts either certificate.
+ * Renews the CA for ten years with the same key and name, so that clients which trust either the old or the
+ * new CA accept what it signs.
  */
 export function renewAuthority(dir: string, { cert, key }: PemPair): Promise<PemPair> {
   return authorityCalled(dir, new X509Certificate(cert).subject.replace(/^CN=/, ''), key);
@@ -109,7 +113,10 @@ function authorityCalled(dir: string, name: string, key?: string): Promise<PemPa
   return make(dir, text, 3650, null, key);
 }
 
-/** @param names what clients may call this node: host names and addresses; the first is its own */
+/**
+ * @param names The host names and addresses under which clients may reach this node. The first is the node's
+ * own name.
+ */
 export async function makeNodeCertificate(
   dir: string,
   authority: PemPair,

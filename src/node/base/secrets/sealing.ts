@@ -1,8 +1,10 @@
 /**
- * Text that only the holder of one key can read, as in ECIES: X25519 with a key made for this text alone,
- * HKDF-SHA-256 (RFC 5869), AES-256-GCM. Every host has such a key already: its identity, an Ed25519 key,
- * stands for one of X25519 (the same curve; RFC 7748, section 4.1), and its public half is in its PeerId,
- * which the configuration has.
+ * Encrypts ("seals") text so that only the holder of one private key can read it. The scheme follows ECIES:
+ * X25519 with an ephemeral key for each text, HKDF-SHA-256 (RFC 5869), and AES-256-GCM.
+ *
+ * Every host already has a suitable key. Its Ed25519 identity key converts to an X25519 key, because the
+ * curves are equivalent (RFC 7748, section 4.1). The public key is contained in the host's PeerId, which is
+ * in the configuration.
  */
 import {
   createCipheriv,
@@ -21,12 +23,12 @@ import type { Sealer } from '../host/host.ts';
 const key_bytes = 32;
 const nonce_bytes = 12;
 const tag_bytes = 16;
-/** Says what it is to whoever finds it, and which way it was sealed. */
+/** Marks a value as encrypted, and identifies the version of the scheme. */
 const prefix = 'sealed1:';
-/** Of a private key in PKCS #8 (RFC 8410): what comes before its 32 bytes. */
+/** The bytes that precede the 32 bytes of an X25519 private key in PKCS #8 (RFC 8410). */
 const pkcs8_head = Buffer.from('302e020100300506032b656e04220420', 'hex');
 
-/** Of the field that both curves are over. */
+/** The prime of the field over which both curves are defined. */
 const p = 2n ** 255n - 19n;
 
 function power(base: bigint, exponent: bigint): bigint {
@@ -45,15 +47,18 @@ const bytesOf = (number: bigint): Buffer =>
 
 export const publicText = (key: KeyObject): string => key.export({ format: 'jwk' }).x ?? '';
 
-/** @param text 32 bytes in base64url, as {@link publicText} gives them */
+/** @param text 32 bytes in base64url, as {@link publicText} returns them. */
 export const publicKeyOf = (text: string): KeyObject =>
   createPublicKey({ key: { kty: 'OKP', crv: 'X25519', x: text }, format: 'jwk' });
 
-/** @param bytes 32 of them */
+/** @param bytes The 32 bytes of the key. */
 export const privateKeyOf = (bytes: Uint8Array): KeyObject =>
   createPrivateKey({ key: Buffer.concat([pkcs8_head, bytes]), format: 'der', type: 'pkcs8' });
 
-/** What a host is sealed to. @throws for a PeerId that has no Ed25519 key in it */
+/**
+ * Returns the X25519 public key with which text is encrypted for a host.
+ * @throws If the PeerId contains no Ed25519 key.
+ */
 export function publicKeyOfPeer(peer_id: string): KeyObject {
   const key = peerIdFromString(peer_id).publicKey;
   if (key?.type !== 'Ed25519') throw new Error(`PeerId ${peer_id}: expected the ID of an Ed25519 key`);
@@ -68,7 +73,10 @@ export function privateKeyOfSeed(seed: Uint8Array): KeyObject {
   return privateKeyOf(createHash('sha512').update(seed).digest().subarray(0, key_bytes));
 }
 
-/** Never the same key and nonce twice: both come from a key that is made for one text. */
+/**
+ * Derives the AES key and nonce. They never repeat, because both derive from an ephemeral key that is used
+ * for only one text.
+ */
 function secretsOf(mine: KeyObject, theirs: KeyObject, made: string, recipient: string) {
   const shared = diffieHellman({ privateKey: mine, publicKey: theirs });
   const bytes = Buffer.from(
@@ -77,7 +85,7 @@ function secretsOf(mine: KeyObject, theirs: KeyObject, made: string, recipient: 
   return { key: bytes.subarray(0, key_bytes), nonce: bytes.subarray(key_bytes) };
 }
 
-/** @param to who can read it */
+/** @param to The recipient's public key. */
 export function seal(to: KeyObject, text: string): string {
   const { publicKey, privateKey } = generateKeyPairSync('x25519');
   const made = publicText(publicKey);
@@ -88,7 +96,10 @@ export function seal(to: KeyObject, text: string): string {
   return prefix + all.toString('base64url');
 }
 
-/** @throws Error, which does not tell what was given, when it is not sealed for this key or was changed */
+/**
+ * @throws An error that does not reveal the input, if the value was not encrypted for this key or was
+ * modified.
+ */
 export function unseal(own: KeyObject, sealed: string): string {
   const all = Buffer.from(sealed.slice(prefix.length), 'base64url');
   if (!sealed.startsWith(prefix) || all.length < key_bytes + tag_bytes)
@@ -105,7 +116,7 @@ export function unseal(own: KeyObject, sealed: string): string {
   }
 }
 
-/** @param seed of the host's identity */
+/** @param seed The seed of the host's Ed25519 identity key. */
 export function createSealer(seed: Uint8Array): Sealer {
   const own = privateKeyOfSeed(seed);
   return {

@@ -1,8 +1,9 @@
 /**
- * The node's memory of the steps it was asked to do: a key is on disk before the node acts, its outcome when
- * it has acted. A second call with the same key joins the first or gets its outcome; after a crash in between
- * the act is done again, which is safe because every verb is idempotent. Keys go when their job has ended in
- * the applied state.
+ * A durable record of the job steps that this node was asked to run. A step's key is written to disk before
+ * the step runs, and its outcome afterwards. A second call with the same key waits for the first call, or
+ * gets its recorded outcome. After a crash between the two writes, the step runs again, which is safe because
+ * every verb (type of step) is idempotent. The records of a job are deleted when it has ended in the applied
+ * state.
  */
 import type { ErrorInfo } from '../../../errors/error-info.ts';
 import type { StepKey } from '../../../ops/types.ts';
@@ -12,7 +13,7 @@ export type Outcome =
   | { readonly ok: true; readonly value: unknown }
   | { readonly ok: false; readonly message: string; readonly info?: ErrorInfo };
 
-/** How what a step makes would be taken back, in which generation of the cluster. */
+/** The verb and arguments that would undo a step, and the generation of the cluster in which the step ran. */
 export interface Undo {
   readonly verb: string;
   readonly args: unknown;
@@ -23,23 +24,26 @@ interface JournalRecord {
   readonly key: StepKey;
   readonly verb: string;
   readonly outcome: Outcome | null;
-  /** Absent: there is nothing to take back. */
+  /** Undefined if the step has nothing to undo. */
   readonly undo?: Undo;
 }
 
 export interface Journal {
   /**
-   * Runs `act` once per key, for ever. `act` must not reject for a reason that a retry of the same key should
-   * not see.
+   * Runs `act` once per key, even across restarts. `act` must not reject for a reason that a retry with the
+   * same key should not see.
    */
   once(key: StepKey, verb: string, act: () => Promise<Outcome>, undo?: Undo): Promise<Outcome>;
-  /** What steps of a job began here, whatever became of it, that can be taken back. */
+  /**
+   * Returns the undo actions of all steps of a job that have started on this node, whatever their outcome.
+   */
   undos(job: number): readonly Undo[];
   /**
-   * Forgets the steps of a job that has ended. False, with nothing done, while one of them runs: ask again.
+   * Deletes the records of a job that has ended. While one of its steps runs, it does nothing and returns
+   * false, and the caller must retry.
    */
   forget(job: number): Promise<boolean>;
-  /** Jobs with keys here. */
+  /** Returns the IDs of the jobs that have records in this journal. */
   jobs(): readonly number[];
   running(): number;
 }
@@ -51,7 +55,10 @@ export async function openJournal(records: Records): Promise<Journal> {
   const undos = new Map<string, Undo>();
   const running = new Map<string, Promise<Outcome>>();
   const by_job = new Map<number, Set<string>>();
-  /** Removals under way: a key that comes again meanwhile must not lose its new file to them. */
+  /**
+   * The deletions in progress, by job. A step that is requested again waits for them, so that they cannot
+   * delete its new file.
+   */
   const forgetting = new Map<number, Promise<void>>();
   const remember = (key: StepKey) => {
     const names = by_job.get(key.job) ?? new Set();

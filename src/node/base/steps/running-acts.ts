@@ -1,6 +1,7 @@
 /**
- * The acts that run on this node now, by step key: several callers may wait for one, each sees its progress,
- * and an act can be told to end. It never ends an act because a caller went away.
+ * Tracks the job steps that are running on this node, by step key. Several callers may wait for the same
+ * step, and each receives its progress. A step can be aborted explicitly, but is never aborted because a
+ * caller has disconnected.
  */
 
 import type { Progress, StepKey } from '../../../ops/types.ts';
@@ -8,11 +9,11 @@ import type { VerbName } from '../../../ops/verbs/node-verbs.ts';
 import type { Outcome } from './journal.ts';
 import type { ActionContext } from './types.ts';
 
-/** It is the same object for as long as its act runs. */
+/** The progress of a step. The same object is updated for as long as the step runs. */
 export interface ActProgress {
   readonly key: StepKey;
   readonly verb: VerbName;
-  /** Its last note of progress. */
+  /** The step's latest progress note. */
   readonly note: Progress | null;
   readonly note_count: number;
 }
@@ -29,16 +30,19 @@ interface RunningAct {
 export interface RunningActs {
   has(key: StepKey): boolean;
   progress(): readonly ActProgress[];
-  /** Waits for the act with this key, which `start` begins unless it runs already. */
+  /** Waits for the step with this key. Calls `start` to begin it, unless it is already running. */
   join(
     key: StepKey,
     verb: VerbName,
     onProgress: (progress: Progress) => void,
     start: (ctx: ActionContext) => Promise<Outcome>,
   ): Promise<Outcome>;
-  /** Tells those to end for which `why` has a reason; does not wait. */
+  /** Aborts the steps for which `why` returns a reason. Does not wait for them to end. */
   abort(why: (key: StepKey, verb: VerbName) => string | null): void;
-  /** Tells the chosen ones to end and waits for that. Resolves with how many still run after `timeout_ms`. */
+  /**
+   * Aborts the chosen steps and waits until they end. Resolves with the number of steps that still run after
+   * `timeout_ms`.
+   */
   end(chosen: (key: StepKey) => boolean, why: string, timeout_ms: number): Promise<number>;
 }
 

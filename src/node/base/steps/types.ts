@@ -1,6 +1,4 @@
-/**
- * What the verbs of a node may use.
- */
+/** The context that is available to a node's verbs, which are the functions that carry out job steps. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -33,21 +31,30 @@ export interface ActionWorld {
   readonly log_dir: string;
   readonly version: string;
   /**
-   * null: this host may start guests now. Otherwise why not (no live lease, or its replica is behind the
-   * grant).
+   * Returns null if this host may start guests now, or else the reason: it has no valid lease, or has not yet
+   * applied the Raft log as far as its lease grant requires.
    */
   mayStart(): string | null;
   /**
    * Whether `mayStart` refuses only until this node has applied more of the Raft log. A step waits for that.
    */
   isCatchingUp(): boolean;
-  /** Has the watchdog reset this host; rejects when it does not. */
+  /** Makes the watchdog reset this host. Rejects if no reset happens. */
   fenceTest(): Promise<void>;
-  /** Leaves the mesh for this long and returns null, or returns why that could end the quorum. */
+  /**
+   * Disconnects from the mesh for this long and returns null. If that could cost the cluster its quorum, it
+   * returns the reason instead.
+   */
   disconnect?(duration_ms: number): string | null;
-  /** Has the keeper fence this process; rejects without a live lease. */
+  /**
+   * Puts this process under the control of the keeper, which stops it if the lease expires. Rejects without a
+   * valid lease.
+   */
   adopt(pid: number): Promise<void>;
-  /** A guest is about to be ended from here: it does not shut itself down. */
+  /**
+   * Announces that this node is about to stop a guest, so that its exit is not mistaken for a shutdown from
+   * inside the guest.
+   */
   stopping(uuid: string): void;
   /**
    * Runs a step that starts or stops a guest. If the guest powers off meanwhile, its process is left to that
@@ -55,34 +62,47 @@ export interface ActionWorld {
    */
   controlGuest<T>(uuid: string, step: () => Promise<T>): Promise<T>;
   /**
-   * Tells when its guest has ended, and whether by powering off, until the answer is called. That is not its
-   * user's wish.
+   * Calls `onEnd` when the instance's guest exits, until the returned function is called. Such an exit does
+   * not count as a shutdown by the guest's user.
    */
   watchEnd(uuid: string, onEnd: (powered_off: boolean) => void): () => void;
   /** Runs the start of a guest, so that a process which fails to start is not reported as a crash. */
   starting?<T>(uuid: string, start: () => Promise<T>): Promise<T>;
-  /** A value that was sealed for this cluster. @throws Error that says why it cannot be read here */
+  /**
+   * Decrypts a value that was encrypted for this cluster.
+   * @throws An error that says why this node cannot decrypt it.
+   */
   unseal(sealed: string): string;
-  /** Asks another node; ends in bounded time. */
+  /** Calls a method on another node, with a timeout. */
   readonly ask: AskNode;
   readonly sites: { readonly ask: AskSite };
-  /** Resolves when it is applied here; rejects when it was refused, or its outcome is not known. */
+  /**
+   * Resolves when the command has been applied on this node. Rejects if it was refused or its outcome is
+   * unknown.
+   */
   propose(command: Command): Promise<void>;
-  /** null: this host has no remote API that needs one. */
+  /**
+   * Returns the certificate of the remote API, or null if this host has no remote API that needs a
+   * certificate.
+   */
   certificate(): Promise<CertificateReport | null>;
-  /** The keeper was started before an upgrade. */
+  /** True if the running keeper (the host's supervisor process) was started before an upgrade. */
   readonly outdated_keeper?: boolean;
   copies?(): readonly NodeCopy[];
-  /** Why this node does not hold the master IP although it leads; '' if nothing is wrong. */
+  /**
+   * Returns why this node does not hold the master IP although it is the leader. Empty if nothing is wrong.
+   */
   masterIpProblem?(): Promise<string>;
   addressProblems?(): Promise<readonly AddressProblem[]>;
-  /** Repeats this host's probes, and ends within seconds. */
+  /** Reruns this host's health checks. It finishes within seconds. */
   probeNow?(): Promise<ProbeReport>;
   /** Makes the applied state durable. */
   flush(): Promise<unknown>;
-  /** Await it before `hash`, which would otherwise block for long after many changes. */
+  /**
+   * Await this before `hash`, which would otherwise block the event loop for a long time after many changes.
+   */
   prepareHash?(): Promise<void>;
-  /** State hash as of an index. */
+  /** Returns the hash of the state, and the Raft index at which it was taken. */
   hash(): { readonly index: number; readonly hash: string };
 }
 

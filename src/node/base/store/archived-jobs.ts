@@ -1,6 +1,6 @@
 /**
- * Between the state and this host's archive of jobs: what leaves the one goes to the other, and queries see
- * both.
+ * Adds jobs to this host's job archive when they are removed from the replicated state, and lets queries
+ * search both places.
  */
 import type { StateView } from '../../../config/api.ts';
 import { jobKey } from '../../../config/keys.ts';
@@ -12,9 +12,12 @@ import { isDestroyed } from './destroyed.ts';
 import type { JobArchive } from './job-archive.ts';
 import type { ChangesHandler } from './machine.ts';
 
-/** What is to be told of all changes from now on. */
+/**
+ * Returns a handler that archives removed jobs. It must be called for every change of the state from now on.
+ */
 export function feedArchive(state: StateView, archive: Pick<JobArchive, 'add'>): ChangesHandler {
-  // A change does not say what was there before. These are the state's own objects, not copies.
+  // A change does not include the previous value, so the jobs are remembered here. These are the state's own
+  // objects, not copies.
   const known = new Map(state.list('jobs').map((job) => [jobKey(job.id), job]));
   return (_index, changes) => {
     for (const { table, key } of changes) {
@@ -26,7 +29,7 @@ export function feedArchive(state: StateView, archive: Pick<JobArchive, 'add'>):
       }
       const last = known.get(key);
       known.delete(key);
-      // A snapshot may take one whose end this host never saw.
+      // A Raft snapshot may remove a job whose end this host never saw. Such a job is not archived.
       if (last && last.end_timestamp !== null && !isDestroyed(state)) archive.add(last);
     }
   };
@@ -36,9 +39,10 @@ const asksForArchived = (part: unknown): boolean =>
   Array.isArray(part) && (part[1] === 'archived' || part.some(asksForArchived));
 
 /**
- * The jobs that a query is about, by number; null: those of the state. As in Ganeti archived ones are among
- * them where they are named, or the filter has the field `archived`; and with `all`.
- * @param search what the archive is searched with
+ * Returns the current jobs and the matching archived jobs, sorted by ID, or null if the query needs only the
+ * jobs in the state. As in Ganeti, archived jobs are included if they are requested by ID or if the filter
+ * uses the field `archived`. They are also included with `all`.
+ * @param search The filter for searching the archive.
  */
 export async function withArchived(
   state: StateView,
@@ -53,7 +57,8 @@ export async function withArchived(
     .filter((id) => state.get('jobs', jobKey(id)) === undefined);
   const by_name = names.length > 0;
   if (by_name ? gone.length === 0 : !all && !asksForArchived(filter)) return null;
-  // Before the archive is read: one that leaves meanwhile is in one of the two.
+  // Read the state before the archive, so that a job which is archived meanwhile is found in at least one of
+  // them.
   const queued = state.list('jobs');
   const found = await (by_name ? archive.read(gone, null, pace) : archive.read(null, search, pace));
   const rows = new Map<number, JobRow>();

@@ -1,23 +1,27 @@
 /**
- * A cluster that was destroyed, as its last member sees it: the configuration is empty, but its counters are
- * not. It is told from the state alone, so that a host that dies on the way out finds it again when it has
- * replayed its log.
+ * Detects that the cluster was destroyed, on its last member: the configuration is empty, but the counters
+ * are not. This depends only on the state, so a host that crashes while leaving detects it again after it has
+ * replayed its Raft log.
  */
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key, meta_key } from '../../../config/keys.ts';
 import type { Job } from '../../../config/model.ts';
 
-/** False for a host whose log has not arrived yet: nothing was counted there. */
+/**
+ * Returns false for a host that has not received the Raft log yet, because its counters still have their
+ * initial values.
+ */
 export function isDestroyed(state: StateView): boolean {
   if (state.get('cluster', cluster_key)) return false;
   return (state.get('meta', meta_key)?.next_member ?? 1) > 1;
 }
 
 /**
- * How a job ended that went with its cluster; null: it was not the one that destroyed it, and nothing says
- * how far it came. The job has no entry of its end: the entry that would hold it is in no cluster.
+ * Returns the job as successfully ended if it is the job that destroyed the cluster. Its end is never
+ * recorded, because no cluster remains to record it. Returns null for any other job, whose progress is
+ * unknown.
  *
- * @param time in seconds
+ * @param time The end time in Unix seconds.
  */
 export function endWithCluster(job: Job, time: number): Job | null {
   const at = job.ops.findIndex((op) => op.status !== 'success');

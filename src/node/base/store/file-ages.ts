@@ -5,14 +5,14 @@
  */
 import { readJson, writeDurableJson } from '../../../drivers/process/durable-file.ts';
 
-/** By the name of the file: its size, and the seconds for which it has had that size. */
+/** Maps each file name to the file's size and the number of seconds for which it has had that size. */
 type Ages = Readonly<Record<string, readonly [bytes: number, age_s: number]>>;
 
 export type FileAges = (sizes: ReadonlyMap<string, number>) => Promise<(file: string) => number>;
 
 /**
- * Returns a function that takes the present sizes of all files, and answers their ages in seconds.
- * @param path where the ages are saved. If that file is lost, all ages begin again at 0.
+ * Returns a function that takes the current sizes of all files, and provides their ages in seconds.
+ * @param path The file in which the ages are saved. If it is lost, all ages restart at 0.
  */
 export function countFileAges(path: string, now_ms: () => number): FileAges {
   let ages: Ages | null = null;

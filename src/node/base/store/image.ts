@@ -1,11 +1,10 @@
 /**
- * The durable image of the state: one record an object in `level`, and one meta record that says what index
- * they stand for and what they hash to.
+ * The state image, which is the copy of the replicated state on disk. LevelDB holds one record per object,
+ * and one meta record with the Raft index and the hash of the objects.
  *
- * Guarantees: objects and meta change together, in one synced batch; what is read at open hashes to what was
- * written, or opening fails, because the store below was seen to open without an error after one flipped bit
- * and to leave out records from the middle. Must never be used by two processes at once (the store's own lock
- * sees to it).
+ * The objects and the meta record change together, in one synced batch. Opening fails unless the objects
+ * match the hash, because LevelDB has been seen to open without an error after one flipped bit and to omit
+ * records. Two processes must never use the image at once, which LevelDB's lock ensures.
  */
 
 import { createHash } from 'node:crypto';
@@ -24,7 +23,7 @@ import { because, withInfo } from '../../../errors/error-info.ts';
 
 export const image_version = 1;
 
-/** What the objects of an image stand for. */
+/** Describes the point in the Raft log to which the objects of an image correspond. */
 export interface ImageMeta {
   readonly version: number;
   readonly index: number;
@@ -35,7 +34,8 @@ export interface ImageMeta {
 }
 
 /**
- * Why an image cannot be used. The member must not go on with it: its objects are not what was acknowledged.
+ * The image cannot be used. The member must not continue with it, because its objects are not the ones that
+ * were acknowledged.
  */
 export class ImageError extends Error {
   constructor(message: string, cause?: unknown) {
@@ -48,18 +48,24 @@ export class ImageError extends Error {
 export const damagedImage = (message: string, cause?: unknown): ImageError =>
   withInfo(new ImageError(message, cause), because('state-damaged'));
 
-/** Where a machine keeps its state. The one here is on disk; a simulation brings its own. */
+/** The storage of the state machine. This file implements it on disk, and simulations provide their own. */
 export interface Image {
-  /** What was found: null when the image is new. */
+  /** The content at the time of opening, or null if the image is new. */
   readonly initial: { readonly meta: ImageMeta; readonly objects: readonly Change[] } | null;
-  /** Durable when it resolves; a change whose value is null removes. */
+  /**
+   * Writes changes, which are durable when the promise resolves. A change with the value null deletes its
+   * object.
+   */
   write(meta: ImageMeta, changes: readonly Change[]): Promise<void>;
-  /** Like `write`, but everything that is not among `objects` goes. All or nothing. */
+  /** Like `write`, but also deletes every object that is not among `objects`. It is atomic. */
   replace(meta: ImageMeta, objects: readonly Change[]): Promise<void>;
   close(): Promise<void>;
 }
 
-/** Lease renewals and votes get their turn after this many records or bytes have been encoded. */
+/**
+ * Encoding yields to the event loop after this many records or bytes, so that lease renewals and votes are
+ * not delayed.
+ */
 const records_per_turn = 256;
 const bytes_per_turn = 512 * 1024;
 
@@ -68,7 +74,10 @@ const meta_key = 'meta';
 const object_prefix = 'object/';
 /** Sorts right after every key that begins with {@link object_prefix}. */
 const object_end = 'object0';
-/** Present once a meta record was written: from then on an image without one has lost it. */
+/**
+ * This file is created after the first meta record is written. If it exists, an image without a meta record
+ * is damaged and not new.
+ */
 const marker_name = 'used';
 
 /** Opens or creates the image in `dir`. Throws {@link ImageError} when it is damaged. */

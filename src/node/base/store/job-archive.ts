@@ -1,8 +1,8 @@
 /**
- * Jobs that have left the state, on this host's disk: a line of JSON each, in files of a hundred numbers. It
- * is history for people, and nothing rests on it: so nothing is synced, nobody waits for a write, and what
- * cannot be written is a warning. One write and one read at a time: a disk that hangs keeps no more than two
- * threads.
+ * Stores the jobs that have been removed from the replicated state on this host's disk, as one line of JSON
+ * per job, in files of 100 job IDs each. The archive is only a history for users, and no decision depends on
+ * it. Therefore nothing is synced, no caller waits for a write, and a failed write only logs a warning. One
+ * write and one read run at a time, so a hung disk blocks at most two threads.
  */
 
 import { appendFile, mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises';
@@ -19,27 +19,27 @@ import { type Pace, unpaced } from '../api/request-scheduler.ts';
 import { countFileAges } from './file-ages.ts';
 
 type Wanted = (job: Job) => boolean | Promise<boolean>;
-/** Runs a call to the file system after those of the other reads. */
+/** Runs a file system call after the pending calls of other reads. */
 type InTurn = <T>(act: () => Promise<T>) => Promise<T>;
 
 export interface JobArchive {
-  /** Returns at once, and never throws. */
+  /** Queues a job for writing. It returns at once and never throws. */
   add(job: Job): void;
   /**
-   * Those that are `wanted`, of all that was added before.
-   * @param ids null: any.
-   * @throws when they are too many, or it takes too long
+   * Returns the jobs that match `wanted`, among all that were added before the call.
+   * @param ids The IDs to look for, or null to search all jobs.
+   * @throws If too many jobs match, or if the search takes too long.
    */
   read(ids: readonly number[] | null, wanted: Wanted, pace?: Pace): Promise<readonly Job[]>;
-  /** Writes what is left, if that is soon done. Never rejects. */
+  /** Writes the queued jobs, unless that takes too long. It never rejects. */
   close(): Promise<void>;
 }
 
 const default_limits = {
-  /** Ganeti's. */
+  /** The same retention time as in Ganeti. */
   keep_s: 21 * 86_400,
   total_bytes: 256 * bytes_per_mib,
-  /** The last room is for the log. */
+  /** Nothing is archived if less space than this is free, because the Raft log needs the remaining space. */
   spare_bytes: 256 * bytes_per_mib,
   job_chars: bytes_per_mib,
   answer_chars: 16 * bytes_per_mib,
@@ -54,7 +54,7 @@ const close_timeout_ms = 2_000;
 
 const fileOf = (id: number): number => Math.floor(id / jobs_per_file) * jobs_per_file;
 
-/** @param dir is made when the first job comes */
+/** @param dir It is created when the first job is added. */
 export function openJobArchive(
   dir: string,
   env: Pick<Env, 'after' | 'log' | 'now_ms' | 'wall_s'>,
@@ -82,7 +82,7 @@ export function openJobArchive(
     env.log('warn', 'the job archive is incomplete', { dir, error: message });
   }
 
-  /** The newest first. */
+  /** Returns the first job ID of each file, newest first. */
   async function files(): Promise<readonly number[]> {
     const names = (await unlessGone(readdir(dir))) ?? [];
     return names
@@ -107,13 +107,14 @@ export function openJobArchive(
     const jobs = unwritten.splice(0);
     await mkdir(dir, { recursive: true, mode: 0o700 });
     const { bavail, bsize } = await statfs(dir);
-    let room_bytes = bavail * bsize - limits.spare_bytes;
+    let available_bytes = bavail * bsize - limits.spare_bytes;
     for (const job of jobs) {
       if (pruning.signal.aborted) return;
-      // The break comes first: it ends a line that a crash has torn.
+      // The newline comes first, so that it terminates any incomplete line that a crash has left.
       const line = `\n${lineOf(job, limits.job_chars)}`;
-      room_bytes -= Buffer.byteLength(line);
-      if (room_bytes < 0) throw new Error(`less than ${limits.spare_bytes / bytes_per_mib} MiB are free`);
+      available_bytes -= Buffer.byteLength(line);
+      if (available_bytes < 0)
+        throw new Error(`less than ${limits.spare_bytes / bytes_per_mib} MiB are free`);
       await appendFile(pathOf(fileOf(job.id)), line, { mode: 0o600 });
       unpruned_chars += line.length;
       if (unpruned_chars > limits.total_bytes / 32) await prune();
@@ -131,7 +132,8 @@ export function openJobArchive(
         await pace();
         const job = jobOf(line);
         if (job === null) return warn(new Error(`a line of ${pathOf(file)} is damaged`));
-        // The later one counts: a log that is replayed brings jobs again, a recovered cluster their numbers.
+        // If an ID appears twice, the later line wins. Replaying the Raft log archives jobs again, and a
+        // recovered cluster reuses job IDs.
         found.delete(job.id);
         if (named?.has(job.id) === false || !(await wanted(job))) return;
         found.set(job.id, job);
@@ -174,16 +176,19 @@ export function openJobArchive(
   };
 }
 
-/** Of one that is too large: which opcodes it had, when, and how they ended. */
-function lineOf(job: Job, most_chars: number): string {
+/**
+ * Serializes a job. If it is too large, the parameters, logs and results of its opcodes are dropped, and
+ * their IDs, times and statuses are kept.
+ */
+function lineOf(job: Job, max_chars: number): string {
   const whole = JSON.stringify(job);
-  if (whole.length <= most_chars) return whole;
+  if (whole.length <= max_chars) return whole;
   const result = 'too large for the archive';
   const ops = job.ops.map((op) => ({ ...op, input: { OP_ID: op.input.OP_ID }, log: [], result }));
   return JSON.stringify({ ...job, ops });
 }
 
-/** null: the line is damaged. */
+/** Returns null if the line is damaged. */
 function jobOf(line: string): Job | null {
   try {
     const job = JSON.parse(line) as Job;
@@ -193,7 +198,7 @@ function jobOf(line: string): Job | null {
   }
 }
 
-/** Piece by piece, so that the agent does other things in between. */
+/** Calls `take` for each line. The file is read in pieces, so that the agent can do other work in between. */
 async function eachLine(path: string, inTurn: InTurn, take: (line: string) => Promise<void>): Promise<void> {
   const handle = await inTurn(() => unlessGone(open(path)));
   if (handle === null) return;

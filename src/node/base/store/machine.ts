@@ -1,9 +1,9 @@
 /**
- * The replicated state machine as the replica runs it: applies entries to a `State`, tells who wants to know
- * what changed, and keeps the durable image up with it.
+ * The replicated state machine that the Raft replica drives. It applies entries to a `State`, notifies
+ * listeners of the changes, and saves the state in an image on disk.
  *
- * Guarantees: entries are applied in index order, each once; a flush makes everything applied at its call
- * durable in one batch; a snapshot that does not hash to what it says replaces nothing.
+ * Entries are applied in index order, each exactly once. A flush makes everything that was applied before the
+ * call durable in one batch. A snapshot that does not match its hash is rejected and changes nothing.
  */
 import type { Change, State } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
@@ -24,16 +24,16 @@ import { damagedImage, type Image, type ImageError, type ImageMeta, image_versio
 import { readSnapshot, writeSnapshot } from './snapshot-stream.ts';
 
 export type MachineEnv = Pick<ReplicaEnv, 'log' | 'fatal'> & {
-  /** Without it, a flush hashes all changes in one turn of the event loop. */
+  /** If undefined, a flush hashes all changes in one turn of the event loop. */
   readonly after?: ReplicaEnv['after'];
-  /** Feature levels that this agent can be part of. Absent: those of this version. */
+  /** The feature levels that this agent supports. By default, those of this release. */
   readonly levels?: KnownLevels | undefined;
   /**
-   * Instead of {@link tryDecodeCommand}, with the same answers: for a process of many replicas, which all
-   * read the same.
+   * Replaces {@link tryDecodeCommand} and must give the same results. It is meant for a process with many
+   * replicas, which all decode the same entries.
    */
   readonly decode?: typeof tryDecodeCommand;
-  /** The same for snapshots. */
+  /** Replaces `readSnapshot`, for the same purpose as `decode`. */
   readonly readSnapshot?: typeof readSnapshot;
 };
 
@@ -42,19 +42,19 @@ export type ChangesHandler = (index: number, changes: readonly Change[], is_snap
 export interface Machine extends StateMachine {
   readonly state: State;
   /**
-   * Called after each entry that changed something, and after a snapshot with all that it changed. Returns
-   * what ends it.
+   * Calls `handler` after each entry that changed something, and after a snapshot with all its changes.
+   * Returns a function that unsubscribes.
    */
   onChanges(handler: ChangesHandler): () => void;
   /** Does the work of the next `state.hash()` in short turns of the event loop. */
   prepareHash(): Promise<void>;
-  /** Waits for writes under way. Does not flush. */
+  /** Waits for the writes in progress and closes the image. It does not flush. */
   close(): Promise<void>;
 }
 
 const hashed_per_turn = 128;
-/** New entries may change objects as fast as they are hashed. */
-const most_hash_turns = 200;
+/** The number of turns is limited, because new entries may change objects as fast as they are hashed. */
+const max_hash_turns = 200;
 
 const no_configuration: Configuration = {
   voters: [],
@@ -64,7 +64,9 @@ const no_configuration: Configuration = {
   auto_leave: false,
 };
 
-/** The machine over an image that was opened for it. Closes it and throws `ImageError` when it is damaged. */
+/**
+ * Creates the state machine for an open image. If the image is damaged, closes it and throws `ImageError`.
+ */
 export async function openMachine(image: Image, env: MachineEnv): Promise<Machine> {
   try {
     return createMachine(image, env);
@@ -75,8 +77,8 @@ export async function openMachine(image: Image, env: MachineEnv): Promise<Machin
 }
 
 /**
- * A machine over any image. Throws `ImageError` when the image's objects do not hash to what its meta record
- * says.
+ * Creates the state machine for an image. Throws `ImageError` if the image's objects do not match the hash in
+ * its meta record.
  */
 export function createMachine(image: Image, env: MachineEnv): Machine {
   return new ImageMachine(image, env);
@@ -88,11 +90,11 @@ class ImageMachine implements Machine {
   readonly #image: Image;
   readonly #env: MachineEnv;
   readonly #handlers = new Set<ChangesHandler>();
-  /** What the image does not have yet, the latest value by table and key. */
+  /** The changes that are not in the image yet. Only the latest value for each table and key is kept. */
   #dirty = new Map<string, Change>();
   #term: number;
   #configuration: Configuration;
-  /** One write at a time, in the order of the calls. */
+  /** Serializes the writes, in the order of the calls. */
   readonly #writes = createQueue();
   #hashing: Promise<void> | null = null;
 
@@ -112,7 +114,8 @@ class ImageMachine implements Machine {
       if (entry.index !== expected)
         throw new Error(`entry ${entry.index} is out of order: expected ${expected}`);
       const result = this.#applyOne(entry);
-      // Before anybody acts on it: what comes next may mean something that this version does not know.
+      // Check the feature level before listeners act on the entry, because this release may misinterpret
+      // entries of an unknown level.
       this.#needKnownLevel();
       this.#term = entry.term;
       this.#publish();
@@ -128,14 +131,15 @@ class ImageMachine implements Machine {
   async flush(): Promise<SnapshotMeta> {
     return this.#writes.take(async () => {
       if (!this.state.prepareHash(hashed_per_turn)) await this.#hashInTurns();
-      // Only now: a snapshot may have been installed while this waited for its turn.
+      // Read the metadata only now, because a snapshot may have been installed while this flush waited for
+      // its turn.
       const meta = this.#imageMeta();
       const taken = this.#dirty;
       this.#dirty = new Map();
       try {
         await this.#image.write(meta, [...taken.values()]);
       } catch (error) {
-        // Whoever flushes again must not leave these out; what changed since then is newer.
+        // The next flush must write these changes again. Changes that were made since then take precedence.
         this.#dirty = new Map([...taken, ...this.#dirty]);
         throw error;
       }
@@ -144,7 +148,8 @@ class ImageMachine implements Machine {
   }
 
   async prepareHash(): Promise<void> {
-    // Callers share the turns, or many of them together would make one long turn.
+    // All callers share one hashing loop. Many parallel loops would add up to one long turn of the event
+    // loop.
     if (this.#hashing === null && !this.state.prepareHash(hashed_per_turn))
       this.#hashing = this.#hashInTurns().finally(() => {
         this.#hashing = null;
@@ -158,7 +163,7 @@ class ImageMachine implements Machine {
    */
   async #hashInTurns(): Promise<void> {
     const { after } = this.#env;
-    for (let turn = 0; after !== undefined && turn < most_hash_turns; turn++) {
+    for (let turn = 0; after !== undefined && turn < max_hash_turns; turn++) {
       await sleep({ after }, 0);
       if (this.state.prepareHash(hashed_per_turn)) return;
     }
@@ -166,8 +171,8 @@ class ImageMachine implements Machine {
 
   snapshot(chunk_bytes: number): { readonly meta: SnapshotMeta; readonly chunks: AsyncIterable<Uint8Array> } {
     const header = { index: this.state.index, hash: this.state.hash() };
-    // Objects are never changed, only replaced: what is listed here is the state as of now, however often it
-    // is read.
+    // Objects are replaced and never modified, so this list keeps representing the current state, however
+    // often it is read later.
     const objects = [...this.state.entries()];
     const chunks = { [Symbol.asyncIterator]: () => writeSnapshot(header, objects, chunk_bytes) };
     return { meta: this.#meta(), chunks };
@@ -196,7 +201,7 @@ class ImageMachine implements Machine {
         { version: image_version, index, term, configuration, hash: header.hash },
         objects,
       );
-      // Nothing may be applied meanwhile: image and memory would part.
+      // If an entry was applied during the write, the image and the state in memory would diverge.
       if (this.state.index !== before)
         throw new Error(`entry ${this.state.index} was applied while a snapshot was installed`);
       this.state.load(index, objects);
@@ -204,8 +209,8 @@ class ImageMachine implements Machine {
       this.#configuration = configuration;
       this.#dirty = new Map();
     });
-    // The image has these already.
-    this.#tell(this.state.takeChanges(), true);
+    // These changes are not marked as dirty, because the image already contains them.
+    this.#notify(this.state.takeChanges(), true);
   }
 
   onChanges(handler: ChangesHandler): () => void {
@@ -237,7 +242,7 @@ class ImageMachine implements Machine {
     this.#needKnownLevel();
   }
 
-  /** @throws UnknownLevel */
+  /** @throws UnknownLevel if this agent does not support the cluster's feature level. */
   #needKnownLevel(): void {
     needKnownLevel(this.state.get('cluster', cluster_key)?.feature_level, this.#env.levels);
   }
@@ -266,16 +271,17 @@ class ImageMachine implements Machine {
   #publish(): void {
     const changes = this.state.takeChanges();
     for (const change of changes) this.#dirty.set(dirtyKey(change), change);
-    this.#tell(changes, false);
+    this.#notify(changes, false);
   }
 
-  #tell(changes: readonly Change[], is_snapshot: boolean): void {
+  #notify(changes: readonly Change[], is_snapshot: boolean): void {
     if (changes.length === 0) return;
     for (const handler of this.#handlers) {
       try {
         handler(this.state.index, changes, is_snapshot);
       } catch (error) {
-        // The state is right, but a part of this agent did not follow it: only a restart makes it whole.
+        // The state is correct, but a part of this agent has missed the change. Only a restart makes it
+        // consistent again.
         const at = this.state.index;
         this.#env.fatal(`a listener failed on the changes of entry ${at}: ${String(error)}`, error);
       }

@@ -1,7 +1,7 @@
 /**
- * A state as a stream of bytes: a header, every object, and an end that counts them; each a msgpack record
- * behind its length, cut into chunks of any size. Reading checks everything but the hash, which the machine
- * compares.
+ * Serializes the state for a Raft snapshot. The stream has a header, every object, and an end record with the
+ * number of objects. Each is a length-prefixed msgpack record, and the stream is split into chunks of any
+ * size. Reading validates everything except the hash, which the state machine checks.
  */
 import { Packr } from 'msgpackr';
 import type { Change } from '../../../config/api.ts';
@@ -10,7 +10,7 @@ import { table_names } from '../../../config/tables.ts';
 
 const snapshot_version = 1;
 const length_bytes = 4;
-/** No object comes near this; a length beyond it is damage. */
+/** No real object is nearly this large, so a greater length means that the stream is corrupt. */
 const record_bytes_max = 64 * 1024 * 1024;
 const packr = new Packr({ useRecords: false });
 
@@ -19,7 +19,10 @@ export interface SnapshotHeader {
   readonly hash: string;
 }
 
-/** Chunks of `chunk_bytes` each, the last one of what is left. `objects` must not change while it is read. */
+/**
+ * Yields chunks of `chunk_bytes` each, of which the last may be shorter. `objects` must not change while the
+ * stream is read.
+ */
 export async function* writeSnapshot(
   header: SnapshotHeader,
   objects: readonly Change[],
@@ -53,7 +56,8 @@ function* records(header: SnapshotHeader, objects: readonly Change[]): Generator
 
 function framed(value: unknown): Uint8Array {
   const body = packr.pack(value);
-  // Every byte is overwritten, and only this kind of buffer comes from a pool.
+  // `allocUnsafe` is used because only it allocates from a pool. That is safe, because every byte is
+  // overwritten.
   const frame = Buffer.allocUnsafe(length_bytes + body.length);
   frame.writeUInt32BE(body.length);
   frame.set(body, length_bytes);

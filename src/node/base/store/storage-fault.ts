@@ -1,8 +1,8 @@
 /**
- * A member's two stores, log and state image, opened together: what one of them has lost may make the other
- * worthless. Whatever is damaged, missing or contradicts the other leaves a member that listens, marked for
- * good before anything else is touched; nothing damaged is dropped or written over. And the words for people:
- * what is wrong, what it means, what to do.
+ * Opens a member's Raft log and state image together, because damage to either can make the other useless. If
+ * one is damaged, is missing or contradicts the other, the member is durably marked as faulty before anything
+ * else is changed, and it then only listens and does not vote. Damaged data is never deleted or overwritten.
+ * This file also has the warnings that explain such a fault to administrators.
  */
 
 import {
@@ -26,14 +26,15 @@ import { type Machine, type MachineEnv, openMachine } from './machine.ts';
 export interface StoresDeps {
   readonly host: Pick<Host, 'openLogDisk' | 'openImage'>;
   readonly env: MachineEnv & Pick<LogStoreOptions, 'after'>;
-  /** Moves a damaged image out of the way, durably. Absent: such an image cannot be lived with. */
+  /** Durably moves a damaged image out of the way. If undefined, a damaged image makes opening fail. */
   readonly setImageAside?: (() => Promise<void>) | undefined;
   /** Damage that the stores cannot show, because it was found by comparison with the cluster. */
   readonly known_damage?: Pick<Damage, 'file' | 'reason'> | undefined;
 }
 
 /**
- * @throws ImageError for an image that cannot be used and is not damaged: locked, say, or of a later version.
+ * @throws ImageError if the image is unusable but not damaged, for example because it is locked or has a
+ * later version.
  */
 export async function openStores(
   deps: StoresDeps,
@@ -49,7 +50,7 @@ export async function openStores(
   };
   let log = await open().catch((error: unknown) => {
     if (!(error instanceof LogMissingError)) throw error;
-    // A log was begun before this host became a member.
+    // A host creates its Raft log before it becomes a member, so a missing log has been lost.
     return resetLog({ file: 'log', reason: 'it is missing, including the term and vote' });
   });
   const { index } = log.initial.snapshot;
@@ -73,8 +74,9 @@ export async function openStores(
 }
 
 /**
- * Without its image a member lacks what its log no longer has. Its log may be whole: it goes all the same, so
- * that the leader sees from where on to send (docs/internals/consensus.md).
+ * Opens the image, or starts with an empty one if it is damaged. Compacted entries exist only in the image.
+ * The Raft log is therefore set aside too, even if it is intact, so that the leader knows what to resend
+ * (docs/internals/consensus.md).
  */
 async function openImageOrNew(deps: StoresDeps, disk: LogDisk): Promise<Machine> {
   const { host, env, setImageAside } = deps;
@@ -101,7 +103,10 @@ function isDamaged(error: unknown): error is ImageError {
 const what_to_do =
   'no action is needed if the cluster has a leader: this host rejoins automatically (see skein raft status)';
 
-/** What a status has to say of damaged storage, one line a member. */
+/**
+ * Returns the status warnings about damaged storage: one for each affected member, and another if there is no
+ * leader.
+ */
 export function faultWarnings(
   status: Pick<CoreStatus, 'id' | 'leader' | 'faulty' | 'configuration'>,
   nodeName: (member: number) => string,

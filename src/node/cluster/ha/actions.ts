@@ -1,4 +1,7 @@
-/** Carries out the actions of the decider (decide.ts), as conditional entries and as jobs. */
+/**
+ * Carries out the HA actions that decide.ts has chosen, by proposing conditional Raft entries and submitting
+ * jobs.
+ */
 
 import type { Command } from '../../../config/commands.ts';
 import { failover_history_level } from '../../../config/ha/failovers.ts';

@@ -12,7 +12,7 @@ import { calmMs } from './observe.ts';
 import type { HaWorld } from './world.ts';
 
 /** A node that is back waits at most this many times `calmMs` for the nodes that now have its instances. */
-const most_calms = 10;
+const max_calms = 10;
 /** The request id changes at this interval, so a return that could not begin is tried again. */
 const retry_s = 600;
 
@@ -64,7 +64,7 @@ export function backHome(
   return world.nodes.flatMap((node) => {
     const since = since_ms.get(node.uuid);
     if (since === undefined || world.now_ms - since < calmMs(world.ha)) return [];
-    if (world.now_ms - since < most_calms * calmMs(world.ha) && awaitsOthers(world, node)) return [];
+    if (world.now_ms - since < max_calms * calmMs(world.ha) && awaitsOthers(world, node)) return [];
     const turn = Math.floor(world.wall_s / retry_s);
     return [{ node, request_id: `back:${node.uuid}:${node.boot}:${turn}` }];
   });

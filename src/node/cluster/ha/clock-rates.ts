@@ -13,7 +13,7 @@ const minute_ms = 60_000;
 /** A clock's rate is computed from this many minute-to-minute changes. */
 const changes_kept = 10;
 /** With fewer clocks than this, no majority shows which clock is wrong. */
-const least_clocks = 3;
+const min_clocks = 3;
 
 interface Least {
   readonly minute: number;
@@ -78,7 +78,7 @@ export function createClockRates(): ClockRates {
       const rates = [...clocks]
         .filter(([, { gains }]) => gains.length === changes_kept)
         .map(([node, { gains }]) => [node, median(gains)] as const);
-      if (rates.length < least_clocks) return new Map();
+      if (rates.length < min_clocks) return new Map();
       const usual = median(rates.map(([, rate]) => rate));
       // Both rates were measured with the leader's clock, which may itself be wrong. The division cancels its
       // error.

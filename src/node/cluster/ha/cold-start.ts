@@ -15,14 +15,14 @@ import { attemptCommand, type HaPorts } from './ha-ports.ts';
 
 export interface ColdStartDeps {
   /**
-   * Whether this leader assumes an outage: the Raft log lacks its host's boot, or it had no leader for a long
-   * time.
+   * Whether this leader assumes that the whole cluster was down: the Raft log lacks its host's current boot,
+   * or the host knew no leader for a long time.
    */
   readonly is_cold: boolean;
   live(): ReadonlyMap<string, LiveNode>;
   /** Whether the site has answered this leader, and the answer has been applied. */
   answered(site: string): boolean;
-  /** The UUIDs of a node's guests whose guest agent answers. It ends in bounded time. */
+  /** Returns the UUIDs of a node's guests whose guest agent answers. The call has a timeout. */
   readyGuests(node: string): Promise<readonly string[]>;
 }
 
@@ -58,7 +58,10 @@ export function createColdStartWatch(ports: HaPorts, deps: ColdStartDeps): ColdS
     return site !== undefined && !deps.answered(name) && env.now_ms() - since_ms < site.start_wait_s * 1000;
   }
 
-  /** The highest priority below `done` that others must wait for. */
+  /**
+   * Returns the highest priority below `done` for which instances of a lower priority must wait, or null if
+   * there is none.
+   */
   function nextPriority(done: number): number | null {
     const left = wanted().filter((instance) => instancePriority(instance) < done);
     const next = Math.max(...left.filter(startWaitS).map(instancePriority));

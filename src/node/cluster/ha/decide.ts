@@ -127,7 +127,7 @@ function isCalm(world: HaWorld, node: Node, calm_since_ms: number | undefined): 
   return calm_since_ms !== undefined && world.now_ms - calm_since_ms >= probationMs(world.ha);
 }
 
-/** Failovers and starts, highest priority first, within the limits per node. */
+/** Returns the failovers and starts to do now, highest priority first, within the limits per node. */
 function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaAction[] {
   const nodes = new Map(world.nodes.map((node) => [node.uuid, node]));
   const healthy = world.nodes.filter((node) => isHealthy(world, node));
@@ -200,7 +200,8 @@ function isDownByUser(world: HaWorld, instance: Instance, owner: Node): boolean 
 
 function isWaiting(world: HaWorld, instance: Instance): boolean {
   const failure = world.failures.get(instance.uuid);
-  // After a delay, the cause of the failed migration may be gone, and the restart would be needless.
+  // Skip the retry delay. After it, the cause of the failed migration may be gone, and the restart would be
+  // needless.
   if (failure !== undefined && switchedRepair(world, instance) === 'restart') return false;
   return failure !== undefined && world.now_ms - failure.at_ms < retryDelayMs(failure.count);
 }

@@ -73,7 +73,8 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
   // While HA is disarmed, the node may keep its guests running without a lease, so the timeout proves
   // nothing.
   if (node.disarmed !== undefined) return null;
-  // The next renewal of the waiting boot ends the matter, so the rebooted host need not be declared lost.
+  // The host has rebooted, and its new boot will be accepted with a later lease renewal, so it need not be
+  // declared lost.
   if (hasWaitingBoot(view, node_uuid)) return null;
   const silent_ms = withoutGrantMs(view, node_uuid);
   const horizon_ms = waitFor(view, node);
@@ -98,12 +99,16 @@ export function successionRefusal(
     return confirmedOff(view, node, node.boot) === null
       ? `${node.name} was on another machine, which is not confirmed to be powered off`
       : null;
-  // The only node of a cluster would never hear from its original.
+  // In a cluster of one node, a copy and its original would never be in contact, so waiting would prove
+  // nothing.
   if (view.nodes.length === 1 || withoutGrantMs(view, node.uuid) >= waitFor(view, node)) return null;
   return `the machine of ${node.name} has no identity, so its earlier boot may still hold a lease`;
 }
 
-/** Whether the node is back in a new boot that only has to wait for the failover timeout. */
+/**
+ * Whether the node has rebooted, and its new boot is only waiting for the failover timeout before it is
+ * accepted.
+ */
 export function hasWaitingBoot(
   view: Pick<EvidenceView, 'now_ms' | 'ha' | 'waiting_boots_ms'>,
   node_uuid: string,
@@ -172,8 +177,8 @@ function withoutGrantMs(view: EvidenceView, node_uuid: string): number {
 }
 
 /**
- * For how long before its election this leader knows that a node got no lease. The limit leaves live nodes
- * the time to report after a long period without a leader.
+ * Returns how long before its election this leader knows that the node got no lease. The result is capped, so
+ * that live nodes have time to report after a long period without a leader.
  */
 function silentBeforeElectionMs(view: EvidenceView, node_uuid: string): number {
   const { leader_since_ms, earlier_grants_ms = leader_since_ms } = view;

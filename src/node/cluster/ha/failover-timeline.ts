@@ -1,4 +1,4 @@
-/** The record of a node failure as a timeline. Pure. */
+/** Pure functions that turn the record of a node failure into a timeline for display. */
 
 import type { Failover, FailoverInstance, NodeEvent } from '../../../config/ha/failovers.ts';
 import { nodeEventDetail } from '../../../errors/released-messages.ts';
@@ -24,7 +24,7 @@ const fencing_methods: Readonly<Record<string, string>> = {
 const self_fencing =
   'a host that loses its lease stops its own HA-managed guests before the failover timeout';
 
-/** One entry for the first use of each kind of evidence. */
+/** Returns one timeline entry for the first use of each kind of evidence. */
 function evidenceEntries({ node, instances }: Failover): TimelineEntry[] {
   const assignments = instances.flatMap(({ assigned }) => assigned ?? []).sort((a, b) => a.time - b.time);
   return Object.entries(fencing_methods).flatMap(([kind, method]) => {

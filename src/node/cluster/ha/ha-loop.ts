@@ -1,6 +1,7 @@
 /**
- * The leader's HA loop. Each pass shows the pure decider (decide.ts) what the leader knows and has its
- * actions carried out. This file fixes the order of the steps; one pass runs at a time.
+ * The leader's HA loop. Each pass gives the leader's current knowledge to a pure decision function
+ * (decide.ts), and carries out the actions that it returns. This file defines the order of the steps. Only
+ * one pass runs at a time.
  */
 
 import { byUuid } from '../../../config/by-uuid.ts';
@@ -77,7 +78,7 @@ export interface HaLoop {
    * @throws CommandRefused if too many unreachable nodes may still be running guests.
    */
   liftBrake(): Promise<readonly string[] | null>;
-  /** Returns why a later boot of the node may not take the place of the earlier one yet, or null. */
+  /** Returns why a later boot of the node may not replace the earlier boot yet, or null if it may. */
   successionRefusal(node_uuid: string, earlier: NodeMachine, later: NodeMachine): string | null;
   /** Records that a host is about to switch off. Resolves with the index of the entry. */
   leave(node_uuid: string, boot: number): Promise<number>;
@@ -105,11 +106,10 @@ export interface HaLoopDeps {
    */
   readonly earlier_grants_ms?: number | undefined;
   propose(command: Command): Promise<{ index: number; value: unknown }>;
-  /** Asks an out-of-band program whether another host has power. It ends in bounded time. */
+  /** Asks an out-of-band program whether another host has power. The call has a timeout. */
   isPowered(program: string, node: string): Promise<boolean>;
   /**
-   * Switches another host off, by an out-of-band program. Ends in bounded time; rejects when the program
-   * fails.
+   * Switches another host off through an out-of-band program, with a timeout. Rejects if the program fails.
    */
   powerOff(program: string, node: string): Promise<void>;
   /**
@@ -203,7 +203,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
 
   async function leave(uuid: string, boot: number): Promise<number> {
     const [seen, voters] = [view.nodes(clusterOf(state)), deps.voters()];
-    // The caller repeats a request that is refused with this code.
+    // The caller retries a request that is refused with the code `busy`.
     if (voters === null || !knowsAllNodes(seen))
       throw Object.assign(new Error('the leader does not know the voters yet'), { code: 'busy' });
     const facts = { quorum: quorumOf(seen, voters), disarm: nodesToDisarm(seen, granter.live()) };

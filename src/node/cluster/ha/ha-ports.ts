@@ -11,13 +11,13 @@ export interface HaPorts {
   readonly env: Env;
   readonly state: StateView;
   propose(command: Command): Promise<{ index: number; value: unknown }>;
-  /** Whether the term is over. */
+  /** Whether this leader's term has ended. */
   stopped(): boolean;
 }
 
 /**
- * Logs a failure and goes on, so that it does not hold up other actions. The next pass of the loop tries
- * again.
+ * Runs `work` and only logs a failure, so that it does not hold up other actions. The next pass of the loop
+ * tries again.
  */
 export async function attempt(ports: HaPorts, what: string, work: () => Promise<void>): Promise<void> {
   try {
@@ -29,7 +29,7 @@ export async function attempt(ports: HaPorts, what: string, work: () => Promise<
   }
 }
 
-/** {@link attempt} for a single command. */
+/** Proposes one command, and handles a failure as {@link attempt} does. */
 export function attemptCommand(ports: HaPorts, what: string, command: Command): Promise<void> {
   return attempt(ports, what, async () => {
     await ports.propose(command);

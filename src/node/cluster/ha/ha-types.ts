@@ -13,7 +13,7 @@ import type { PowerProof } from './power/power-watch.ts';
 
 /** The heartbeat that a node sends to the leader every `renew_ms`. */
 export interface LeaseRenewal {
-  /** How late the timer of the last routine renewal was. Earlier releases do not send it. */
+  /** How late the timer of the last routine renewal fired. Earlier releases do not send it. */
   readonly timer_delay_ms?: number;
   /**
    * The node's applied Raft index when it began to collect `live`, its report. Earlier releases do not send
@@ -27,7 +27,7 @@ export interface LeaseRenewal {
   readonly wall_s?: number;
   readonly node: string;
   readonly boot: number;
-  /** Where that boot runs. Release 0.2.0 does not send it. */
+  /** The machine on which this boot runs. Release 0.2.0 does not send it. */
   readonly machine?: Machine;
   readonly sequence: number;
   /** The sending time on the node's own boot-time clock. The leader echoes it in the grant. */
@@ -83,7 +83,7 @@ export interface LeaseState {
 
 export type LeaseStage = 'ok' | 'suspect' | 'pause' | 'kill';
 
-/** Leader's side: what is known of one node's lease. */
+/** What the leader knows about one node's lease. */
 export interface HeardNode {
   /** The node's applied Raft index when it began its last report. See {@link LeaseRenewal.report_index}. */
   readonly report_index?: number;
@@ -101,7 +101,7 @@ export interface HeardNode {
   readonly kill_ms: number;
 }
 
-/** Everything the repair decider sees. `now_ms` and all `_ms` are the leader's clock. */
+/** The input of the repair decision. All times are on the leader's clock. */
 export interface HaView {
   readonly now_ms: number;
   /** When this leader took office, which is when it applied the first Raft entry of its term. */

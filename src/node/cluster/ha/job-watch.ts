@@ -68,7 +68,10 @@ export function instanceJobs(state: StateView): InstanceJobs {
   return { holders, repairs, occupied };
 }
 
-/** A job that has ended has no locks any more, so its parameters tell what it was about. */
+/**
+ * Returns the instances that a job's parameters name. They are needed because a job that has ended no longer
+ * has locks.
+ */
 const namedInstances = ({ ops }: Job): readonly string[] =>
   ops
     .flatMap(({ input }) => [input['instance_name'], input['instance_uuid'], input['new_name']])
@@ -76,7 +79,10 @@ const namedInstances = ({ ops }: Job): readonly string[] =>
 
 export function createJobWatch(state: StateView): JobWatch {
   const ended_at_ms = new Map<string, number>();
-  /** The log index that the report of an instance's node has yet to reach. */
+  /**
+   * For each instance, the Raft index that its node's report must reach before the report is known to be
+   * newer than the job's end.
+   */
   const unreported = new Map<string, number>();
   let cached: { readonly index: number; readonly jobs: InstanceJobs } | null = null;
   let looked_index: number | null = null;

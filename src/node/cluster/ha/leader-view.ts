@@ -43,7 +43,7 @@ export interface LeaderView {
    * Returns the facts about nodes that show whether a node's guests must have stopped. It reads no instances.
    */
   nodes(cluster: Cluster): EvidenceView;
-  /** Returns the view of `nodes`, plus the instances that may need repair and their jobs. */
+  /** Returns the same facts as `nodes`, plus the instances that may need repair and their jobs. */
   world(cluster: Cluster): AttemptsView & Omit<HaWorld, 'failures'>;
   /** The nodes that miss heartbeats, each with its out-of-band script. */
   silentNodes(cluster: Cluster): readonly SilentNode[];

@@ -1,5 +1,6 @@
 /**
- * Why automatic repair would not even try to start a guest elsewhere. The rules are those of decide.ts. Pure.
+ * Pure functions that explain why automatic repair would not even try to start a guest on another node. They
+ * follow the rules of decide.ts.
  */
 import type { StateView } from '../../../config/api.ts';
 import { switchedTo } from '../../../config/disks/switched.ts';
@@ -19,7 +20,7 @@ export function shouldFailOver(state: StateView, instance: Instance, node: Node,
   return isProtected(clusterOf(state), instance, disksOf(state, instance), group, wall_s, node);
 }
 
-/** A restart makes a guest HA-managed only if enough nodes may vote. */
+/** Explains why a guest is not HA-managed. A restart makes it HA-managed only if enough nodes can vote. */
 function whyUnguarded(state: StateView, { name }: Node): string {
   if (tooFewHosts(state.list('nodes')) === '')
     return 'it was not HA-managed when it was started; reboot or migrate it';

@@ -25,7 +25,8 @@ export interface HeartbeatSource {
 }
 
 /**
- * After an upgrade every node's machine is new to the log, and repairs must not wait for all those entries.
+ * The limit per pass on recording a node's machine for the first time. After an upgrade, this is due for
+ * every node, and repairs must not wait for all those Raft entries.
  */
 const max_first_records = 8;
 
@@ -153,7 +154,7 @@ export function createDegradedHandler(
   };
 }
 
-/** Undrains nodes that are back after a clean shutdown, and brings their guests home. */
+/** Undrains nodes that are back after a clean shutdown, and moves their guests back to them. */
 export function createReturnHandler(ports: HaPorts): (seen: HaWorld) => Promise<void> {
   const { env, state } = ports;
   let back_since_ms: ReadonlyMap<string, number> = new Map();

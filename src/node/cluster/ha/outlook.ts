@@ -1,6 +1,7 @@
 /**
- * What a failure would do, as far as it follows without placement: the quorum, and which guests repair would
- * try to move. The rules are those of decide.ts. Every prediction begins here. Pure.
+ * Pure functions that predict the effects of a node failure as far as that is possible without placement:
+ * whether the quorum survives, and which guests repair would try to move. They follow the rules of decide.ts,
+ * and are the first step of every failure prediction.
  */
 import { lastResort } from '../../../config/ha/last-resort.ts';
 import { nodesInSync, outlivesItsHost } from '../../../config/ha/protected.ts';
@@ -13,7 +14,7 @@ import { type QuorumOutlook, type QuorumView, quorumOutlooks } from './quorum-ou
 
 export interface PredictionView extends QuorumView {
   readonly wall_s: number;
-  /** Why automatic failover is on hold; '' or absent if it is not. */
+  /** Why automatic failover is on hold. Empty or undefined if it is not. */
   readonly held?: string;
 }
 
@@ -21,7 +22,7 @@ export interface Outlook {
   readonly quorum: QuorumOutlook;
   /** The instances of the failed nodes that are meant to run. */
   readonly running: readonly Instance[];
-  /** By UUID: why repair would not try to move an instance. */
+  /** For each instance that repair would not try to move, the reason, by instance UUID. */
   readonly left_down: ReadonlyMap<string, string>;
 }
 
@@ -59,7 +60,7 @@ export function outlooks(view: PredictionView): (failed: readonly Node[]) => Out
   };
 }
 
-/** What placement has to be asked about the failure of one node. */
+/** Builds the placement request that simulates the failure of one node. */
 export function failoverAsk({ state }: QuorumView, node: Node, outlook: Outlook): FailoverAsk {
   const movable = outlook.running.filter(({ uuid }) => !outlook.left_down.has(uuid));
   return {
@@ -70,7 +71,10 @@ export function failoverAsk({ state }: QuorumView, node: Node, outlook: Outlook)
   };
 }
 
-/** Jobs do not pass through other nodes, so a failover to a node that the leader cannot reach never ends. */
+/**
+ * Returns why the leader might not reach the target node, or null. Job steps are not relayed through other
+ * nodes, so a failover to such a node would never finish.
+ */
 export function whyUnreachable(
   { cut_off }: QuorumOutlook,
   target: Pick<Node, 'name' | 'uuid'>,

@@ -1,6 +1,6 @@
 /**
- * Makes the failures in a report of capacity, which has counted only free space, say what repair would do.
- * Pure.
+ * Pure functions that correct a capacity report with what automatic repair would really do after each
+ * failure. The report itself considers only free capacity.
  */
 import type { Node } from '../../../config/model.ts';
 import type { FailureForecast } from '../../../ops/planning/failure-forecast.ts';
@@ -11,7 +11,7 @@ import { outlooks, type PredictionView } from './outlook.ts';
 const isBorne = ({ homeless, quorum_lost }: LossReport): boolean =>
   homeless.length === 0 && quorum_lost === undefined;
 
-/** @param forecasts those of the nodes that the report lets fail alone */
+/** @param forecasts The forecasts for the nodes whose single failure the report covers. */
 export function withPrediction(
   view: PredictionView,
   report: ClusterReport,
@@ -27,7 +27,8 @@ export function withPrediction(
     const { quorum, running, left_down } = outlookOf(failed);
     const forecast = failed.length === 1 ? by_node.get(failed[0]!.name) : undefined;
     const texts = new Map(loss.homeless.map(({ name, text }) => [name, text]));
-    // The forecast has placed the running guests as a failover would, so it overrules the sums.
+    // The forecast has placed the running guests as a failover would, so it overrides the report's estimate
+    // from total capacity.
     if (forecast) for (const { name } of running) texts.delete(name);
     for (const { shortfalls, unprotected } of failed.flatMap(({ name }) => by_node.get(name) ?? [])) {
       for (const { instance, text } of shortfalls) texts.set(instance.name, text);

@@ -1,4 +1,4 @@
-/** Collects what a member knows at this moment into the view that predictions take. */
+/** Collects what a member currently knows into the input for failure predictions. */
 import type { Member } from '../../base/member-types.ts';
 import type { PredictionView } from './outlook.ts';
 

@@ -1,6 +1,7 @@
 /**
- * The leader's part when planned shutdowns end the quorum (docs/internals/shutdown.md). It reports what it
- * can reach, and the Raft log decides, because several hosts may be leaving at once. Pure.
+ * Pure functions for the leader when planned shutdowns end the quorum (docs/internals/shutdown.md). The
+ * leader only reports which nodes it reaches. The decision is made when the Raft entry is applied, because
+ * several hosts may be leaving at once.
  */
 
 import type { Command } from '../../../config/commands.ts';
@@ -20,7 +21,10 @@ export function quorumOf(view: EvidenceView, voters: readonly number[]): Leaving
   return { reachable: reachable.map(({ uuid }) => uuid), needed: Math.floor(voters.length / 2) + 1 };
 }
 
-/** A new leader needs a moment to learn which nodes it reaches. */
+/**
+ * Whether every node has either sent a heartbeat or become suspect. A new leader needs a moment to reach that
+ * point.
+ */
 export const knowsAllNodes = (view: EvidenceView): boolean =>
   view.nodes.every(({ uuid }) => view.heard.has(uuid) || isSuspect(view, uuid));
 

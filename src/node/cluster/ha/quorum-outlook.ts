@@ -1,6 +1,6 @@
 /**
- * Whether the nodes that are left after a failure would have a leader, and which of them it might not reach.
- * Pure.
+ * Pure functions that predict whether the nodes that remain after a failure could elect a leader, and which
+ * nodes that leader might not reach.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
@@ -25,11 +25,17 @@ export interface QuorumOutlook {
   readonly voters_left: number;
   /** Why the quorum is lost, if these nodes alone would not cause that. */
   readonly reason: string | null;
-  /** By the UUID of a node: the name of a voter that may be the leader then, and has no connection to it. */
+  /**
+   * Maps the UUID of a node to the name of a voter that may be the leader after the failure and has no
+   * connection to that node.
+   */
   readonly cut_off: ReadonlyMap<string, string>;
 }
 
-/** Returns a function for many failures, because it reads every report once. */
+/**
+ * Returns a function that evaluates one failure. The nodes' reports are read only once, however many failures
+ * are evaluated.
+ */
 export function quorumOutlooks(view: QuorumView): (failed: readonly Node[]) => QuorumOutlook {
   const { state, live } = view;
   const silent_ms = pause_at * clusterOf(state).ha.lease_ms;

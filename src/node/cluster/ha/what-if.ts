@@ -94,7 +94,10 @@ function warningOf({ state, live }: PredictionView, failed: Node, move: Evacuati
   return warnings.filter(Boolean).join('; ') || null;
 }
 
-/** What the loss of the quorum does to a guest on another node. Only a leader can give up a replica. */
+/**
+ * Describes how the loss of the quorum affects a guest on another node. Without a leader, a failed replica
+ * cannot be dropped, so writes wait for it.
+ */
 function stallOf(state: StateView, instance: Instance, failed: Node): NonNullable<WhatIf['stalled']> {
   const { name, admin_state, forthcoming, guarded } = instance;
   if (admin_state !== 'up' || forthcoming) return [];
@@ -133,7 +136,7 @@ function forecastOf(state: StateView, node: Node, outlook: Outlook, plan: Failov
   };
 }
 
-/** The prediction for each of these nodes that is not down already. */
+/** Returns the prediction for the failure of each of these nodes, except those that are already down. */
 export async function forecastFailures(
   view: PredictionView,
   nodes: readonly Node[],

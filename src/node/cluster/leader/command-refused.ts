@@ -1,4 +1,4 @@
-/** A command that the state machine refused. `code` is the refusal's. */
+/** The error for a command that the state machine has refused. `code` is the code of that refusal. */
 import { type ErrorInfo, withInfo } from '../../../errors/error-info.ts';
 
 export class CommandRefused extends Error {

@@ -1,7 +1,7 @@
 /**
- * Bounds the memory of jobs, which every node holds. The state limits only their number, which is enough for
- * ordinary ones. The leader also refuses large jobs while too many are unfinished, and archives large
- * finished ones early.
+ * Limits the memory that jobs take, because every node keeps all jobs in memory. The state machine limits
+ * only their number, which is enough for ordinary jobs. In addition, the leader refuses large jobs while too
+ * many are unfinished, and archives large finished jobs early.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -15,9 +15,9 @@ import { sizeOf } from '../../base/api/paced.ts';
 import type { ChangesHandler } from '../../base/store/machine.ts';
 import { CommandRefused } from './command-refused.ts';
 
-/** docs/reference/limits.md lists these for users. They count only large jobs. */
+/** The limits, to which only large jobs count. docs/reference/limits.md lists them for users. */
 export const job_memory_limits = {
-  /** A larger job is a large one. */
+  /** A job above this size counts as large. */
   ordinary_bytes: 16 * 1024,
   unfinished_bytes: 32 * bytes_per_mib,
   unfinished_of_projects_bytes: 16 * bytes_per_mib,
@@ -27,16 +27,16 @@ export const job_memory_limits = {
 
 const { ordinary_bytes, finished_bytes } = job_memory_limits;
 /** The history is measured again when large jobs of this total size have ended. */
-const look_every_bytes = 2 * bytes_per_mib;
+const trim_every_bytes = 2 * bytes_per_mib;
 
-/** What the state adds to each submitted opcode. */
+/** The size of the fields that the state adds to each submitted opcode. */
 const op_record_bytes = 180;
 
 type AnyJob = Job | SubmittedJob;
 
 const sizes = new WeakMap<AnyJob, number>();
 
-/** It is 0 for an ordinary job. */
+/** Returns the size of a large job in bytes, or 0 for an ordinary job. */
 function largeSize(job: AnyJob): number {
   let size = sizes.get(job);
   if (size === undefined) {
@@ -49,8 +49,8 @@ function largeSize(job: AnyJob): number {
 const totalOf = (jobs: readonly AnyJob[]): number => jobs.reduce((sum, job) => sum + largeSize(job), 0);
 
 /**
- * @throws CommandRefused `full` if these jobs are large, and would exceed a limit together with the
- * unfinished ones
+ * @throws CommandRefused `full` if the submitted jobs are large and, together with the unfinished jobs, would
+ * exceed a limit.
  */
 export function checkJobMemory(state: StateView, submitted: readonly SubmittedJob[]): void {
   const large = submitted.filter((job) => largeSize(job) > 0);
@@ -71,10 +71,13 @@ export function checkJobMemory(state: StateView, submitted: readonly SubmittedJo
   check('the cluster', limits.unfinished_bytes, () => true);
 }
 
-/** The large finished jobs that do not fit beside those that ended later. */
+/**
+ * Returns the IDs of the large finished jobs to archive, because more recently finished jobs already fill the
+ * limit.
+ */
 export function surplusJobs(state: StateView): readonly number[] {
   const open = new Set(state.find('jobs', 'open').map(({ id }) => id));
-  // A job reads the results of the jobs that it has submitted (child-jobs.ts).
+  // A job must stay while its parent job runs, because the parent reads its result (child-jobs.ts).
   const hasOpenParent = ({ request_id }: Job): boolean =>
     open.has(Number(/^job-(\d+)-/.exec(request_id)?.[1]));
   const newest_first = endedBefore(state, Number.POSITIVE_INFINITY)
@@ -95,7 +98,10 @@ export interface HistoryTrimmerDeps extends Pick<Env, 'after' | 'log' | 'wall_s'
   propose(command: Command): Promise<unknown>;
 }
 
-/** The leader tells the returned function of all changes. */
+/**
+ * Returns a handler that archives large finished jobs when needed. The leader must call it for all changes of
+ * the state.
+ */
 export function createHistoryTrimmer({
   state,
   propose,
@@ -115,9 +121,9 @@ export function createHistoryTrimmer({
     for (const { table, value } of changes)
       if (table === 'jobs' && value !== null && (value as Job).end_timestamp !== null)
         ended_bytes += largeSize(value as Job);
-    if (ended_bytes < look_every_bytes) return;
+    if (ended_bytes < trim_every_bytes) return;
     ended_bytes = 0;
-    // The caller is applying entries.
+    // Defer the proposal, because this handler is called while Raft entries are being applied.
     after(0, trim);
   };
 }

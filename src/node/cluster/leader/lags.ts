@@ -1,14 +1,14 @@
 /**
- * How far each member's log is behind, for listings. Only a leader knows; what it knows of a learner below a
- * relay is a few heartbeats old (docs/internals/consensus.md).
+ * Computes how far each member's Raft log is behind, for listings. Only the leader knows this. For a learner
+ * that gets its entries through a relay, the value is a few heartbeats old (docs/internals/consensus.md).
  */
 import type { MemberId, MemberProgress } from '../../../consensus/types.ts';
 
 /**
- * Committed entries that each member lacks, going by its last word; a member that was never heard is left
- * out.
+ * Returns how many committed entries each member lacked at its last acknowledgement. Members that have
+ * acknowledged nothing or have damaged storage are omitted.
  */
 export function lagsOf(commit: number, progress: readonly MemberProgress[]): ReadonlyMap<MemberId, number> {
-  const heard = progress.filter(({ match, faulty }) => match > 0 && !faulty);
-  return new Map(heard.map(({ id, match }) => [id, Math.max(0, commit - match)]));
+  const known = progress.filter(({ match, faulty }) => match > 0 && !faulty);
+  return new Map(known.map(({ id, match }) => [id, Math.max(0, commit - match)]));
 }

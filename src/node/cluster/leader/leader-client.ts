@@ -1,7 +1,8 @@
 /**
- * Any node will do: whatever only the leader can answer is passed on to it, across elections, until a
- * deadline. What is passed on more than once must be safe to do twice: reads, renewals, and commands with a
- * condition or a request id. A proposal whose outcome is unknown is not repeated here; the caller is told.
+ * Lets any node call methods that only the leader can answer. A call is forwarded to the leader and retried
+ * across elections until its deadline. Calls that are repeated must be idempotent: reads, lease renewals, and
+ * commands with a condition or a request ID. Any other proposal whose outcome is unknown is not repeated, and
+ * the caller gets an error.
  */
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import { RpcError } from '../../../mesh/mesh-types.ts';
@@ -12,21 +13,28 @@ import type { LeaseGrant } from '../ha/ha-types.ts';
 
 export interface LeaderClient {
   /**
-   * @param repeat whether a lost answer may be asked for again (the method is idempotent). Rejects with
-   * RpcError `no-quorum` when no leader answered before the deadline, or with the handler's own error.
+   * Calls a method on the leader. Set `options.repeat` if the method is idempotent, so that it is retried
+   * when its answer is lost. Rejects with the RpcError `no-quorum` if no leader answers before the deadline,
+   * or with the handler's own error.
    */
   call<M extends PeerMethod>(
     method: M,
     params: PeerParams<M>,
     options: LeaderCallOptions<M>,
   ): Promise<PeerResult<M>>;
-  /** The leader, if this node reaches it only through a peer; otherwise 0. */
+  /** Returns the leader's member ID if this node reaches the leader only through a peer, and otherwise 0. */
   relayed(): number;
-  /** The peer `via` has brought a grant from this leader, so it can also carry calls and entries. */
+  /**
+   * Records that the peer `via` has relayed a lease grant from this leader, so that it is also used to relay
+   * calls and Raft entries.
+   */
   noteRelay(leader: number, via: number, grant: Pick<LeaseGrant, 'lease_ms'>): void;
 }
 
-/** How long a peer that has relayed a granted renewal is used for calls. It outlasts one lost renewal. */
+/**
+ * How long a peer that has relayed a lease grant is used as the relay for calls. This is long enough to
+ * survive one lost renewal.
+ */
 export const relayMs = ({ lease_ms }: Pick<LeaseGrant, 'lease_ms'>): number => lease_ms / 2;
 
 export interface LeaderCallOptions<M extends PeerMethod = PeerMethod> {
@@ -36,11 +44,17 @@ export interface LeaderCallOptions<M extends PeerMethod = PeerMethod> {
   readonly signal?: AbortSignal;
 }
 
-/** Codes that mean "not done, ask again". `remote-busy` is a busy log, before anything was proposed. */
+/**
+ * Error codes which mean that the call had no effect and can be retried. `remote-busy` means that the
+ * leader's Raft log was busy and nothing was proposed.
+ */
 const not_done = new Set(['not-leader', 'unreachable', 'busy', 'remote-busy']);
-/** Codes that mean "perhaps done". `closed`: the leader's agent is being stopped. */
+/**
+ * Error codes which mean that the call may have taken effect. `closed` means that the leader's agent is
+ * stopping.
+ */
 const perhaps_done = new Set(['broken', 'timeout', 'lost', 'closed']);
-/** How long a leader that was deposed may still answer what must not be asked twice. */
+/** How long to wait for a deposed leader's answer to a call that must not be repeated. */
 const deposed_grace_ms = 2_000;
 
 export interface LeaderClientDeps {
@@ -52,13 +66,13 @@ export interface LeaderClientDeps {
 }
 
 export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
-  /** Raft on this node knows no leader that it cannot hear. */
+  /** This is tracked here, because the local Raft replica knows no leader that it cannot reach directly. */
   let relayed_leader = 0;
 
   const relayed = (): number =>
     relayed_leader !== 0 && deps.mesh.relayTo(relayed_leader) !== null ? relayed_leader : 0;
 
-  /** Wakes at the next change of role, or after `delay_ms`. */
+  /** Resolves at the next change of the Raft role or leader, or after `delay_ms`. */
   function nextChance(delay_ms: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       const done = () => {
@@ -78,9 +92,9 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
   }
 
   /**
-   * One call to `leader`. When another member turns out to lead meanwhile, the old one may be frozen and
-   * never answer: what may be repeated is asked of the new one at once, anything else gets a last chance to
-   * be answered.
+   * Makes one call to `leader`. If another member becomes the leader meanwhile, the old leader may be frozen
+   * and never answer. A repeatable call is then aborted at once, so that it can go to the new leader. Any
+   * other call gets a grace period first.
    */
   async function ask<M extends PeerMethod>(
     leader: number,
@@ -133,7 +147,8 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
           );
         const leader = deps.replica.status().leader || relayed();
         if (leader !== 0) {
-          // A new leader has yet to take up its duties: it is asked again soon, whatever went before.
+          // Reset the back-off for a new leader. It may refuse calls briefly while it takes over, and should
+          // be asked again soon.
           if (leader !== asked) attempt = 0;
           asked = leader;
           try {

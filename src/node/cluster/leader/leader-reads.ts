@@ -1,4 +1,7 @@
-/** Linearizable reads on any member, and what the leader reported with its last answer. */
+/**
+ * Provides linearizable reads on any member, and caches the status information that the leader sends with
+ * each answer.
+ */
 
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { LiveNode } from '../../../ops/types.ts';

@@ -1,6 +1,7 @@
 /**
- * Brings the master IP up and takes it down, with hooks, the keeper's deadline and back-off. master-role.ts
- * decides when.
+ * Brings the master IP up and takes it down. This includes running the hooks, backing off after failures, and
+ * setting the deadline at which the keeper (the host's supervisor process) removes the address.
+ * master-role.ts decides when to do so.
  */
 import type { MasterIpDriver, MasterIpParams } from '../../../drivers/master-ip/types.ts';
 import { Backoff } from '../../../runtime/backoff.ts';
@@ -10,64 +11,76 @@ import { within } from '../../../runtime/within.ts';
 export interface MasterAddressDeps {
   readonly env: Env;
   readonly driver: MasterIpDriver;
-  /** Resolves when it is durable with the keeper and no release by the keeper is under way. */
+  /**
+   * Gives the keeper the address and its deadline. Resolves when the keeper has stored them durably and is
+   * not in the middle of removing the address.
+   */
   setMaster(deadline_ms: number, params: MasterIpParams | null): Promise<void>;
-  /** null: this member may not hold the address now. Otherwise until when, by the last quorum round. */
+  /**
+   * Returns until when this member may hold the address, based on the last confirmation by a quorum. Null if
+   * it may not hold it now.
+   */
   deadline(): number | null;
-  /** The pre hooks of taking the address; rejects when one says no. */
+  /** Runs the pre hooks for taking the address. Rejects if a hook refuses. */
   beforeStart(params: MasterIpParams, signal: AbortSignal): Promise<void>;
-  /** Those of letting it go. */
+  /** Runs the pre hooks for removing the address. */
   beforeStop(params: MasterIpParams): Promise<void>;
   onChange(held: boolean): void;
 }
 
 export interface MasterAddress {
-  /** The address that is up, or whose start script is running. */
+  /** Returns the address that is up or whose start script is running, or null. */
   up(): MasterIpParams | null;
-  /** A stop that failed. It must succeed before the address is taken again. */
+  /**
+   * Returns the address whose stop script has failed, or null. The stop must succeed before the address is
+   * taken again.
+   */
   pendingStop(): MasterIpParams | null;
   /** Whether `onChange` last said that the address is held. */
   announced(): boolean;
   /** Whether the back-off after the last failure is over. */
   mayRetry(): boolean;
-  /** What the last start and the last stop failed with; '' if neither did. */
+  /** Returns the errors of the last start and the last stop, or an empty string if both succeeded. */
   trouble(): string;
-  /** Resolves with true if it was overtaken by a change, so that the caller must check again at once. */
+  /**
+   * Resolves with true if the situation changed during the start, so that the caller must check again at
+   * once.
+   */
   bringUp(params: MasterIpParams): Promise<boolean>;
   takeDown(params: MasterIpParams): Promise<void>;
   /** Interrupts a start in progress, if its address is no longer wanted. */
   abortUnwantedStart(): void;
-  /** The keeper took the address down by itself. */
+  /** Records that the keeper has removed the address on its own. */
   dropped(): void;
-  /** Counts the starts that have succeeded. */
+  /** Returns the number of starts that have succeeded. */
   starts(): number;
-  /** Ends the back-off, because its cause is gone. */
+  /** Ends the back-off. Call it when the cause of the failure is gone. */
   resetBackoff(): void;
 }
 
 const first_retry_ms = 1_000;
 const last_retry_ms = 10_000;
-/** The next leader may be waiting for the address. */
+/** The pre hooks may delay a stop only this long, because the next leader may be waiting for the address. */
 const hooks_head_start_ms = 500;
 
 export const same = (a: MasterIpParams | null, b: MasterIpParams | null) =>
   JSON.stringify(a) === JSON.stringify(b);
 
-/** @param wanted what should be up now */
+/** @param wanted Returns the address that should be up now, or null. */
 export function createMasterAddress(
   deps: MasterAddressDeps,
   wanted: () => MasterIpParams | null,
 ): MasterAddress {
   const { env, driver } = deps;
   let up: MasterIpParams | null = null;
-  /** What the last `start` and the last `stop` had to complain of. */
+  /** The error messages of the last `start` and the last `stop`. */
   let start_trouble = '';
   let stop_trouble = '';
   let retry_at_ms = 0;
   const backoff = new Backoff(first_retry_ms, last_retry_ms);
   /**
-   * A start under way: it must not keep the address up beside the next leader's, however long its script
-   * hangs.
+   * The start in progress. It can be aborted, so that a hanging script cannot keep the address up while the
+   * next leader has it too.
    */
   let starting: { readonly params: MasterIpParams; readonly abort: AbortController } | null = null;
   let pending_stop: MasterIpParams | null = null;
@@ -109,7 +122,7 @@ export function createMasterAddress(
     if (deps.deadline() === null) await deps.setMaster(0, null);
   }
 
-  /** Whether the hooks agree, and the address is still wanted when they have. */
+  /** Runs the pre hooks. Returns whether they succeeded and the address is still wanted afterwards. */
   async function mayStart(params: MasterIpParams): Promise<boolean> {
     const abort = new AbortController();
     starting = { params, abort };
@@ -137,7 +150,8 @@ export function createMasterAddress(
       return false;
     }
     if (env.now_ms() >= deadline_ms) {
-      // The keeper took so long that its deadline has passed: it is told a new one first.
+      // The keeper answered so slowly that the deadline has passed. Start over, so that it gets a new
+      // deadline first.
       return true;
     }
     up = params;
@@ -161,11 +175,12 @@ export function createMasterAddress(
       starting = null;
     }
     if (up !== params) {
-      // The keeper let go of the address while the script was at it: which of them came last, nobody knows.
+      // The keeper removed the address while the start script was running. It is unknown which acted last, so
+      // stop and start over.
       await takeDown(params);
       return true;
     }
-    // Leadership may have gone while the script ran: the loop looks again before it rests.
+    // Leadership may have been lost while the script ran. The caller's loop checks that again before it ends.
     starts += 1;
     announce(true);
     return false;

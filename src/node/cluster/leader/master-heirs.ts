@@ -1,14 +1,23 @@
-/** Decides from the voters' answers which of them could serve the master IP in the leader's place. Pure. */
+/**
+ * A pure function that decides, from the voters' answers, which of them could serve the master IP instead of
+ * the leader.
+ */
 import type { MemberId } from '../../../consensus/types.ts';
 import type { MasterIpAnswer } from '../../base/peer-calls.ts';
 
 export interface Inquiry {
   readonly leader: MemberId;
-  /** A voter that has not answered, such as one of an earlier release, is not known to be able. */
+  /**
+   * The voters' answers. A voter that has not answered, such as one with an earlier release, is not
+   * considered able to serve.
+   */
   readonly answers: ReadonlyMap<MemberId, MasterIpAnswer>;
-  /** The leader's only trouble is that it reaches no voter over the network of the master IP. */
+  /** True if the leader's only problem is that it reaches no voter over the network of the master IP. */
   readonly is_unreachable: boolean;
-  /** The leader has served the address for long, so earlier failures of others belong to another incident. */
+  /**
+   * True if the leader has served the address for a long time. Earlier failures of other voters then belong
+   * to another incident, and do not exclude them.
+   */
   readonly has_served: boolean;
 }
 
@@ -18,7 +27,8 @@ export function ableVoters({ leader, answers, is_unreachable, has_served }: Inqu
   const sound = [...answers].filter(([, { problem }]) => problem === '');
   const isConnected = (id: MemberId, { reached }: MasterIpAnswer): boolean => {
     if (reached !== null && reached.length > 0) return true;
-    // Reaching nobody proves nothing if nobody else is on that network, or if the voter cannot test it.
+    // A voter that reaches no other voter is still accepted if no other candidate is on that network, or if
+    // it cannot run the test.
     return !is_unreachable && (reached === null || sound.every(([other]) => other === id));
   };
   const able = sound.filter(([id, answer]) => isConnected(id, answer));

@@ -1,55 +1,61 @@
 /**
- * The master's address: held while this member leads, and only then.
+ * Keeps the master IP on this host while it is the leader, and only then.
  *
- * `start` runs after the term's own entry is applied here (`established`) and the keeper has been given a
- * deadline; the deadline is extended only from quorum rounds, counted from their beginning. On losing either,
- * `stop` runs. A `stop` that fails is followed by removing the address directly (the driver's part) and keeps
- * this host from taking the address again until a `stop` has succeeded; it leads on without it, loudly.
+ * The driver's `start` runs after this leader has applied the first entry of its term (`established`) and has
+ * given the keeper a deadline, at which the keeper removes the address. The deadline is extended only when a
+ * quorum confirms the leadership, and counts from the beginning of that round. `stop` runs when the
+ * leadership or the deadline is lost. If `stop` fails, the driver removes the address directly, and this host
+ * does not take it again until a `stop` has succeeded. It stays the leader without the address, and logs
+ * errors.
  *
- * The operator's pre hooks may refuse a `start`, or hold it up. A `stop` they can only delay, and not for
- * long.
+ * The operator's pre hooks may refuse or delay a `start`. They can only delay a `stop`, and only briefly.
  */
 import type { MasterIpParams } from '../../../drivers/master-ip/types.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { createMasterAddress, type MasterAddressDeps, same } from './master-address.ts';
 
 export interface MasterRoleDeps extends MasterAddressDeps {
-  /** A later deadline for the address that is up. */
+  /** Gives the keeper a later deadline for the address that is up. */
   extendMaster(deadline_ms: number, params: MasterIpParams): void;
-  /** Whether this member leads, so that a deadline may come without a call of `wake`. */
+  /** Whether this member is the leader. If so, `deadline` may become non-null without a call of `wake`. */
   leads(): boolean;
-  /** null: the cluster has no master IP, or this host has no state yet. */
+  /** Returns null if the cluster has no master IP, or if this host has no state yet. */
   params(): MasterIpParams | null;
 }
 
 export interface MasterRole {
-  /** Something changed: role, parameters. Cheap; acts in the background, one act at a time. */
+  /**
+   * Call this when the role or the parameters may have changed. It is cheap, and starts or stops the address
+   * in the background, one operation at a time.
+   */
   wake(): void;
-  /** The keeper took the address down by itself. */
+  /** Records that the keeper has removed the address on its own. */
   dropped(): void;
   held(): boolean;
   /**
-   * Identifies the start after which the address should be on this host now. Null if it should not, or is
-   * changing.
+   * Returns the number of the start that put the address on this host, for use with `restore`. Null if the
+   * address should not be here, or if a start or stop is in progress.
    */
   standing(): number | null;
   /**
-   * Runs the start script again, because the address of that start is gone. False if that is outdated, and
-   * nothing is done.
+   * Runs the start script again because the address has disappeared. Does nothing and returns false if
+   * `standing` is no longer the current start.
    */
   restore(standing: number): boolean;
-  /** The cause of the last failure is gone. */
+  /** Retries without waiting for the back-off. Call it when the cause of the last failure is gone. */
   retryNow(): void;
-  /** Resolves when the current start or stop has ended. Null if there is none. */
+  /** Returns a promise for the end of the start or stop in progress, or null if there is none. */
   pending(): Promise<void> | null;
-  /** Why the address is not held although this member leads; '' if nothing is wrong. */
+  /**
+   * Returns why this member does not hold the address although it is the leader. Empty if nothing is wrong.
+   */
   trouble(): string;
   /**
-   * Like `trouble`, but also looks whether the address is really there. A new leader is given a moment to
-   * take it.
+   * Like `trouble`, but also checks that the address is really on the interface. It gives a new leader a few
+   * seconds to take the address.
    */
   check(): Promise<string>;
-  /** Takes the address down and stays down. */
+  /** Takes the address down, and never brings it up again. */
   close(): Promise<void>;
 }
 
@@ -65,7 +71,7 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
   let cancelTimer: (() => void) | null = null;
   let extended_to_ms = 0;
 
-  /** What should be up now. */
+  /** Returns the address that should be up now, or null. */
   const wanted = (): MasterIpParams | null => (closing || deps.deadline() === null ? null : deps.params());
 
   const address = createMasterAddress(deps, wanted);
@@ -143,8 +149,8 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
     standing,
     restore(seen) {
       if (standing() !== seen) return false;
-      // No stop comes first: an operator's script may fail to remove an address that is gone, which would bar
-      // this host.
+      // Do not run the stop script first. An operator's script may fail to remove a missing address, which
+      // would keep this host from taking it again.
       address.dropped();
       wake();
       return true;
@@ -168,7 +174,7 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
       while (busy) await busy;
       wake();
       if (busy) await busy;
-      // A stop that failed is the keeper's now: what it is not told to forget, it takes down by itself.
+      // After a failed stop, leave the address registered with the keeper, which then removes it itself.
       if (!pendingStop()) await deps.setMaster(0, null);
     },
   };

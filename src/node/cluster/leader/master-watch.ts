@@ -1,11 +1,11 @@
 /**
- * Watches whether this host can serve the master IP. As the leader it restores an address that has
- * disappeared, and finds the voters that could take over when it cannot serve. `voters/adjust.ts` then hands
- * the lead over.
+ * Checks periodically whether the leader can serve the master IP. It restores an address that has
+ * disappeared. If the leader cannot serve, it finds the voters that could, and `voters/adjust.ts` then
+ * transfers the leadership.
  *
- * The lead does not go back and forth, because a host that has failed says so when it is asked: for a minute
- * if its interface was at fault, which the next answer tests again, and until a start succeeds if its script
- * was.
+ * The leadership does not bounce between hosts, because a host that has failed reports this when it is asked.
+ * It does so for a minute if its interface was at fault, which each answer tests again. If its script was at
+ * fault, it does so until a start succeeds.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
@@ -23,11 +23,14 @@ import { same } from './master-address.ts';
 import { ableVoters } from './master-heirs.ts';
 import type { MasterRole } from './master-role.ts';
 
-const look_ms = 2_000;
+const check_interval_ms = 2_000;
 const connect_timeout_ms = 1_500;
 const ask_timeout_ms = 5_000;
-/** A restart of the host's networking is over sooner, and a script that hangs gets a second try. */
-const patience_ms = { interface: 10_000, unreachable: 10_000, script: 20_000 };
+/**
+ * How long each kind of problem must last before the leader hands over. A restart of the host's networking
+ * takes less time, and a script that hangs gets a second try.
+ */
+const tolerance_ms = { interface: 10_000, unreachable: 10_000, script: 20_000 };
 const rest_ms = 60_000;
 const long_service_ms = 600_000;
 
@@ -40,7 +43,7 @@ export interface MasterWatchDeps {
   readonly role: Pick<MasterRole, 'standing' | 'restore' | 'retryNow' | 'trouble'>;
   readonly self: MemberId;
   params(): MasterIpParams | null;
-  /** The term in which this member leads, or null. */
+  /** Returns the term in which this member is the leader, or null if it is not the leader. */
   leadsIn(): number | null;
   voters(): readonly MemberId[];
   onRestore(): void;
@@ -49,11 +52,11 @@ export interface MasterWatchDeps {
 }
 
 export interface MasterWatch {
-  /** Undefined unless this member leads and has just asked the voters. */
+  /** Undefined unless this member is the leader and asked the voters in its latest check. */
   view(): MasterIpView | undefined;
   /**
-   * Why the address is of no use to clients although this leader may hold it; '' if nothing is known against
-   * it.
+   * Returns why clients cannot use the address although this leader may hold it. Empty if no problem is
+   * known.
    */
   problem(): string;
   stop(): void;
@@ -65,15 +68,18 @@ interface Trouble {
   readonly may_be_intended?: boolean;
 }
 
-/** What is known within one term and for one set of parameters. */
+/** The findings for one leader term and one set of master IP parameters. */
 interface Tenure {
   readonly term: number;
   readonly params: MasterIpParams;
-  /** An operator's script may put the address on another interface than the master netdev, or on none. */
+  /**
+   * Whether the address is expected on this host, and on the master netdev. An operator's script may put it
+   * on another interface, or on none.
+   */
   is_on_host: boolean;
   is_on_interface: boolean;
   trouble: Trouble | null;
-  /** When the trouble began, or when it ended. */
+  /** When the current problem began, or when the last problem ended. */
   since_ms: number;
   served_ms: number;
   view?: MasterIpView | undefined;
@@ -86,8 +92,8 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
   let failed: { readonly params: MasterIpParams; readonly until_ms: number } | null = null;
 
   /**
-   * Those of these members that answer on the interface's network. Null if no address of the node is in that
-   * network.
+   * Tries to connect to each member over the interface's network. Each promise gives the member's ID, or null
+   * if it is unreachable. Returns null if this node has no address in that network.
    */
   function reach(
     { addresses }: NetdevState,
@@ -101,14 +107,17 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
     return members.map(async (id) => {
       const host = nodeOf(id)?.[field];
       const result = host && (await deps.ports.connect({ host, port: who_port }, connect_timeout_ms));
-      // A refusal has crossed the network too.
+      // A refused connection also proves that the network works.
       return result === 'open' || result === 'refused' ? id : null;
     });
   }
 
   const otherVoters = (): readonly MemberId[] => deps.voters().filter((id) => id !== self && mesh.isUp(id));
 
-  /** With one network, a leader that reaches no voter loses the lead anyway. */
+  /**
+   * Whether this leader reaches no voter over the interface's network. With only one network, this is not
+   * checked, because such a leader loses its leadership anyway.
+   */
   async function isUnreachable(netdev: NetdevState): Promise<boolean> {
     const own = nodeOf(self);
     const others = otherVoters();
@@ -122,17 +131,18 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
 
   async function keepAddress(now: Tenure, netdev: NetdevState): Promise<void> {
     const standing = role.standing();
-    // The script would fail without its interface, and so might the stop that follows a failed start.
+    // Do not restore the address while its interface is missing. The start script would fail, and so might
+    // the stop that follows.
     if (standing === null || (now.is_on_interface && netdev.is_missing)) return;
     if (await driver.holds(now.params)) now.is_on_host = true;
     else if (now.is_on_host && role.restore(standing)) deps.onRestore();
   }
 
-  /** @param netdev null if the address does not depend on it */
+  /** @param netdev Null if the address does not depend on the master netdev. */
   async function findTrouble(now: Tenure, netdev: NetdevState | null): Promise<Trouble | null> {
     if (netdev?.problem)
       return { kind: 'interface', text: netdev.problem, may_be_intended: netdev.may_be_intended === true };
-    // The back-off was earned by the missing interface, and not by the script.
+    // The interface is back. The earlier failures were not the script's fault, so end the back-off.
     if (now.trouble?.kind === 'interface') role.retryNow();
     if (role.trouble() !== '') return { kind: 'script', text: role.trouble() };
     if (netdev === null || !(await isUnreachable(netdev))) return null;
@@ -157,7 +167,7 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
     });
   }
 
-  async function look(): Promise<void> {
+  async function check(): Promise<void> {
     const [term, params] = [deps.leadsIn(), deps.params()];
     if (term === null || params === null) return;
     if (tenure?.term !== term || !same(tenure.params, params))
@@ -175,7 +185,8 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
     now.is_on_interface ||= netdev.addresses.map(canonical).includes(canonical(params.ip));
     await keepAddress(now, netdev);
     const trouble = await findTrouble(now, now.is_on_interface ? netdev : null);
-    // A script gets its own time to succeed once its interface is back.
+    // Restart the timer for a new kind of problem, so that a script gets its full time once its interface is
+    // back.
     if (trouble?.kind !== now.trouble?.kind) now.since_ms = env.now_ms();
     now.trouble = trouble;
     const for_ms = env.now_ms() - now.since_ms;
@@ -183,13 +194,14 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
       now.served_ms = Math.max(now.served_ms, for_ms);
       failed = null;
     }
-    const lasting = trouble !== null && for_ms >= patience_ms[trouble.kind] ? trouble : null;
+    const lasting = trouble !== null && for_ms >= tolerance_ms[trouble.kind] ? trouble : null;
     if (lasting !== null)
       failed = {
         params,
         until_ms: lasting.kind === 'script' ? Infinity : env.now_ms() + rest_ms,
       };
-    // A witness would pass the lead on, and must know to whom it can.
+    // A witness (a voter that runs no guests) hands the leadership over anyway, so it must know which voters
+    // can serve the address.
     const must_ask = lasting !== null || nodeOf(self)?.vm_capable === false;
     now.view = must_ask ? { trouble: lasting?.text ?? '', able: await askVoters(now) } : undefined;
     if (lasting !== null && now.view!.able.size > 0) deps.wakeVoters();
@@ -209,10 +221,10 @@ export function startMasterWatch(deps: MasterWatchDeps): MasterWatch {
   });
 
   const task = startTask(env, 'master-ip', {
-    every_ms: look_ms,
+    every_ms: check_interval_ms,
     on_failure: ['warn', 'cannot check the master IP'],
     run: () =>
-      look().catch((error: Error) => {
+      check().catch((error: Error) => {
         if (tenure !== null) tenure.view = undefined;
         throw error;
       }),

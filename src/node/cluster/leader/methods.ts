@@ -27,9 +27,9 @@ export interface LeaderMethodsDeps {
   readonly node_uuid: string;
   /** The agent's name, for messages. */
   readonly name: string;
-  /** Null while this member does not lead. */
+  /** Returns null while this member is not the leader. */
   duties(): LeaderDuties | null;
-  /** {@link Leadership.takingOver} */
+  /** See {@link Leadership.takingOver}. */
   takingOver(): Promise<void> | null;
 }
 
@@ -46,7 +46,10 @@ function dutiesOf({ duties, name }: LeaderMethodsDeps): LeaderDuties {
 export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
   const { state, replica, mesh, node_uuid, duties } = deps;
   const led = () => dutiesOf(deps);
-  /** A caller that a new leader refused would back off for longer than the takeover lasts. */
+  /**
+   * Calls wait for a takeover in progress. If they were refused, the caller would back off for longer than
+   * the takeover lasts.
+   */
   const afterTakeover = <T>(act: () => Promise<T>): Promise<T> => deps.takingOver()?.then(act) ?? act();
 
   mesh.handle('lead.read', async (_from, { with_live }) => {
@@ -125,14 +128,14 @@ function streamProgress(
     const off = engine.onProgress((note) => {
       if (note.job === job) ctx.note({ op: note.op, step: note.step, ...note.progress });
     });
-    // A job that has not begun has no steps to report.
+    // A job that has not started has no steps to report, so periodically report what it is waiting for.
     const reportQueued = (): void => {
       const text = engine.why(job)?.replace(/^waits /, 'waiting ');
       if (text) ctx.note({ op: 0, step: '', text, done: null, total: null, unit: '', eta_s: null });
     };
     const reports = startTask(env, null, { every_ms: tell_wait_every_ms, run: reportQueued });
     const offRole = replica.on('role', () => {
-      // Duties of a later term have another engine: the caller asks again.
+      // A later term has a new job engine. End the stream, so that the caller subscribes again.
       if (duties()?.engine !== engine) finish();
     });
     const hasEnded = () => until_end === true && state.get('jobs', jobKey(job))?.end_timestamp !== null;

@@ -1,9 +1,10 @@
 /**
- * What a placement worker is sent, and the copy of the cluster that it keeps. A viewer hands out the same
- * row, and the same list of a node's instances, as long as nothing of it has changed (placement-view.ts):
- * only what is another object than that sent last goes over. Pure.
+ * Pure functions that keep a placement worker thread's copy of the cluster up to date by sending it only the
+ * differences. placement-view.ts returns the same object for a row, or for the list of a node's instances, as
+ * long as it is unchanged. Only objects that are not identical to those sent last are therefore sent. The
+ * name "mirror" refers to this copy, and not to mirrored disks.
  *
- * Whoever lost the copy begins anew with {@link createMirrorSender}.
+ * If the worker loses its copy, start again with a new {@link createMirrorSender}.
  */
 
 import type { PlacementCluster, PlacementInstance } from '../../../placement/model/cluster.ts';
@@ -18,18 +19,21 @@ import type { ViewInParts } from '../../../placement/view-parts.ts';
 
 type Rows = readonly PlacementInstance[];
 
-/** A list, told by the one before it. */
+/** A list, encoded as its difference from the previous list. */
 export interface ListDiff<T> {
-  /** The new ones, in order. */
+  /** The new rows, in order. */
   readonly rows: readonly T[];
-  /** Of each row, where it was; -1: it is new. */
+  /** For each row of the list, its index in the previous list, or -1 if it is new. */
   readonly from: Int32Array;
 }
 
 export interface ViewDiff {
   readonly groups: ListDiff<PlacementCluster['groups'][number]>;
   readonly nodes: ListDiff<PlacementCluster['nodes'][number]>;
-  /** `same`: as they were last sent for that place, however many questions about other nodes came since. */
+  /**
+   * The instances of each node. `same` means the rows that were last sent for that position, even if requests
+   * about other nodes came in between.
+   */
   readonly on_nodes: readonly (Rows | 'same' | null)[];
   readonly unowned: Rows;
   readonly refusals: readonly (Refusal | null)[];
@@ -37,7 +41,10 @@ export interface ViewDiff {
   readonly policy: PlacementCluster['policy'];
 }
 
-/** A report has a thread of its own, which has no copy yet. */
+/**
+ * A request to a worker. A report includes the whole view, because it runs on a new thread that has no copy
+ * yet.
+ */
 export type WorkerQuestion =
   | { readonly diff: ViewDiff; readonly ask: PlacementAsk }
   | { readonly view: PlacementView; readonly report: Report };
@@ -78,7 +85,8 @@ export function createMirrorSender(): MirrorSender {
 function createListSender<T>(): (list: readonly T[]) => ListDiff<T> {
   let sent: readonly T[] = [];
   return (list) => {
-    // Rows keep their order, so each is found at once; one that does not is sent again.
+    // Rows normally keep their order, so the search continues after the previous match. A row that is out of
+    // order is sent again.
     let next = 0;
     const from = list.map((row) => {
       const at = sent.indexOf(row, next);

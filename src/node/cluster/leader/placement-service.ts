@@ -1,6 +1,6 @@
 /**
- * Where a member's questions to placement are worked out. The real one has worker threads for it
- * (placement-worker.ts); a simulation answers on the spot, so that its runs are the same each time.
+ * The interface through which a member runs placement computations. The real implementation uses worker
+ * threads (placement-worker.ts). A simulation computes synchronously, so that its runs are reproducible.
  */
 import { direct_placement, type PlacementEngine } from '../../../ops/planning/placement-queue.ts';
 import type { PlacementView } from '../../../placement/placement-ask.ts';
@@ -8,11 +8,11 @@ import type { Report, ReportOf } from '../../../placement/reports.ts';
 
 export interface PlacementService extends PlacementEngine {
   /**
-   * Like `report`, but it begins at once and ends when the signal is aborted, so that jobs never wait behind
-   * the plans that users ask for. The caller bounds their number.
+   * Like `report`, but it bypasses the queue and stops when the signal is aborted, so that jobs never wait
+   * behind plans that users request. The caller must limit the number of these calls.
    */
   reportApart<R extends Report>(view: PlacementView, ask: R, signal: AbortSignal): Promise<ReportOf<R>>;
-  /** What waits for an answer is refused. */
+  /** Stops the service, and rejects all pending requests. */
   close(): Promise<void>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The program of a placement thread: keeps a copy of the cluster, answers what is asked of it, one after the
- * other.
+ * The entry point of a placement worker thread. It keeps a copy of the cluster, and answers requests one at a
+ * time.
  */
 import { parentPort } from 'node:worker_threads';
 import { answerAsk } from '../../../placement/answer-ask.ts';

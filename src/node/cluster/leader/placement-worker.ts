@@ -1,11 +1,11 @@
 /**
- * Placement on worker threads, so that a search never holds up leases, the log or the mesh. One thread
- * answers questions for nodes, one after the other, and keeps a copy of the cluster that is told only what
- * has changed; each report has a thread of its own, which ends with it.
+ * Runs placement on worker threads, so that a search never delays leases, the Raft log or the mesh. One
+ * thread answers the requests to choose nodes, one at a time. It keeps a copy of the cluster and receives
+ * only the changes. Each report runs on a thread of its own, which ends with it.
  *
- * Guarantees: every question ends, with an answer or an error: after {@link answer_timeout_ms} the thread is
- * ended and what it had before it is refused. A thread that died is started anew for the next question, later
- * each time it dies without having answered one.
+ * Every request ends with an answer or an error. After {@link answer_timeout_ms}, the thread is terminated
+ * and its pending requests are rejected. A thread that has died is restarted for the next request, with a
+ * delay that grows each time it dies without having answered.
  */
 import { Worker } from 'node:worker_threads';
 import type { PlacementAnswer, PlacementView } from '../../../placement/placement-ask.ts';
@@ -23,17 +23,20 @@ import {
 } from './placement-mirror.ts';
 import type { PlacementService } from './placement-service.ts';
 
-/** A search in 200 nodes and 4,000 instances takes some 10 ms. */
+/** For comparison, a search among 200 nodes and 4,000 instances takes about 10 ms. */
 export const answer_timeout_ms = 20_000;
 const report_timeout_ms = 10 * 60_000;
-const most_waiting = 64;
-const most_reports = 8;
+const max_waiting = 64;
+const max_reports = 8;
 const first_pause_ms = 100;
-const longest_pause_ms = 30_000;
-/** MiB of heap of one thread. */
+const max_pause_ms = 30_000;
+/** The heap limit of one thread. */
 const heap_mib = 256;
 
-/** Beside this file: its source as source, its bundle as bundle (scripts/build.mjs). */
+/**
+ * The thread's program is next to this file: a `.ts` file when run from source, and an `.mjs` file in the
+ * bundle (scripts/build.mjs).
+ */
 const entry = new URL(
   import.meta.url.endsWith('.ts') ? './placement-thread.ts' : './placement-thread.mjs',
   import.meta.url,
@@ -41,7 +44,7 @@ const entry = new URL(
 
 export interface PlacementWorkerOptions {
   readonly env: Pick<Env, 'after' | 'log' | 'now_ms'>;
-  /** Another program for the thread. Tests only. */
+  /** Replaces the thread's program. Only tests use this. */
   readonly entry?: URL;
   readonly timeout_ms?: number;
 }
@@ -66,18 +69,18 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
   let deaths = 0;
   let not_before_ms = 0;
   let closed = false;
-  /** One report at a time. */
+  /** Serializes the reports, so that only one runs at a time. */
   const reports = createQueue();
 
   function start(): Thread {
     const worker = new Worker(options.entry ?? entry, {
       resourceLimits: { maxOldGenerationSizeMb: heap_mib },
-      // Not the agent's own options: they may name files and inspectors.
+      // Do not inherit the agent's Node.js options, which may name files or enable an inspector.
       execArgv: [],
     });
     const thread: Thread = { worker, mirror: createMirrorSender(), waiting: new Map() };
     threads.add(thread);
-    // The agent's end does not wait for it.
+    // The thread must not keep the agent's process alive.
     worker.unref();
     worker.on('message', (response: WorkerResponse) => {
       const waiting = thread.waiting.get(response.id);
@@ -96,7 +99,7 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
     return thread;
   }
 
-  /** Once for each thread. */
+  /** Terminates a thread and rejects its pending requests. Further calls for the same thread do nothing. */
   function end(thread: Thread, why: string): void {
     if (!threads.delete(thread)) return;
     for (const { reject, cancel } of thread.waiting.values()) {
@@ -109,7 +112,7 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
     choosing = null;
     if (closed) return;
     deaths += 1;
-    const pause_ms = backoffDelay(first_pause_ms, longest_pause_ms, deaths - 1);
+    const pause_ms = backoffDelay(first_pause_ms, max_pause_ms, deaths - 1);
     not_before_ms = env.now_ms() + pause_ms;
     env.log('error', 'placement', { error: why, pause_ms });
   }
@@ -122,7 +125,8 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
       try {
         thread.worker.postMessage({ ...request, id } satisfies WorkerRequest);
       } catch (error) {
-        // Nothing of it was sent, but the copy is taken for sent: that thread is of no more use.
+        // The diff was not sent, but the sender already counts it as sent. The thread's copy is thus out of
+        // sync, and the thread is useless.
         end(thread, `cannot send the request: ${(error as Error).message}`);
       }
     });
@@ -131,8 +135,8 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
   function chooser(): Thread {
     if (closed) throw new Error('the agent is stopping');
     if (choosing !== null) {
-      if (choosing.waiting.size >= most_waiting)
-        throw new Error(`${most_waiting} requests are already waiting`);
+      if (choosing.waiting.size >= max_waiting)
+        throw new Error(`${max_waiting} requests are already waiting`);
       return choosing;
     }
     const left_ms = not_before_ms - env.now_ms();
@@ -171,9 +175,9 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
       return (await send(thread, request, options.timeout_ms ?? answer_timeout_ms)) as PlacementAnswer;
     },
     report(view, ask) {
-      if (reports.size() >= most_reports)
+      if (reports.size() >= max_reports)
         return Promise.reject(
-          new Error(`${most_reports} reports are already being computed; try again later`),
+          new Error(`${max_reports} reports are already being computed; try again later`),
         );
       return reports.take(() => reportOnNewThread(view, ask));
     },

@@ -1,6 +1,7 @@
 /**
- * The leader's own checks before a reinstalled host takes a node's place. That entry lets the node's guests
- * start again, so it needs what a failover needs (docs/internals/fencing.md, rule 4 for the leader).
+ * Proposes a node's join, with extra checks if a reinstalled host replaces an existing node. That Raft entry
+ * lets the node's guests start again, so it needs the same proof that they have stopped as a failover does
+ * (docs/internals/fencing.md, rule 4 for the leader).
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -20,7 +21,8 @@ export function proposeJoin(
 ): ReturnType<LeaderDuties['propose']> {
   const token = state.get('tokens', command.token);
   const node = state.get('nodes', token?.replaces ?? '');
-  // The entry refuses a wrong secret without telling anything about the token.
+  // With a wrong secret, skip the checks. The state machine then refuses the command without revealing
+  // anything about the token.
   if (node === undefined || token?.secret_hash !== command.secret_hash) return duties.propose(command);
   const kind = duties.evidence(node.uuid)?.kind;
   if (kind !== 'word' && kind !== 'power')

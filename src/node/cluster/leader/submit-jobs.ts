@@ -69,15 +69,17 @@ async function readJobs(
     state,
     jobs.flatMap(({ ops }) => ops),
   );
-  // The names in a member's job were resolved within its project.
+  // A job with a `project` comes from a project member, and its names were already resolved within that
+  // project.
   const read = (job: SubmittedJob): SubmittedJob =>
     readJob(job.project === undefined ? { ...job, ops: job.ops.map(inFull) } : job);
-  // The agents' own submissions are small, so they never wait behind users.
+  // Small submissions bypass the request scheduler, so the agents' own jobs, which are small, never wait
+  // behind those of users.
   const checked = isSmall(jobs)
     ? jobs.map(read)
     : await requests.run(peerCaller(from), signal, (pace) => mapPaced(jobs, pace, read));
-  // Encryption comes before the checks: it may need a log entry, and the leader or the queue may change
-  // meanwhile.
+  // Encrypt before the checks in `submit`. Encryption may need a Raft entry, and the leader or the job queue
+  // may change meanwhile.
   return secrets.sealJobs(checked);
 }
 
@@ -98,7 +100,7 @@ async function submit(
   return value as readonly number[];
 }
 
-/** @throws an error with code `invalid` that names the parameter, its value and what was expected. */
+/** @throws An error with the code `invalid` that names the parameter, its value and what was expected. */
 function checkOpcode(op: OpInput): void {
   try {
     opcodes.get(op.OP_ID)?.parse(op);

@@ -61,9 +61,9 @@ export interface GrantInput {
   readonly logged_boot: number | null;
   /** The leader's own applied index. */
   readonly applied: number;
-  /** The machine of that boot, if the Raft log has it. */
+  /** The machine on which `logged_boot` ran, if the Raft log has it. */
   readonly logged_machine?: Machine | undefined;
-  /** Returns why a later boot may not take the place of the earlier one yet, or null. */
+  /** Returns why a later boot may not replace the earlier boot yet, or null if it may. */
   readonly successionRefusal?: (earlier: Machine, later: Machine) => string | null;
 }
 
@@ -115,8 +115,8 @@ export class GrantQueue {
     if (this.#bars.has(node)) return 'the node is being declared lost';
     const earlier = known?.boot === highest ? known.machine : input.logged_machine;
     if (earlier !== undefined && renewal.machine !== undefined) {
-      // A copy counts its boots from the same number as the original, and would inherit the epochs of this
-      // boot.
+      // A cloned host continues from the same boot number as the original, and would inherit the instance
+      // epochs of this boot.
       if (boot === highest && earlier.boot_id !== renewal.machine.boot_id)
         return `boot number ${boot} belongs to another boot of the node`;
       const refusal = input.successionRefusal?.(earlier, renewal.machine) ?? null;

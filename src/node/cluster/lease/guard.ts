@@ -36,7 +36,7 @@ export interface Guard {
    * did not see.
    */
   acted(): void;
-  /** Whether the guard has paused the guest, or has yet to find out who has. */
+  /** Whether the guard has paused the guest, or has found it paused and has not yet determined why. */
   isPausing(name: string): boolean;
   stop(): void;
 }
@@ -52,7 +52,7 @@ const retry_ms = 250;
  */
 const poll_ms = 50;
 /** A timer can fire this much too early, so a pass counts as due within this time. */
-const least_wait_ms = 1;
+const min_wait_ms = 1;
 
 /** The inputs of a pass, apart from the list of guests. */
 interface PassInputs {
@@ -131,8 +131,8 @@ export function createGuard(deps: GuardDeps): Guard {
       wait_ms = Math.min(wait_ms, fence_ms);
       if (fencer.paused.size > 0 || deps.stage() !== 'ok') wait_ms = Math.min(wait_ms, poll_ms);
     }
-    cancel = env.after(Math.max(least_wait_ms, wait_ms), () => {
-      if (due_ms - env.now_ms() < least_wait_ms || !nothingNew()) run();
+    cancel = env.after(Math.max(min_wait_ms, wait_ms), () => {
+      if (due_ms - env.now_ms() < min_wait_ms || !nothingNew()) run();
       else wait();
     });
   }

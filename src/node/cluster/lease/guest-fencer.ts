@@ -45,7 +45,7 @@ export interface FencerDeps {
   hold(name: string): Promise<void>;
   /** Thaws a held guest, which needs a valid lease. It resolves with false if the guest was not held. */
   letGo(name: string): Promise<boolean>;
-  /** A guest was paused, resumed or ended. */
+  /** Is called when a guest has been paused, resumed or killed. */
   changed(): void;
 }
 
@@ -55,7 +55,7 @@ export interface GuestFencer {
    * those that `adoptPaused` found, and those that were still paused after a thaw.
    */
   readonly paused: ReadonlySet<string>;
-  /** This pass found a guest that must be paused or gone, and is not proven to be. */
+  /** True if this pass found a guest that must be paused or killed, and that is not yet proven to be. */
   readonly unproven: boolean;
   /** This pass may have left guests paused: the lease was lost again, or they were only thawed. */
   readonly unresumed: boolean;
@@ -70,7 +70,7 @@ export interface GuestFencer {
 
 /** The timeout for pausing a guest. It is shorter if the lease expires sooner. */
 const pause_timeout_ms = 1_000;
-const pause_least_ms = 50;
+const min_pause_timeout_ms = 50;
 /**
  * The timeout for a kill, a resume or a request to the keeper. The next pass retries whatever has timed out.
  */
@@ -102,7 +102,11 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   let unproven = false;
   let unresumed = false;
 
-  /** @param spares_held the keeper may have held the guest since the list was made, which fences it too */
+  /**
+   * Kills a guest.
+   * @param spares_held Whether to spare the guest if the keeper has frozen it since it was listed, which also
+   * fences it.
+   */
   async function end({ driver, guest }: Found, why: string, spares_held = false): Promise<void> {
     // A guest of this name may have ended and another begun since the list was made.
     const now = await limited(driver.list(), list_timeout_ms, 'listing guests');
@@ -132,7 +136,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   }
 
   async function pause({ driver, guest }: Found): Promise<void> {
-    const timeout_ms = Math.min(pause_timeout_ms, Math.max(pause_least_ms, deps.left_ms()));
+    const timeout_ms = Math.min(pause_timeout_ms, Math.max(min_pause_timeout_ms, deps.left_ms()));
     // This is recorded first. A pause that takes effect after its timeout must also be undone when the lease
     // returns.
     paused.add(guest.name);

@@ -1,6 +1,6 @@
 /**
- * What the configuration says about a guest process on this host. Each answer is read from the state at the
- * time of the call.
+ * Answers what the configuration says about a guest process on this host. Each answer is read from the state
+ * at the time of the call.
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -26,7 +26,7 @@ export interface HostReport {
    * Updates the report, unless that takes too long, as it does on storage that hangs. A host that can renew
    * its lease must not lose its guests to a slow report.
    */
-  refresh(patience_ms: number): Promise<void>;
+  refresh(timeout_ms: number): Promise<void>;
   makeNextThorough(): void;
 }
 
@@ -74,12 +74,12 @@ export function createHostReport(deps: HostReportDeps): HostReport {
     return queued;
   }
 
-  async function refresh(patience_ms: number): Promise<void> {
+  async function refresh(timeout_ms: number): Promise<void> {
     let stopWaiting: () => void = () => undefined;
-    const patience = new Promise<void>((resolve) => {
-      stopWaiting = env.after(patience_ms, resolve);
+    const timeout = new Promise<void>((resolve) => {
+      stopWaiting = env.after(timeout_ms, resolve);
     });
-    await Promise.race([collectAgain(), patience]);
+    await Promise.race([collectAgain(), timeout]);
     stopWaiting();
   }
 

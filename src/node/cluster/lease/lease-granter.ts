@@ -29,7 +29,7 @@ export interface LeaseGranterPorts {
   /** The node's boot number in the applied state, or null if there is no such node. */
   loggedBoot(node_uuid: string): number | null;
   loggedMachine?(node_uuid: string): Machine | undefined;
-  /** Returns why a later boot of the node may not take the place of the earlier one yet, or null. */
+  /** Returns why a later boot of the node may not replace the earlier boot yet, or null if it may. */
   successionRefusal?(node_uuid: string, earlier: Machine, later: Machine): string | null;
   /** It is called when a renewal arrives, before the queue accepts or refuses it. */
   heard?(renewal: LeaseRenewal, now_ms: number): void;

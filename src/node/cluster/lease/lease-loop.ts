@@ -35,11 +35,11 @@ export interface LeaseLoopDeps extends HostReportDeps {
    */
   changed(): void;
   /**
-   * A routine renewal begins, and the next one follows after `interval_ms`. Other periodic work may share
-   * this wake-up.
+   * Is called when a routine renewal begins. The next one follows after `interval_ms`. Other periodic work
+   * may share this wake-up.
    */
   onRoutine?(interval_ms: number): void;
-  /** A renewal that the peer `via` has forwarded to `leader` was granted. */
+  /** Is called when a renewal that the peer `via` forwarded to `leader` has been granted. */
   onRelayed?(leader: number, via: number, grant: LeaseGrant): void;
 }
 
@@ -60,7 +60,8 @@ export interface LeaseLoop {
   /** Renews at once, so that the leader learns of a change in the host's report. */
   renewSoon(): void;
   /**
-   * Entries were applied. Renews now if they have shortened the interval, as the first ones after a join may.
+   * Call it after entries were applied. It renews at once if they have shortened the renewal interval, as the
+   * first entries after a join may.
    */
   wake(): void;
   stop(): void;

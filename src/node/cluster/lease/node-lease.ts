@@ -113,7 +113,7 @@ export interface NodeLease {
  * This many leases are remembered, which normally covers all that are still in the stage `ok`. Forgetting one
  * can only delay a start.
  */
-const most_recent = 8;
+const max_recent = 8;
 
 export function createNodeLease(): NodeLease {
   let memory = no_node_lease;
@@ -128,7 +128,7 @@ export function createNodeLease(): NodeLease {
     take(grant, sent) {
       const before = memory;
       memory = takeGrant(memory, grant, sent);
-      if (memory !== before) recent = [memory.lease, ...recent.slice(0, most_recent - 1)];
+      if (memory !== before) recent = [memory.lease, ...recent.slice(0, max_recent - 1)];
       return memory !== before;
     },
     stage: (now_ms) => stageOf(now_ms, memory.lease),

@@ -1,5 +1,6 @@
 /**
- * Starts this node's lease, and the records that keep the Raft log and the keeper in agreement about fencing.
+ * Starts this node's lease loop, together with the parts that keep the Raft log and the keeper (the host's
+ * supervisor process) in agreement about the watchdog, disarming and released guests.
  */
 
 import type { StateView } from '../../../config/api.ts';

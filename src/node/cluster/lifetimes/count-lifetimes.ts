@@ -1,7 +1,8 @@
 /**
- * Counts how long each token, session, timed tag and disarm period has existed, on the boot-time clock. Every
- * member notes when it saw a count, so that a change of leader loses no time. Only the leader records counts,
- * and no timer runs while there is nothing to count.
+ * Counts how long each token, session, timed tag and disarm period has existed, on the boot-time clock. The
+ * counts (`lifetimes`) are replicated. Every member notes when it first saw each count, so that no time is
+ * lost when the leader changes. Only the leader records new counts, and no timer runs while there is nothing
+ * to count.
  */
 import type { Change, StateView } from '../../../config/api.ts';
 import { type Command, levelHasCommand } from '../../../config/commands.ts';
@@ -30,10 +31,16 @@ export interface LifetimeCounter {
 }
 
 const retry_ms = 1_000;
-/** Lifetimes whose records are gone usually wait for the next count. */
+/**
+ * The lifetimes of deleted records are normally removed with the next count. If there are more than this,
+ * they are removed at once.
+ */
 const max_unused = 100;
 
-/** The seconds from its last count to its next. A restart of all agents at once loses at most this much. */
+/**
+ * Returns the seconds between a lifetime's last count and its next. A restart of all agents at once loses at
+ * most this much time.
+ */
 function intervalOf(lifetime: Lifetime): number {
   const { lasts_s, passed_s } = lifetime;
   if (!isOver(lifetime)) return Math.min(lasts_s - passed_s, Math.max(60, Math.min(lasts_s / 10, 3_600)));
@@ -45,7 +52,7 @@ export function countLifetimes(deps: LifetimeCounterDeps): LifetimeCounter {
   const { env, state } = deps;
   const seen = new Map<string, { readonly lifetime: Lifetime; readonly at_ms: number }>();
 
-  /** The seconds since this member first saw the present count. */
+  /** Returns the seconds since this member first saw the lifetime's current count. */
   function uncounted(lifetime: Lifetime): number {
     const { key, index, passed_s } = lifetime;
     const known = seen.get(key);
@@ -63,7 +70,7 @@ export function countLifetimes(deps: LifetimeCounterDeps): LifetimeCounter {
     );
   }
 
-  function look(): Pause | Promise<void> {
+  function count(): Pause | Promise<void> {
     const level = state.get('cluster', cluster_key)?.feature_level ?? 1;
     if (!deps.leads() || !levelHasCommand(level, 'lifetimes-count')) return null;
     const all = state
@@ -71,7 +78,7 @@ export function countLifetimes(deps: LifetimeCounterDeps): LifetimeCounter {
       .map((lifetime) => ({ lifetime, more_s: uncounted(lifetime), interval_s: intervalOf(lifetime) }));
     const wait_s = Math.min(...all.map(({ more_s, interval_s }) => interval_s - more_s));
     if (wait_s > 0 && !needsSweep()) return Number.isFinite(wait_s) ? Math.ceil(wait_s * 1000) : null;
-    // Those that are due soon come along, so that many lifetimes share one entry.
+    // Also include the lifetimes that are due soon, so that many share one Raft entry.
     const counts = all
       .filter(({ more_s, interval_s }) => more_s >= interval_s / 2)
       .slice(0, max_counts)
@@ -79,7 +86,10 @@ export function countLifetimes(deps: LifetimeCounterDeps): LifetimeCounter {
     return deps.propose({ type: 'lifetimes-count', time: env.wall_s(), counts }).then(() => undefined);
   }
 
-  /** A tag may come with a new object, and a new feature level finds records that have no lifetime yet. */
+  /**
+   * Whether a change may require a new lifetime. An object may have a timed tag, and after a rise of the
+   * feature level, existing records have no lifetime yet.
+   */
   function mayNeedLifetime({ table, key }: Change): boolean {
     const tagged = tagged_tables.find((name) => name === table);
     const tags = (tagged && state.get(tagged, key)?.tags) ?? [];
@@ -91,7 +101,7 @@ export function countLifetimes(deps: LifetimeCounterDeps): LifetimeCounter {
     every_ms: () => (deps.leads() ? 0 : null),
     retry_ms,
     on_failure: ['debug', 'cannot record the age of tokens and sessions; retrying'],
-    run: look,
+    run: count,
   });
   return {
     changed(changes) {

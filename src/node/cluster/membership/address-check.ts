@@ -1,4 +1,7 @@
-/** Finds the addresses that the cluster has for this node and that the host does not have. */
+/**
+ * Finds the IP addresses that the cluster has recorded for this node but that are not configured on the host,
+ * and suggests a fix.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
@@ -24,7 +27,7 @@ export async function lackedAddresses(
   return ips.filter((_, at) => !present[at]);
 }
 
-/** The addresses that the administrator may have meant this node to have. */
+/** Returns the host's addresses that the administrator may have intended as this node's primary IP. */
 function candidates({ state, host }: AddressCheckDeps): readonly string[] {
   const nodes = state.list('nodes');
   const master_ip = state.get('cluster', cluster_key)?.master_ip ?? '';
@@ -37,7 +40,8 @@ export async function addressProblems(deps: AddressCheckDeps): Promise<readonly 
   const node = deps.state.get('nodes', deps.node_uuid);
   if (node === undefined) return [];
   const lacked = await lackedAddresses(deps.host.measures, neededIps(node));
-  // A copy must not be told to take over the node with its own address.
+  // Check for a cloned host first. It must not be advised to change the node's address to its own, which
+  // would take the node over.
   const is_moved = deps.admission.isOnOtherMachine();
   if (deps.admission.hasRival() && (is_moved || lacked.length > 0))
     return [

@@ -1,4 +1,7 @@
-/** Logs a wrong address of this node, and restarts the agent if it has to listen on another one. */
+/**
+ * Periodically checks this node's addresses and logs any problem. It restarts the agent if the agent has to
+ * listen on a new address.
+ */
 
 import type { AddressProblem } from '../../../ops/verbs/host-verbs.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -22,7 +25,10 @@ export interface AddressWatch {
   stop(): void;
 }
 
-/** The first check also waits this long, so that the log has been replayed. */
+/**
+ * The interval between checks while there is a problem. The first check also waits this long, so that the
+ * Raft log has been replayed.
+ */
 const problem_interval_ms = 3_000;
 const interval_ms = 60_000;
 

@@ -1,6 +1,6 @@
 /**
- * Founding a cluster on this host: everything is checked before anything is written, and `member.json` comes
- * last, so that a crash on the way leaves a host that is in no cluster.
+ * Creates a new cluster on this host. Everything is validated before anything is written. `member.json` is
+ * written last, so a crash in between leaves a host that is in no cluster.
  */
 
 import * as z from 'zod';
@@ -28,8 +28,8 @@ export interface FoundingDeps {
 }
 
 /**
- * Writes what makes this host the first member.
- * @throws ApiFailure `invalid` naming the parameter, with nothing changed.
+ * Writes the Raft log and `member.json` that make this host the cluster's first member.
+ * @throws ApiFailure `invalid` that names the parameter. Nothing has been changed in that case.
  */
 export async function found(deps: FoundingDeps, params: unknown): Promise<MemberFile> {
   const { options, env, host } = deps;
@@ -60,7 +60,8 @@ export async function found(deps: FoundingDeps, params: unknown): Promise<Member
       machine: { id: host.machine_id, boot_id: deps.boot_id },
     },
   );
-  // Applied on trial: what the state would refuse later must change nothing now.
+  // Apply the command to a temporary state first, so that a command which would be refused later changes
+  // nothing on disk.
   const trial = createState().apply(1, command);
   if (!trial.ok) throw new ApiFailure('invalid', trial.error.message, 'skein cluster init --help');
   const no_switch = await switchProblem(

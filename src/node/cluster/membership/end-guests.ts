@@ -1,6 +1,6 @@
 /**
- * Ends every guest of this host, whoever it belongs to: what a host does before it forgets the cluster that
- * it was in. Never believes a stop: it looks again until nothing is left.
+ * Kills every guest on this host, whichever instance it belongs to, before the host leaves its cluster. It
+ * does not trust a successful stop, but lists the guests again until none is left.
  */
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import { backoffDelay } from '../../../runtime/backoff.ts';
@@ -15,7 +15,10 @@ export interface EndGuestsDeps {
   readonly hypervisors: ReadonlyMap<string, HypervisorDriver>;
 }
 
-/** What is left after one try at all of them: names, or what kept us from knowing. */
+/**
+ * Tries once to kill all guests. Returns the names of the remaining guests, and the errors of drivers that
+ * failed.
+ */
 async function endOnce({ env, hypervisors }: EndGuestsDeps): Promise<readonly string[]> {
   const left: string[] = [];
   for (const driver of hypervisors.values()) {
@@ -34,7 +37,8 @@ async function endOnce({ env, hypervisors }: EndGuestsDeps): Promise<readonly st
 }
 
 /**
- * Resolves when no guest is left. Rejects after `tries` (Infinity: never), naming what is left.
+ * Resolves when no guest is left. After `tries` attempts, which may be Infinity, it rejects with the names of
+ * the remaining guests.
  */
 export async function endGuests(deps: EndGuestsDeps, tries: number): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {

@@ -1,5 +1,6 @@
 /**
- * What a cluster is founded with, and a node joins with: read by the opcodes that would set it later. Pure.
+ * Pure functions that validate the initial settings of a new cluster or a joining node. They use the parsers
+ * of the opcodes that would change these settings later.
  */
 import type { Cluster, JoinSettings } from '../../../config/model.ts';
 import { changesOf, clusterSetParams } from '../../../ops/opcodes/cluster/cluster-set-params.ts';
@@ -12,7 +13,10 @@ import { ApiFailure } from '../../base/api/api-server.ts';
 
 type Settings = Readonly<Record<string, unknown>>;
 
-/** There is no key yet that secrets could be sealed to, and the others need their job. */
+/**
+ * Settings that cannot be given to `cluster init`. The secrets need the cluster's encryption key, which does
+ * not exist yet, and the others can be applied only by a job.
+ */
 const not_at_founding = [
   'osparams_private_cluster',
   'cluster_domain_secret',
@@ -32,7 +36,11 @@ function reading<T>(command: string, read: () => T): T {
   }
 }
 
-/** @param settings parameters of OP_CLUSTER_SET_PARAMS @throws ApiFailure `invalid` */
+/**
+ * Returns the cluster with its initial settings applied.
+ * @param settings Parameters of OP_CLUSTER_SET_PARAMS.
+ * @throws ApiFailure `invalid`
+ */
 export function foundedWith(settings: Settings, cluster: Cluster): Cluster {
   return reading('cluster init', () => {
     const later = not_at_founding.find((key) => key in settings);
@@ -43,7 +51,11 @@ export function foundedWith(settings: Settings, cluster: Cluster): Cluster {
   });
 }
 
-/** @param settings some parameters of OP_NODE_SET_PARAMS @throws ApiFailure `invalid` */
+/**
+ * Validates the initial settings of a joining node.
+ * @param settings A subset of the parameters of OP_NODE_SET_PARAMS.
+ * @throws ApiFailure `invalid`
+ */
 export function joinSettings(settings: Settings): JoinSettings {
   return reading('node add', () => {
     const other = Object.keys(settings).find((key) => !at_joining.includes(key));

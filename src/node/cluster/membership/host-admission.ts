@@ -1,7 +1,7 @@
 /**
- * Decides which host may speak for a node in the mesh. A copy of a node's disks has the node's key, so the
- * handshake cannot tell it from the original (docs/internals/fencing.md, "Reboots and copies"). A host that
- * is refused here sends no Raft frame and no call, so it gets neither a vote nor a lease.
+ * Decides which host may connect to the mesh as a given node. A copy of a node's disks has the node's key, so
+ * the handshake cannot tell it from the original (docs/internals/fencing.md, "Reboots and copies"). A refused
+ * host can send no Raft message and no call, so it gets neither a vote nor a lease.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
@@ -22,16 +22,19 @@ export interface HostAdmissionDeps {
 }
 
 export interface HostAdmission extends MeshHosts {
-  /** The refused hosts that are known not to be a reboot of their node. This host may be one of them. */
+  /**
+   * Returns the refused hosts that are known to be copies, and not their node after a reboot. This host may
+   * be among them.
+   */
   copies(): readonly NodeCopy[];
   /**
-   * The leader has refused this node a lease because it is on another machine, so `copies` lists it for a
-   * while.
+   * Records that the leader has refused a lease to the node because it now runs on another machine. `copies`
+   * then lists it for a while.
    */
   noteUnconfirmed(node_uuid: string): void;
-  /** Whether the state has another machine for this host's own node. */
+  /** Whether the state records a different machine for this host's own node. */
   isOnOtherMachine(): boolean;
-  /** Whether a peer has just been connected to another host with this host's key. */
+  /** Whether a peer has recently reported a connection to another host that has this host's key. */
   hasRival(): boolean;
 }
 
@@ -39,18 +42,29 @@ interface Refused {
   readonly copy: NodeCopy;
   readonly first_ms: number;
   last_ms: number;
-  /** The node's earlier host has answered long after this one appeared, so this one is no reboot of it. */
+  /**
+   * True if the node's earlier host still answered long after this host appeared, which proves that this host
+   * is not the same one rebooted.
+   */
   ran_beside_original: boolean;
   is_other_machine: boolean;
 }
 
-/** No packet of a host that has gone down arrives this long after its next boot has connected. */
+/**
+ * If a host has really rebooted, no packet from its earlier boot arrives this long after the new boot has
+ * connected.
+ */
 const proof_ms = 7_000;
-/** After a cold start, the original has this long to connect before a host at another address is believed. */
+/**
+ * After a cold start, the original host has this long to connect before a host at another address is accepted
+ * in its place.
+ */
 const cold_start_wait_ms = 10_000;
-/** A refused host dials again within seconds. After this long it is taken to be gone. */
+/** A refused host dials again within seconds. If it has not done so for this long, it is forgotten. */
 const forget_ms = 60_000;
-/** Greetings and renewals that keep coming are repeated within this time. */
+/**
+ * Connection attempts and lease renewals repeat more often than this, so an older observation is out of date.
+ */
 const recent_ms = 15_000;
 const max_refused = 64;
 
@@ -64,11 +78,11 @@ function copyOf({ uuid }: Node, { claim, address }: Arrival): NodeCopy {
 export function createHostAdmission(deps: HostAdmissionDeps): HostAdmission {
   const { env, state, node_uuid, machine } = deps;
   /**
-   * The host that was last admitted for each key. Below feature level 6 nothing else is known about a node's
-   * machine.
+   * The host that was last admitted for each key. Below feature level 6, this is the only information about a
+   * node's machine.
    */
   const admitted = new Map<string, { readonly machine: Machine; readonly copy: NodeCopy }>();
-  /** By the kernel's boot ID. */
+  /** The refused hosts, by their kernel's boot ID. */
   const refused = new Map<string, Refused>();
   /** When this host, as the leader, last refused a lease to an admitted host, by the UUID of its node. */
   const unconfirmed_ms = new Map<string, number>();
@@ -100,18 +114,21 @@ export function createHostAdmission(deps: HostAdmissionDeps): HostAdmission {
       const beside = match(node, connected.claim.machine, claim.machine);
       if (beside === 'same-boot') return 'admit';
       if (is_copy) return 'refuse';
-      // A copy of a virtual machine may have kept its identity, but cannot work at the same address.
+      // A cloned virtual machine may have the same machine identity, but it cannot use the same address as
+      // the original.
       if (beside === 'same-machine' && (is_at_home || ipOfMultiaddr(connected.address) === ip))
         return 'admit';
       const is_back = recorded === 'same-boot' || (recorded === 'same-machine' && beside !== 'same-machine');
       return is_back && connected.claim.rightful_boot <= node.boot ? 'replace' : 'refuse';
     }
 
-    // The second condition lets a host that has missed the change of machines accept it.
+    // The second condition lets this host accept the node's new machine even if its own state does not have
+    // that change yet.
     if (isConfirmedOff(node) || claim.rightful_boot > node.boot) return 'admit';
     if (is_copy) return 'refuse';
     if (isSame(recorded)) return 'admit';
-    // If the whole cluster has moved to new hardware, it needs a quorum before anything can be confirmed.
+    // Another machine is refused, unless this host is on another machine too. A cluster that has moved to new
+    // hardware as a whole needs a quorum before anything can be confirmed.
     if (recorded === 'other-machine' && ownMatch() !== 'other-machine') return 'refuse';
     if (isSame(remembered) || (recorded === null && remembered === null)) return 'admit';
     if (is_at_home || isLost(node) || node.offline) return 'admit';

@@ -1,6 +1,6 @@
 /**
- * The first command of a cluster, from what the operator asked for. Pure but for the ids and the time handed
- * in.
+ * Builds the first Raft command of a cluster from the parameters of `cluster init`. The functions are pure:
+ * the caller provides the IDs and the time.
  */
 
 import { isIP } from 'node:net';
@@ -23,7 +23,7 @@ const scalar = z.union([z.string(), z.number(), z.boolean(), z.null()]);
 export const init_schema = z.object({
   cluster_name: z.string().min(1).max(255).transform(normalizeName),
   node_name: z.string().min(1).max(255).transform(normalizeName),
-  /** The default is the address that the agent listens on, or the host's only obvious one. */
+  /** The default is the address that the agent listens on, or else the host's only suitable address. */
   primary_ip: z.exactOptional(z.string()),
   secondary_ip: z.exactOptional(z.string()),
   /** Further parameters, as OP_CLUSTER_SET_PARAMS takes them. */
@@ -39,7 +39,9 @@ export const init_schema = z.object({
   hvparams: z.record(z.string(), z.record(z.string(), scalar)),
   ha: z.record(z.string(), z.union([z.string(), z.number()])),
   candidate_pool_size: z.number().int().min(1).max(100),
-  /** The state looks into it when it is applied on trial. */
+  /**
+   * The state machine validates the policy when the command is applied to a temporary state (bootstrap.ts).
+   */
   ipolicy: z.exactOptional(z.custom<Partial<IPolicy>>((value) => typeof value === 'object')),
 });
 type ClusterInitParams = Input<typeof init_schema>;
@@ -55,7 +57,7 @@ export interface InitFacts {
   readonly machine?: Machine;
 }
 
-/** With the address chosen. */
+/** The parameters after the primary IP has been chosen. */
 export type InitParams = ClusterInitParams & { readonly primary_ip: string };
 
 function refuse(message: string): never {
@@ -73,7 +75,10 @@ function absolute(what: string, path: string): void {
     refuse(`${what} "${path}": expected an absolute path`);
 }
 
-/** `lease: scaled` selects the short set for tests; single values may be given by name. */
+/**
+ * Builds the HA parameters. `lease: scaled` selects the short timings for tests, and individual values can be
+ * overridden by name.
+ */
 export function haParams(wanted: Readonly<Record<string, string | number>>): HaParams {
   const { lease, ...values } = wanted;
   if (lease !== undefined && lease !== 'scaled' && lease !== 'default')

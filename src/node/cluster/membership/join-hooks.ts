@@ -1,6 +1,7 @@
 /**
- * Pre hooks of `node-add`. A join is no operation, so they are a job that the joiner waits for. It is the
- * same job however often, and whomever, the joiner asks: scripts may take longer than one request.
+ * Runs the pre hooks of `node-add`. A join is not an opcode, so the hooks run as a separate job for which the
+ * joining host waits. The scripts may take longer than one join request, so repeated requests, to any member,
+ * all refer to the same job.
  */
 
 import { hash } from 'node:crypto';
@@ -18,10 +19,13 @@ export interface JoinHooksDeps extends Pick<EventHooksDeps, 'state' | 'leader' |
   onApplied(handler: () => void): () => void;
 }
 
-/** Twice this, and the entry of the join, fit into the time of one request. */
+/**
+ * The timeout for submitting the job, and again for waiting for it. Both waits and the join's Raft entry must
+ * fit into the timeout of one join request.
+ */
 const wait_ms = 4_000;
 
-/** null: not in time. */
+/** Resolves with the job when it has ended, or with null after `wait_ms`. */
 function endOf({ env, state, onApplied }: JoinHooksDeps, id: number): Promise<Job | null> {
   const { promise, resolve } = Promise.withResolvers<Job | null>();
   const look = () => {
@@ -34,7 +38,10 @@ function endOf({ env, state, onApplied }: JoinHooksDeps, id: number): Promise<Jo
   return promise.finally(cancel).finally(unwatch);
 }
 
-/** @throws Error with code `denied` when a script says no, `busy` while they run */
+/**
+ * @throws An error with the code `denied` if a hook refuses the host, or `busy` if the hooks are still
+ * running.
+ */
 export async function askJoinHooks(
   deps: JoinHooksDeps,
   join: Extract<Command, { type: 'node-join' }>,
@@ -47,7 +54,8 @@ export async function askJoinHooks(
   if (nodes.length === 0) return;
   await deps.catchUp();
   const token = state.get('tokens', join.token);
-  // The entry refuses these, or has let this host in before: no stranger has scripts run.
+  // Skip the hooks for a wrong, used or expired token, so that a stranger cannot trigger scripts. The state
+  // machine refuses such a join, unless it has admitted this host before.
   if (token?.secret_hash !== join.secret_hash || token.used_by !== '') return;
   if (!isValidNow(state, 'join-token', token, join.time)) return;
   const { primary_ip, peer_id } = join;

@@ -1,8 +1,8 @@
 /**
- * The member's side of joining: any member takes a joiner's request on the join-only protocol and has it
- * committed. The token is consumed by one conditional entry bound to the joiner's PeerId, so that its retry
- * works and nobody else's does. Whether a host that is a node already is let in anew is decided by that entry
- * too (src/config/nodes/apply-join.ts).
+ * Handles join requests on a cluster member. Any member accepts a request over the join-only protocol and has
+ * the leader commit it. One conditional Raft entry consumes the token and binds it to the joining host's
+ * PeerId, so that only this host can retry. That entry also decides whether a host that is already a node may
+ * join again (src/config/nodes/apply-join.ts).
  */
 
 import { isIP } from 'node:net';
@@ -27,9 +27,9 @@ const request_schema = z.object({
   boot: z.number().int().nonnegative(),
   /** Release 0.2.0 does not send it. */
   machine: machine_schema.optional(),
-  /** See JoiningDeps. */
+  /** Identifies the current run of the joining agent. See `JoiningDeps.life`. */
   life: z.string().min(1).max(64),
-  /** Feature levels that it knows. Absent: the first. */
+  /** The feature levels that the joining host supports. If undefined, it supports only the first level. */
   levels: z.object({ oldest: z.number().int(), newest: z.number().int() }).optional(),
 });
 
@@ -51,14 +51,14 @@ export interface JoinAnswer {
 
 const propose_timeout_ms = 8_000;
 
-/** Whether any token could still be used: only then are strangers let to the join protocol at all. */
+/** Whether any join token is still valid. Unknown hosts may use the join protocol only then. */
 export function joinIsOpen(state: StateView, wall_s: number): boolean {
   return state.list('tokens').some((token) => isValidNow(state, 'join-token', token, wall_s));
 }
 
 /**
- * @throws Error with code `denied`, `invalid`, `exists`, `in-use`, `busy` or `no-quorum`, fit for the
- * joiner's eyes.
+ * @throws An error with the code `denied`, `invalid`, `exists`, `in-use`, `busy` or `no-quorum`, which is
+ * safe to show to the joining host.
  */
 export async function admitJoiner(
   deps: {
@@ -78,7 +78,7 @@ export async function admitJoiner(
     });
   const { token_id, secret, name, addresses, primary_ip, boot, machine, life, levels } = parsed.data;
   const level = deps.state.get('cluster', cluster_key)?.feature_level;
-  // Before its token is used up.
+  // Check the feature level before the token is consumed.
   try {
     needKnownLevel(level, levels ?? first_level);
   } catch (error) {
@@ -99,7 +99,7 @@ export async function admitJoiner(
     ...(machine && levelHas(level ?? 1, 'the machine of a node') && { machine }),
   };
   await deps.askHooks(command);
-  // Bound to the token, the peer and its life: repeating it answers the same member.
+  // The command is safe to repeat: the same token, peer and `life` give the same member.
   const { value } = (await deps.leader.call(
     'lead.propose',
     { command },
@@ -115,8 +115,8 @@ export async function admitJoiner(
     cluster_uuid: cluster.uuid,
     cluster_name: cluster.cluster_name,
     generation: cluster.generation,
-    // As this replica knows them, perhaps without what it was just told: under its former number the joiner
-    // is nobody.
+    // This replica may not have applied the join yet. Leave out the joining node, because a former member ID
+    // of it is no longer valid.
     peers: deps.state
       .list('nodes')
       .filter((node) => node.peer_id !== peer_id && node.name !== value.name)

@@ -1,7 +1,8 @@
 /**
- * The one-time join token: where the cluster is, which peer ids to expect there, and a secret of 256 bits.
- * The text is for a human to carry; a checksum tells a damaged paste from a wrong token. Only the secret's
- * hash goes into the log. Pure: time and randomness come in.
+ * Creates and parses one-time join tokens. A token holds the addresses and peer IDs of some cluster nodes,
+ * and a 256-bit secret. Users copy it as text, and a checksum distinguishes a damaged copy from a wrong
+ * token. Only the hash of the secret is stored in the Raft log. The functions are pure: the caller provides
+ * the time and the random bytes.
  */
 import { createHash } from 'node:crypto';
 import * as z from 'zod';
@@ -10,7 +11,7 @@ import type { Node } from '../../../config/model.ts';
 export const join_token_prefix = 'skein-join-1:';
 const max_token_chars = 16 * 1024;
 const checksum_bytes = 4;
-const most_peers = 5;
+const max_peers = 5;
 export const join_secret_bytes = 32;
 
 const schema = z.strictObject({
@@ -45,26 +46,29 @@ export interface NewJoinToken {
   readonly id: string;
   readonly cluster_name: string;
   readonly peers: readonly { readonly peer_id: string; readonly addresses: readonly string[] }[];
-  /** Unix time, ms. */
+  /** The expiry as a Unix time in milliseconds. */
   readonly expires: number;
   /** 32 bytes from a cryptographic source. */
   readonly secret: Uint8Array;
 }
 
-/** Whom a new host may ask: whoever is in good standing first. Right after an outage nobody may be. */
+/**
+ * Chooses the nodes that a token lists, healthy nodes first. Other nodes are included too, because right
+ * after an outage none may be healthy.
+ */
 export function peersToJoin(
   nodes: readonly Pick<Node, 'peer_id' | 'addresses' | 'health' | 'offline'>[],
 ): NewJoinToken['peers'] {
   return nodes
     .filter(({ offline }) => !offline)
     .toSorted((a, b) => Number(b.health === 'member') - Number(a.health === 'member'))
-    .slice(0, most_peers)
+    .slice(0, max_peers)
     .map(({ peer_id, addresses }) => ({ peer_id, addresses }));
 }
 
 /**
- * The text for the new host, and the hash for the log. Throws {@link JoinTokenError} `malformed` naming the
- * field.
+ * Returns the token's text for the new host, and the hash of its secret for the Raft log. Throws a
+ * {@link JoinTokenError} with the code `malformed` that names the invalid field.
  */
 export function createJoinToken(input: NewJoinToken): { text: string; secret_hash: string } {
   if (input.secret.byteLength !== join_secret_bytes) {
@@ -93,8 +97,8 @@ export function createJoinToken(input: NewJoinToken): { text: string; secret_has
 }
 
 /**
- * Throws {@link JoinTokenError}. White space around and line breaks within, as terminals make them, are
- * ignored.
+ * Parses a token, and ignores white space such as the line breaks that terminals insert. Throws
+ * {@link JoinTokenError}.
  */
 export function parseJoinToken(text: string, now_unix_ms: number): JoinToken {
   const compact = text.replace(/\s+/g, '');
@@ -120,8 +124,8 @@ export function parseJoinToken(text: string, now_unix_ms: number): JoinToken {
   const bytes = Buffer.from(body, 'base64url');
   const payload = bytes.subarray(0, Math.max(0, bytes.byteLength - checksum_bytes));
   if (bytes.byteLength <= checksum_bytes || !checksum(payload).equals(bytes.subarray(payload.byteLength))) {
-    // The payload is one JSON object: without its end, the rest is missing, otherwise something in it
-    // changed.
+    // The payload is one JSON object. If its closing brace is missing, the token was truncated. Otherwise
+    // some character has changed.
     const whole = payload.at(-1) === 0x7d && count(payload, 0x7b) === count(payload, 0x7d);
     if (!whole)
       throw new JoinTokenError(
@@ -144,7 +148,7 @@ export function parseJoinToken(text: string, now_unix_ms: number): JoinToken {
   return token;
 }
 
-/** sha256 of the secret's text, in hexadecimal: what the log holds. */
+/** Returns the SHA-256 hash of the secret's text in hexadecimal, which is the form stored in the Raft log. */
 export function hashJoinSecret(secret: string): string {
   return createHash('sha256').update(secret).digest('hex');
 }

@@ -1,6 +1,6 @@
 /**
- * The joiner's side: asks the members that a token names, one after the other, to be let in, and writes what
- * makes this host a member that waits for the log. `member.json` comes last.
+ * Joins this host to a cluster. It sends a join request to the members that the token lists, one after the
+ * other. It then creates an empty Raft log, which the leader will fill, and writes `member.json` last.
  */
 
 import { isIP } from 'node:net';
@@ -21,13 +21,16 @@ import { chooseAddress } from './own-address.ts';
 /** One member may take this long to answer before the next is asked. */
 const request_timeout_ms = 15_000;
 /**
- * Up to twice as long each, so that many hosts do not come back together; fewer than a member allows in a
- * minute.
+ * The pauses before busy members are asked again. Each is randomly lengthened up to twofold, so that many
+ * hosts do not retry together. The number of attempts stays below what a member allows per minute.
  */
 const busy_pauses_ms = [250, 500, 1_000, 2_000, 4_000];
 const new_token = 'create a new token on any cluster node: skein node add';
 const nodes_there = 'on a cluster node: skein node list';
-/** A refusal that any member would give: as what it is passed on, and what to try. */
+/**
+ * Refusals that every member would give, so that no other member is asked. Each maps to an API error code and
+ * a hint for the user.
+ */
 const final_codes = {
   denied: { code: 'refused', next: new_token },
   invalid: { code: 'invalid', next: 'skein join --help' },
@@ -52,8 +55,9 @@ export interface JoiningDeps {
   readonly boot: number;
   readonly boot_id: string;
   /**
-   * Names this life of the agent as long as it has begun as no member. Who asks again in the same life has
-   * said nothing under the number it was given; in another one it may have, and lost its log since.
+   * Identifies this run of the agent, from when it started outside a cluster. If a host asks again with the
+   * same value, it has not yet used the member ID that it was given. With another value, it may have used
+   * that ID and lost its Raft log since.
    */
   readonly life: string;
 }
@@ -61,9 +65,9 @@ export interface JoiningDeps {
 export interface Joining {
   readonly token: JoinToken;
   readonly name: string;
-  /** Absent: it is chosen from the host's addresses. */
+  /** If undefined, it is chosen from the host's addresses. */
   readonly primary_ip?: string | undefined;
-  /** For the whole of it, as the caller asked; null: not said. */
+  /** The caller's timeout for the whole join, or null if none was given. */
   readonly timeout_ms: number | null;
 }
 
@@ -87,8 +91,8 @@ export function parseJoining(deps: Pick<JoiningDeps, 'options' | 'env'>, params:
 }
 
 /**
- * Asks each member that the token names until one answers; a refusal by any is final. Busy ones are asked
- * again.
+ * Asks each member that the token lists until one accepts the request. A refusal by any member is final. Busy
+ * members are asked again.
  */
 async function askMembers(deps: JoiningDeps, { token, name, primary_ip }: Joining): Promise<JoinAnswer> {
   const { options, env } = deps;
@@ -142,9 +146,10 @@ async function askMembers(deps: JoiningDeps, { token, name, primary_ip }: Joinin
 }
 
 /**
- * Resolves with what makes this host a member; whoever asks after that is in another life.
- * @throws ApiFailure with nothing changed here, or what a disk answers, with this host in the configuration:
- * it may ask again
+ * Joins the cluster and resolves with the new content of `member.json`. Any later join request must use a new
+ * `life`.
+ * @throws ApiFailure if the join is refused, in which case nothing has changed on this host. After a disk
+ * error, the host is already in the cluster's configuration, and may ask again.
  */
 export async function joinCluster(deps: JoiningDeps, joining: Joining): Promise<MemberFile> {
   const { host } = deps;

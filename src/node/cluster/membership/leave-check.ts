@@ -1,5 +1,6 @@
 /**
- * Whether this host may forget its cluster: only when the cluster has forgotten it, or by force.
+ * Checks whether this host may leave its cluster. Unless it is forced, it may leave only after the cluster
+ * has removed it.
  */
 
 import { ApiFailure } from '../../base/api/api-server.ts';
@@ -8,9 +9,9 @@ import type { Member } from '../../base/member-types.ts';
 const leave_ask_timeout_ms = 3_000;
 
 /**
- * Leaving is for a host that its cluster has removed; as long as the cluster knows it, it is removed from
- * there.
- * @throws ApiFailure `refused`, also when the cluster cannot be asked.
+ * Refuses to leave while the cluster still has this host as a node. Such a node must be removed through the
+ * cluster instead.
+ * @throws ApiFailure `refused`, also if the cluster cannot be asked.
  */
 export async function refuseWhileKnown(member: Member): Promise<void> {
   const { cluster_name, node_name } = member.file;

@@ -1,7 +1,7 @@
 /**
- * Where a member listens if `--listen` names certain addresses. The keeper repeats its options until it is
- * restarted, which ends the guests. The agent therefore also listens on the address that the cluster has for
- * its node.
+ * Chooses where a member listens if `--listen` names specific addresses. The keeper passes the same options
+ * to every agent until it is restarted itself, which would stop the guests. So that a node's address can
+ * change without that, the agent also listens on the address that the cluster has recorded for its node.
  */
 
 import { ipOfMultiaddr, isSameIp } from '../../../config/nodes/node-addresses.ts';
@@ -14,8 +14,8 @@ import { ownAddresses } from './own-address.ts';
 type ListeningHost = Pick<Host, 'membership' | 'peer_id' | 'measures'>;
 
 /**
- * The multiaddrs to listen on now. Those that the host does not have are left out, so that the agent can
- * start and say what is wrong.
+ * Returns the multiaddrs to listen on now. Addresses that the host lacks are left out, so that the agent can
+ * still start and report the problem.
  */
 export async function listenAddresses(
   given: readonly string[],

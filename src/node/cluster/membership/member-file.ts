@@ -1,7 +1,7 @@
 /**
- * `member.json`: what this host must know of its membership before its replica can tell it: its number, its
- * name, and where its peers are. Written, synced, before the member serves anything; its absence means "in no
- * cluster".
+ * Reads and writes `member.json`, which holds what this host must know before its Raft replica can start: its
+ * member ID, its name and the addresses of its peers. The file is written and synced before the member serves
+ * anything. A host without it is in no cluster.
  */
 import * as z from 'zod';
 import type { Command } from '../../../config/commands.ts';
@@ -14,14 +14,14 @@ const schema = z.object({
   cluster_uuid: z.string(),
   cluster_name: z.string(),
   /**
-   * The generation of the cluster that this host is a member of: the founding's is 1, `cluster recover`
-   * begins others.
+   * The generation of the cluster to which this host belongs. A new cluster has generation 1, and each
+   * `cluster recover` starts a new generation.
    */
   generation: z.number().int(),
   member: z.number().int().positive(),
   /**
-   * The number is new and the log is that of an earlier one: to be emptied before anything is said
-   * (renewal.ts).
+   * Set if the member ID is new but the Raft log still belongs to the previous ID. That log must be emptied
+   * before the member sends any message (rejoin.ts).
    */
   begin_anew: z.literal(true).optional(),
   node_uuid: z.string(),
@@ -34,9 +34,15 @@ const schema = z.object({
       secondary_address: z.exactOptional(z.string()),
     }),
   ),
-  /** The first member only: proposed at start until the state has a cluster. */
+  /**
+   * Only on the cluster's first member: the `cluster-init` command, which is proposed at each start until the
+   * state has a cluster.
+   */
   pending_init: z.unknown().nullable(),
-  /** A recovery that was ordered here: each start first completes it, then clears this (recover-store.ts). */
+  /**
+   * A recovery that was requested on this host. The agent completes it when it starts, and then clears this
+   * field (recover-store.ts).
+   */
   pending_recovery: z.exactOptional(
     z.object({
       generation: z.number().int(),
@@ -46,9 +52,15 @@ const schema = z.object({
       term: z.number().int(),
     }),
   ),
-  /** Likewise: this host is to begin anew as a member of a generation that began without it. */
+  /**
+   * Set if this host must rejoin a generation that was started without it. The agent completes that when it
+   * starts, and then clears this field.
+   */
   pending_follow: z.exactOptional(z.object(origin)),
-  /** A member of a later generation greeted this host: it takes part in nothing until an operator decides. */
+  /**
+   * Set if a member of a later generation has contacted this host. The host then takes no part in the cluster
+   * until an operator decides what to do.
+   */
   superseded: z.exactOptional(z.object(origin)),
 });
 
@@ -58,7 +70,7 @@ export type MemberFile = Omit<z.infer<typeof schema>, 'pending_init'> & {
 
 const name = 'member.json';
 
-/** null: this host is in no cluster. */
+/** Returns null if this host is in no cluster. */
 export async function readMemberFile(records: Records): Promise<MemberFile | null> {
   const value = await records.read(name);
   if (value === null) return null;
@@ -69,7 +81,7 @@ export async function readMemberFile(records: Records): Promise<MemberFile | nul
 
 export const writeMemberFile = (records: Records, file: MemberFile) => records.write(name, file);
 
-/** These files lie beside `member.json`, and mean nothing without it. */
+/** These files are stored next to `member.json`, and are meaningless without it. */
 export const restore_file = 'restored.json';
 export const witness_file = 'witnessed.json';
 

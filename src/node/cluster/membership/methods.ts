@@ -31,7 +31,7 @@ export interface MembershipDeps {
 export function serveMembership(deps: MembershipDeps): void {
   const { env, state, replica, mesh, leader, hook_deps, event_hooks } = deps;
   mesh.handle('member.removed', async (from) => {
-    // Only the leader says so, and only after the change was committed.
+    // Only the leader sends this notice, and only after the removal has been committed.
     if (from !== replica.status().leader && replica.status().leader !== 0)
       throw new Error('only the leader can remove a member');
     env.after(50, deps.removed);

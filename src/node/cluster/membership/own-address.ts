@@ -1,4 +1,4 @@
-/** The address at which other nodes reach this agent. */
+/** Chooses the address at which other nodes reach this agent. */
 import { isIP } from 'node:net';
 import { ipOfMultiaddr as ipOf } from '../../../config/nodes/node-addresses.ts';
 import type { HostAddress } from '../../../drivers/host/addresses.ts';
@@ -6,12 +6,12 @@ import { ApiFailure } from '../../base/api/api-server.ts';
 
 export interface OwnAddress {
   readonly primary_ip: string;
-  /** Multiaddrs of the mesh. */
+  /** The multiaddrs at which the mesh is reachable. */
   readonly addresses: readonly string[];
 }
 
 export interface AddressHints {
-  /** What the administrator gave as `--primary-ip`. */
+  /** The value that the administrator gave as `--primary-ip`. */
   readonly wanted?: string | undefined;
   /** IP addresses of the members that this host is about to join. */
   readonly peers?: readonly string[];
@@ -19,7 +19,10 @@ export interface AddressHints {
 
 const isWildcard = (multiaddr: string): boolean => ['0.0.0.0', '::'].includes(ipOf(multiaddr));
 
-/** Bridges of container engines have the same address on every host. */
+/**
+ * Matches the bridges of container engines and libvirt. They are ignored, because they have the same address
+ * on every host.
+ */
 const private_device = /^(docker|virbr|lxcbr|lxdbr|incusbr|podman|cni)\d/;
 
 /** The listen addresses that are not wildcards. */
@@ -27,7 +30,10 @@ export function ownAddresses(listen: readonly string[]): readonly string[] {
   return listen.filter((address) => !isWildcard(address));
 }
 
-/** Applies each preference in turn, unless it would leave nothing. */
+/**
+ * Returns the host's addresses that are most likely meant for the cluster. Each preference narrows the list
+ * in turn, unless it would leave no address.
+ */
 export function likelyAddresses(
   all: readonly HostAddress[],
   peers: readonly string[],
@@ -61,11 +67,11 @@ function obviousAddress(all: readonly HostAddress[], peers: readonly string[]): 
 }
 
 /**
- * An agent that listens on certain addresses is reached there. One that listens on all of them is reached at
- * the wanted address, or else at the only obvious one.
- * @param host the host's addresses, without loopback and link-local ones
- * @throws ApiFailure `invalid` when the administrator has to choose, or chose an address that the host does
- * not have
+ * Chooses this node's address. An agent that listens on specific addresses is reached there. An agent that
+ * listens on a wildcard is reached at the wanted address, or else at the host's only suitable address.
+ * @param host The host's addresses, without loopback and link-local addresses.
+ * @throws ApiFailure `invalid` if the administrator has to choose, or chose an address that the host does not
+ * have.
  */
 export function chooseAddress(
   listen: readonly string[],

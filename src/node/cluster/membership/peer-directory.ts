@@ -1,15 +1,16 @@
 /**
- * Whom this host's links are with: as its own state has it, or as a peer with a later state says.
+ * Tells the mesh which peers to connect to. The list comes from this host's own state, or from a peer whose
+ * state is newer.
  *
- * A host that was away may know too little. Whoever leads now joined meanwhile, or was given a new member
- * number: it is not let in here, or its words are dropped, and from nobody else can this host learn of it,
- * since only a leader sends entries. So a host that hears no leader, or whose replica is faulty, asks the
- * members that it does know for the nodes of their state. What is applied is committed: whoever answers, it
- * is true, if perhaps not the latest; of two answers the one of the higher index counts, and of none any more
- * once the own state is as far.
+ * A host that was down may have an outdated list. The current leader may have joined or received a new member
+ * ID in the meantime, so this host would refuse its connection or drop its messages. It could never catch up,
+ * because only the leader sends entries. A host that knows no leader, or whose replica is faulty, therefore
+ * asks the members that it knows for their list of nodes. Every answer is correct, if perhaps not the latest,
+ * because applied entries are committed. The answer with the highest index is used until this host's own
+ * state has reached that index.
  *
- * What it must never do: act on a list in which this host is not. Links are all that an answer changes; who
- * votes and what is committed is told by the log alone.
+ * A list that does not contain this host must never be used. An answer changes only the connections. Who
+ * votes and what is committed is decided by the Raft log alone.
  */
 
 import * as z from 'zod';
@@ -30,14 +31,14 @@ export interface PeerDirectoryDeps {
   readonly env: Pick<Env, 'after' | 'log'>;
   readonly mesh: Pick<Mesh, 'call' | 'handle' | 'setPeers' | 'setTopology' | 'isUp' | 'peer_id'>;
   readonly state: Pick<StateView, 'index' | 'list' | 'get'>;
-  /** Of `member.json`. They count while the state is from before this host joined. */
+  /** The peers from `member.json`. They are used as long as the state is older than this host's join. */
   readonly remembered: readonly MeshPeer[];
   /** The multiaddrs on which this agent listens. Without them it uses no secondary network. */
   readonly listen?: readonly string[];
-  /** This host's number in `member.json`. */
+  /** This host's member ID in `member.json`. */
   readonly member: number;
   status(): Pick<ReplicaStatus, 'id' | 'faulty' | 'leader'>;
-  /** This node's number, as somebody with a later state says. */
+  /** Is called with this node's member ID according to a peer whose state is newer. */
   ownNumber(member: number): void;
 }
 
@@ -45,33 +46,41 @@ export type PeerAddresses = Pick<MeshPeer, 'peer_id' | 'addresses'>;
 
 export interface PeerDirectory {
   peers(): readonly MeshPeer[];
-  /** For a time, these peers are also dialled at these addresses, which the state does not have yet. */
+  /** For a limited time, also dials these peers at these addresses, which the state does not have yet. */
   tryAddresses(moved: readonly PeerAddresses[]): void;
-  /** Admits no other member for this long and returns null, or returns why that could end the quorum. */
+  /**
+   * Disconnects from all other members for this long and returns null. If that could cost the cluster its
+   * quorum, it returns the reason instead.
+   */
   disconnect(duration_ms: number): string | null;
-  /** The nodes changed. */
+  /** Call it when the nodes have changed. */
   wake(): void;
-  /** The feature level may have changed. */
+  /** Call it when the cluster's settings, such as the feature level, may have changed. */
   clusterChanged(): void;
   setConfiguration(configuration: Configuration): void;
   stop(): void;
 }
 
-/** Between two questions, and how long one may take. */
+/** The interval between two requests for the peer list, and the timeout of each. */
 const ask_every_ms = 1_000;
-/** Looks in a row at which nobody led: most elections are over before that. */
+/**
+ * Peers are asked only after this many consecutive polls without a leader, because most elections end sooner.
+ */
 const polls_without_leader = 2;
 
-/** While some peer is connected, only one question in so many may cost a new connection. */
+/** While some peer is connected, only one in this many requests may open a new connection. */
 const questions_per_dial = 30;
 
-/** Long enough for an election, and for every host to apply the new addresses. */
+/**
+ * How long `tryAddresses` stays in effect. It is long enough for an election, and for every host to apply the
+ * new addresses.
+ */
 const try_addresses_ms = 600_000;
 
 const asked = z.object({ index: z.number().int().nonnegative() });
 const answered = z.object({
   index: z.number().int().nonnegative(),
-  /** null: what the asker has is as new. */
+  /** Null if the caller's state is at least as new. */
   peers: z
     .array(
       z.object({
@@ -88,17 +97,19 @@ type Answer = z.infer<typeof answered>;
 
 export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   const { env, mesh, state } = deps;
-  let told: { readonly index: number; readonly peers: readonly MeshPeer[] } = { index: 0, peers: [] };
+  let reported: { readonly index: number; readonly peers: readonly MeshPeer[] } = { index: 0, peers: [] };
   let voters: readonly number[] = [];
   let questions = 0;
   let dials = 0;
   let without_leader = 0;
-  /** It is set while this node is disconnected on purpose. */
+  /** This is non-null while the node is deliberately disconnected. */
   let cancelReconnect: (() => void) | null = null;
   const tried = new Map<string, readonly string[]>();
   let cancelTried: () => void = () => undefined;
 
-  /** The same object for the same node: whoever compares two lists sees at once what differs. */
+  /**
+   * Caches one peer object for each version of a node, so that two lists can be compared quickly by identity.
+   */
   const peer_of = new WeakMap<Node, MeshPeer>();
   const peerOf = (node: Node): MeshPeer => {
     const known = peer_of.get(node);
@@ -113,21 +124,27 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   const own = (): readonly MeshPeer[] => state.list('nodes').map(peerOf);
 
   function peers(): readonly MeshPeer[] {
-    if (told.index > state.index) return told.peers;
+    if (reported.index > state.index) return reported.peers;
     const known = own();
-    // Replaying the log would otherwise close the links to all who joined later than the entry at hand.
+    // While the Raft log is being replayed, use the remembered peers. Otherwise the connections to all nodes
+    // that joined after the current entry would be closed.
     const is_early = (state.get('meta', meta_key)?.next_member ?? Number.POSITIVE_INFINITY) <= deps.member;
     return known.length === 0 || (is_early && deps.remembered.length > 0) ? deps.remembered : known;
   }
 
-  /** A wrong address does no harm, because the handshake proves who answers. */
+  /**
+   * Adds the addresses from `tryAddresses`. A wrong address is harmless, because the handshake authenticates
+   * the peer.
+   */
   function withTried(peer: MeshPeer): MeshPeer {
     const addresses = tried.get(peer.peer_id);
     if (addresses?.join() === peer.addresses.join()) tried.delete(peer.peer_id);
     return addresses ? { ...peer, addresses: [...new Set([...addresses, ...peer.addresses])] } : peer;
   }
 
-  /** An agent that `--listen` keeps off the secondary network does not dial there either. */
+  /**
+   * If `--listen` keeps this agent off the secondary network, it does not dial peers on that network either.
+   */
   function allowedPeers(): readonly MeshPeer[] {
     const all = peers();
     if (all.every(({ secondary_address }) => secondary_address === undefined)) return all;
@@ -164,17 +181,17 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   });
 
   function take({ index, peers: theirs }: Answer): void {
-    if (task.signal.aborted || theirs === null || index <= Math.max(told.index, state.index)) return;
+    if (task.signal.aborted || theirs === null || index <= Math.max(reported.index, state.index)) return;
     const self = theirs.find((peer) => peer.peer_id === mesh.peer_id);
     if (self === undefined) return;
-    told = { index, peers: theirs };
+    reported = { index, peers: theirs };
     setPeers();
     deps.ownNumber(self.member);
   }
 
   /**
-   * A host without any state has just joined. It learns the level from the leader, and must not dial every
-   * node first.
+   * A host without any state has just joined. It assumes a sparse mesh until it learns the feature level from
+   * the leader, so that it does not dial every node first.
    */
   function setTopology(): void {
     const level = state.get('cluster', cluster_key)?.feature_level;
@@ -186,7 +203,7 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
 
   function nextToAsk(): MeshPeer | undefined {
     const all = peers();
-    // Each host begins behind itself, so that they do not all dial the same one.
+    // Each host starts with the peer after itself in the list, so that they do not all dial the same peer.
     const at = all.findIndex((peer) => peer.peer_id === mesh.peer_id);
     const others = [...all.slice(at + 1), ...all.slice(0, Math.max(0, at))];
     const connected = others.filter(({ member }) => mesh.isUp(member));
@@ -199,7 +216,7 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   async function ask(): Promise<void> {
     const peer = nextToAsk();
     if (peer === undefined) return;
-    const params = { index: Math.max(told.index, state.index) };
+    const params = { index: Math.max(reported.index, state.index) };
     take(answered.parse(await mesh.call(peer.member, 'member.peers', params, { timeout_ms: ask_every_ms })));
   }
 

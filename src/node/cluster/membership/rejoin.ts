@@ -1,16 +1,15 @@
 /**
- * The host's side of a renewal: its replica is faulty, the cluster has given its node a new member number,
- * and it begins anew under that with an empty log. Node, keeper, lease, guests, step journal and state image
- * stay; of the image only what was committed was ever in there.
+ * Lets a host with a faulty Raft replica rejoin. The cluster gives its node a new member ID, and the host
+ * starts over under that ID with an empty Raft log. The node, keeper, lease, guests, step journal and state
+ * image are kept. The image is safe to keep, because it only ever contains committed entries.
  *
- * Two numbers of one node never count at once: the old replica counts for nothing since it is faulty, and its
- * log is gone before the new one starts. `member.json` names the new number first, together with
- * `begin_anew`: a crash before it leaves the old replica, which will ask again; a crash after it, at any
- * place, leaves a host whose next start empties the log once more, before anything was said under the new
- * number.
+ * A node's two IDs never count at the same time: the old replica has not counted since it became faulty, and
+ * its log is deleted before the new replica starts. The new ID is first written to `member.json`, together
+ * with the flag `begin_anew`. After a crash before that write, the old replica asks again. After a crash at
+ * any later point, the next start empties the log again, before any message is sent under the new ID.
  *
- * What it must never do: take a number that the log did not give to this node, or one that is not higher than
- * its own.
+ * A host must never take an ID that the Raft log has not given to its node, or that is not higher than its
+ * current ID.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { ReplicaStatus } from '../../../consensus/api.ts';
@@ -22,7 +21,10 @@ import { createQueue } from '../../../runtime/turns.ts';
 import type { Host } from '../../base/host/host.ts';
 import { type MemberFile, writeMemberFile } from './member-file.ts';
 
-/** Before the replica is opened: resolves with the file to go on with. */
+/**
+ * Empties the Raft log if a rejoin is pending. Call it before the replica is opened. Resolves with the
+ * content of `member.json` to continue with.
+ */
 export async function finishRejoin(
   host: Pick<Host, 'wipeLog' | 'openLogDisk' | 'membership'>,
   file: MemberFile,
@@ -42,32 +44,39 @@ export interface OwnNumberDeps {
   readonly state: Pick<StateView, 'get'>;
   readonly file: MemberFile;
   peers(): readonly MeshPeer[];
-  /** `member.json` has new peers. */
+  /** Is called when new peers have been written to `member.json`. */
   peersSaved?(): void;
-  /** Ends this life of the agent; the next one begins anew. */
+  /** Restarts the agent, which then rejoins with an empty Raft log. */
   restart(reason: string): void;
 }
 
 export interface OwnNumber {
-  /** The nodes changed. */
+  /** Call it when the nodes have changed. */
   wake(): void;
-  /** Somebody with a later state says what this node's number is. */
+  /** Reports this node's member ID according to a peer whose state is newer. */
   take(member: number): void;
-  /** Resolves when nothing writes `member.json` any more. */
+  /** Resolves when all writes to `member.json` have finished. */
   stop(): Promise<void>;
 }
 
-/** Between two looks at whether the peers in the file are those of now. */
+/** The interval between checks of whether the peers in `member.json` are up to date. */
 const poll_every_ms = 1_000;
-/** A long list is written less often, since it changes with every host that joins. */
+/**
+ * Each peer lengthens the delay by this much. A long list is thus written less often, although it changes
+ * with every host that joins.
+ */
 const poll_for_each_peer_ms = 100;
 
 /**
- * The one writer of `member.json` while the member runs. Keeps the peers in it as the configuration has them:
- * a member that lost log and image knows the others from there alone, and the others it does not know cannot
- * reach it either. Learns of this node's new number: from the log, as far as it still reaches the old
- * replica, or from any peer (acquaintance.ts), since the others know their links by the new number as soon as
- * they apply it, and the old one hears no more.
+ * The only writer of `member.json` while the member runs.
+ *
+ * It keeps the file's peers equal to those in the configuration. A member that has lost its Raft log and
+ * state image knows its peers only from this file, and accepts no connection from peers that it does not
+ * know.
+ *
+ * It also detects that this node has been given a new member ID, either from the Raft log or from a peer
+ * (peer-directory.ts). The second source is needed because the other members switch to the new ID as soon as
+ * they apply it, after which the old replica receives nothing more.
  */
 export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
   const { env, replica, state, file } = deps;
@@ -91,7 +100,10 @@ export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
       ...(peer.secondary_address && { secondary_address: peer.secondary_address }),
     }));
 
-  /** Only what is current: while a log is replayed the nodes are those of long ago. */
+  /**
+   * Saves the peers only if the state is current. While the Raft log is being replayed, the list of nodes is
+   * outdated.
+   */
   function savePeers(): void {
     const { leader, applied, commit } = replica.status();
     if (!peers_changed || leader === 0 || applied < commit) return;

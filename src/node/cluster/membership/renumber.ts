@@ -1,7 +1,8 @@
 /**
- * Gives several nodes new addresses at once. It needs no quorum to begin with: this host dials the others at
- * their new addresses and passes those on, so that all can connect and elect a leader. One log entry then
- * records the addresses. Votes and the log are not touched, so a wrong address cannot lose a change.
+ * Implements `skein cluster renumber`, which gives several nodes new addresses at once. It can start without
+ * a quorum: this host dials the others at their new addresses and passes those addresses on, so that all can
+ * connect and elect a leader. One Raft entry then records the addresses. Votes and Raft logs are not altered,
+ * so a wrong address cannot lose a committed change.
  */
 
 import * as z from 'zod';
@@ -39,7 +40,7 @@ export interface Renumbered {
 }
 
 const call_timeout_ms = 3_000;
-/** A dial of the old address may have to time out first. */
+/** How long to keep trying to reach a node. An attempt to dial its old address may have to time out first. */
 const reach_ms = 15_000;
 const retry_ms = 500;
 const election_ms = 30_000;
@@ -65,9 +66,10 @@ function planMoves(member: Member, wanted: readonly Wanted[]): readonly Move[] {
 }
 
 /**
- * Tells every node of the moves. Returns, by UUID, the new addresses that each node which has answered lacks.
+ * Notifies every node of the new addresses. Returns, for the UUID of each node that answered, those of its
+ * new addresses that its host lacks.
  */
-async function tellNodes(
+async function notifyNodes(
   { env, mesh, state }: Member,
   moves: readonly Move[],
   signal: AbortSignal,
@@ -91,13 +93,17 @@ async function tellNodes(
       }
     }
   }
-  // This host is among them, and begins to dial the others when it gets its own call.
+  // This host calls itself too, and starts to dial the others at their new addresses when it handles that
+  // call.
   await Promise.all(state.list('nodes').map(tell));
   signal.throwIfAborted();
   return answers;
 }
 
-/** Nodes may take over each other's addresses, which the log refuses unless they are free by then. */
+/**
+ * Builds the commands that set the new addresses. Nodes may swap addresses, but the state machine refuses an
+ * address that is in use, so such nodes get a temporary address first.
+ */
 function commandsOf(moves: readonly Move[], time: number): readonly Command[] {
   const taken = new Set(moves.map(({ to }) => to.primary_ip));
   const set = (uuid: string, changes: Partial<NodeAddresses>): Command => ({
@@ -108,7 +114,7 @@ function commandsOf(moves: readonly Move[], time: number): readonly Command[] {
   });
   const vacating = moves.filter(({ node }) => taken.has(node.primary_ip));
   return [
-    // RFC 6666 reserves 100::/64, and nobody sees the state between the commands of a batch.
+    // RFC 6666 reserves 100::/64, and the state between the commands of a batch is never visible.
     ...vacating.map(({ node }, at) => set(node.uuid, { primary_ip: `100::${at + 1}` })),
     ...moves.map(({ node, to }) => set(node.uuid, to)),
   ];
@@ -122,7 +128,7 @@ async function renumber(
   // This host's copy of the state may lack a node that the others have.
   const known = nodes.filter(({ node }) => findNamed(member.state.list('nodes'), node) !== undefined);
   const first = planMoves(member, member.replica.status().leader === 0 && known.length > 0 ? known : nodes);
-  const answers = await tellNodes(member, first, signal);
+  const answers = await notifyNodes(member, first, signal);
   for (const { node } of force ? [] : first) {
     const lacked = answers.get(node.uuid) ?? [];
     if (lacked.length > 0)

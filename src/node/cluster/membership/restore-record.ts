@@ -1,6 +1,7 @@
 /**
- * `restored.json`: the finding that this host's data directory has gone back in time. It is one durable
- * write, from which every later start knows what is still to be done.
+ * Reads and writes `restored.json`, which records that this host's data directory was found to be an old
+ * copy, as after a restore from a backup. It is written durably in one step, and tells every later start of
+ * the agent what remains to be done.
  */
 import * as z from 'zod';
 import type { Damage } from '../../../consensus/index.ts';
@@ -8,21 +9,24 @@ import type { Records } from '../../base/host/host.ts';
 import { type MemberFile, restore_file } from './member-file.ts';
 
 const schema = z.object({
-  /** What revealed it, as a clause about the node. */
+  /** The evidence, as a clause about the node for use in messages. */
   proof: z.string(),
-  /** The member that must not vote again. */
+  /** The member ID that must not vote again. */
   member: z.number().int(),
   generation: z.number().int(),
-  /** The boot number may have been used before, so the host starts nothing until it has a new one. */
+  /**
+   * True while the host needs a new boot number, because its current one may have been used before. It starts
+   * no guests meanwhile.
+   */
   needs_boot: z.boolean(),
-  /** When it was found, on the boot-time clock of this boot of the kernel. */
+  /** The kernel's boot ID and the time on its boot-time clock when the restore was detected. */
   boot_id: z.string(),
   found_ms: z.number(),
 });
 
 export type RestoreRecord = z.infer<typeof schema>;
 
-/** @throws Error naming the file if it is not what this code writes */
+/** @throws An error that names the file if its content is invalid. */
 export async function readRestoreRecord(records: Records): Promise<RestoreRecord | null> {
   const value = await records.read(restore_file);
   if (value === null) return null;
@@ -40,8 +44,8 @@ export function restoreDamage(proof: string): Pick<Damage, 'file' | 'reason'> {
 }
 
 /**
- * The damage that the Raft log must be marked with, unless the host has rejoined or followed a recovery
- * since.
+ * Returns the damage with which the Raft log must be marked. Returns undefined if there is no record, or if
+ * the host has since rejoined or followed a recovery.
  */
 export function damageOf(
   record: RestoreRecord | null,

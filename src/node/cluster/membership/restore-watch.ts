@@ -1,10 +1,10 @@
 /**
- * Acts when this host's data directory is found to have gone back in time (docs/internals/consensus.md). The
- * member stops voting, so that the leader rebuilds it like one with a damaged log. The host starts nothing
- * until it has a boot number that the cluster has never seen.
+ * Reacts when this host's data directory turns out to be an old copy, as after a restore from a backup
+ * (docs/internals/consensus.md). The member stops voting, so that the leader rebuilds it like a member with a
+ * damaged Raft log. The host starts no guests until it has a boot number that the cluster has never seen.
  *
- * The replica and witnesses.ts find lost entries. This file itself compares the boot with the cluster's
- * record.
+ * Lost Raft entries are detected by the replica and by witnesses.ts. This file itself compares the host's
+ * boot number with the cluster's record.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
@@ -38,11 +38,15 @@ export const restore_message = 'the data directory of this host has gone back in
 
 const retry_ms = 1_000;
 const keeper_retry_ms = 10_000;
-/** The repair takes seconds, which is too short for an alert that somebody reads. */
+/**
+ * How long the problem is reported. The repair takes only seconds, which would be too short for anyone to
+ * notice the alert.
+ */
 const reported_for_ms = 3_600_000;
 
 /**
- * Returns how the cluster's record proves that the host has counted this boot from an old number, or null.
+ * Returns a description if the cluster's record proves that the host's boot counter was set back, and
+ * otherwise null.
  */
 export function bootConflict(
   recorded: Pick<Node, 'boot' | 'machine'> | undefined,
@@ -60,11 +64,12 @@ export class RestoreWatch {
   #record: RestoreRecord | null;
   #member: RunningMember | null = null;
   /**
-   * The cluster has accepted this boot: it has had a lease with a current state. A higher number that is
-   * recorded after that comes from a clone, and says nothing against this directory.
+   * True once the cluster has accepted this boot, which means that it has had a lease with a current state. A
+   * higher boot number that is recorded afterwards comes from a clone, and does not show that this data
+   * directory is old.
    */
   #was_accepted: boolean;
-  /** The keeper has a new boot number, which only the next agent gets. */
+  /** True once the keeper has a new boot number, which takes effect only when the agent restarts. */
   #is_replaced = false;
   readonly #writes = createQueue();
   readonly #replacement: Task;
@@ -119,7 +124,9 @@ export class RestoreWatch {
     return lease_refusal;
   }
 
-  /** Whether the state has been current at some time since the directory can last have been replaced. */
+  /**
+   * Whether the state has been current at some point since the data directory could last have been replaced.
+   */
   isVerified(): boolean {
     return this.#was_accepted || this.#deps.keeper.processes_at_start.length > 0;
   }
@@ -142,7 +149,7 @@ export class RestoreWatch {
     ];
   }
 
-  /** Resolves when nothing is being written any more. */
+  /** Resolves when all writes have finished. */
   stop(): Promise<void> {
     this.#replacement.stop();
     return this.#writes.settled();
@@ -171,22 +178,24 @@ export class RestoreWatch {
   }
 
   /**
-   * The number is replaced even if it does not conflict with the record. The record may lack the kernel's ID,
-   * and the old directory may lack epochs that the keeper has released under this number.
+   * Gets a new boot number from the keeper, even if the current one does not conflict with the cluster's
+   * record. That record may lack the kernel's boot ID, and the old directory may lack epochs that the keeper
+   * has released under this number.
    */
   async #replaceBoot(member: RunningMember, signal: AbortSignal): Promise<Pause> {
     const { env, keeper } = this.#deps;
     try {
       // A new number would hide the conflict from the next agent, so the finding must be on disk first.
       await this.#writes.settled();
-      // An old state does not have the highest number that was used.
+      // Catch up first, because an old state lacks the highest boot number that has been used.
       await member.catchUp();
     } catch {
       return retry_ms;
     }
     if (signal.aborted) return null;
     try {
-      // Guests that already run under an undisputed number are not killed for the sake of a new one.
+      // Raising the boot number kills the running guests, so keep a number that has no conflict if guests
+      // already run under it.
       if (this.#conflict() !== null || !(await keeper.list()).some(isBoundToBoot)) {
         await keeper.raiseBoot(this.#recorded()?.boot ?? 0);
         this.#is_replaced = true;

@@ -1,7 +1,8 @@
 /**
- * Tells a member that it was taken out of the Raft group, so that its host forgets the cluster: nobody else
- * will, since the log does not reach it any more. Bounded, because a host that is gone for good must not hold
- * its removal up; such a host is told by its operator (`skein node leave --force`).
+ * Notifies a member that it was removed from the Raft group, so that its host leaves the cluster. It cannot
+ * find out otherwise, because it no longer receives the Raft log. The attempts are limited in time, because a
+ * host that is gone for good must not delay its removal. On a host that misses the notice, the operator runs
+ * `skein node leave --force`.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -11,9 +12,15 @@ import type { Mesh } from '../../base/typed-mesh.ts';
 
 const call_timeout_ms = 1_500;
 const tell_for_ms = 3_000;
-/** A node that is not known to be down may be restarting its agent, which takes a while on a busy host. */
+/**
+ * A node that is not known to be down gets more time, because it may be restarting its agent, which is slow
+ * on a busy host.
+ */
 const tell_healthy_for_ms = 15_000;
-/** A member that has yet to miss a dead leader does not believe its successor at once. */
+/**
+ * Retries are needed because a member that has not yet noticed the old leader's failure rejects a notice from
+ * the new leader.
+ */
 const retry_ms = 200;
 
 export interface TellRemovedDeps {
@@ -22,7 +29,7 @@ export interface TellRemovedDeps {
   readonly state?: Pick<StateView, 'list'>;
 }
 
-/** Resolves when the member has heard it, or did not for a while. Never rejects. */
+/** Resolves when the member has received the notice, or when the attempts have timed out. Never rejects. */
 export async function tellRemoved({ env, mesh, state }: TellRemovedDeps, member: number): Promise<void> {
   const node = state?.list('nodes').find((each) => each.member === member);
   const is_healthy = node?.health === 'member' && !node.offline;

@@ -1,10 +1,12 @@
 /**
- * Voters remember how far each other has applied the Raft log. An applied entry is on the member's own disk,
- * so a member whose log ends before such an index has lost entries. A new leader cannot know that, and
- * neither can the followers of a leader that was restored (docs/internals/consensus.md).
+ * Detects a voter that has lost Raft entries, for example through a restore from a backup. Voters remember
+ * how far each of the others has applied the Raft log, and in this file they are called each other's
+ * "witnesses". An applied entry is on the member's own disk, so a member whose log ends before such an index
+ * has lost entries. Raft alone would not reveal this to a new leader, or to the followers of a restored
+ * leader (docs/internals/consensus.md).
  *
- * A member that has started asks each witness before it exchanges Raft messages with it. A voter with an old
- * log thus cannot elect, or be elected by, one that knows better.
+ * After a start, a member asks each witness before it exchanges Raft messages with it. A voter with an old
+ * log thus cannot vote for, or be elected by, a voter that knows of the loss.
  */
 import * as z from 'zod';
 import type { ReplicaApi, Transport } from '../../../consensus/index.ts';
@@ -22,22 +24,25 @@ export interface WitnessDeps {
   readonly mesh: Pick<Mesh, 'call' | 'handle' | 'isUp' | 'onPeer' | 'raft'>;
   readonly records: Records;
   readonly file: Membership;
-  /** The last index that this member's directory had when the agent started. */
+  /** The last Raft index in this member's data directory when the agent started. */
   readonly start_index: number;
-  /** Differs for each start of this host's agent. */
+  /** An ID that differs for each start of this host's agent. */
   readonly life: string;
   onLoss(proof: string): void;
 }
 
 const tell_every_ms = 5_000;
 const save_every_ms = 10_000;
-/** Raft waits no longer than this for a witness. */
+/** Raft messages are held back at most this long while a witness is being asked. */
 const ask_timeout_ms = 2_000;
-/** Further frames are dropped, which Raft tolerates. */
-const most_held_frames = 64;
-/** The oldest entries are forgotten. A cluster has at most seven voters at a time. */
-const most_members = 64;
-/** A single voter has no other voters, so it uses this many learners. */
+/** The limit of held Raft messages per peer. Further messages are dropped, which Raft tolerates. */
+const max_held_frames = 64;
+/**
+ * The limit of remembered members, beyond which the oldest is forgotten. A cluster has at most seven voters
+ * at a time.
+ */
+const max_members = 64;
+/** If the cluster has only one voter, that voter uses this many learners as its witnesses. */
 const learner_witnesses = 2;
 
 const index = z.number().int().nonnegative();
@@ -48,29 +53,38 @@ const stored = z.object({
   statements: z.array(statement),
 });
 
-/** In this life of its agent, the member has applied the Raft log up to the index. */
+/**
+ * A member's report that it has applied the Raft log up to `index`. `life` identifies the run of its agent.
+ */
 type Statement = z.infer<typeof statement>;
 
-/** The applied index of other members. A file that cannot be read only means that this host knows less. */
+/**
+ * Reads the applied indexes that other members have reported. An unreadable file is not an error, because
+ * this host then merely knows less.
+ */
 export async function readWitnessed(records: Records, file: Membership): Promise<readonly Statement[]> {
   const { data } = stored.safeParse(await records.read(witness_file).catch(() => null));
-  // Members that follow a recovery keep their numbers, but begin with empty logs.
+  // Reports from another generation are invalid. Members that follow a recovery keep their IDs, but start
+  // with empty Raft logs.
   const is_valid = data?.cluster_uuid === file.cluster_uuid && data.generation === file.generation;
   return is_valid ? data.statements : [];
 }
 
 export class Witnesses {
   /**
-   * The mesh's transport for Raft, which holds back the frames to and from a witness until it has been asked.
+   * Wraps the mesh's Raft transport, and holds back the messages to and from a witness until that witness has
+   * been asked.
    */
   readonly transport: Transport;
   readonly #deps: WitnessDeps;
   readonly #witnessed: Map<number, Statement>;
-  /** The peers that have been asked, and have answered or failed to. */
+  /** The peers that have been asked, whether or not they answered. */
   readonly #asked = new Set<number>();
-  /** The peers that have answered, each with the index that it has been told since. */
-  readonly #told = new Map<number, number>();
-  /** The peers with a call under way, each with the deliveries of frames that wait for it. */
+  /** The peers that have answered, each with the applied index that this member last reported to it. */
+  readonly #reported = new Map<number, number>();
+  /**
+   * The peers with a call in progress, each with the Raft messages that are held back until the call ends.
+   */
   readonly #calls = new Map<number, (() => void)[]>();
   #replica: Pick<ReplicaApi, 'status'> | null = null;
   #witnesses: readonly number[] = [];
@@ -107,13 +121,13 @@ export class Witnesses {
     replica.on('applied', () => this.#tellSoon());
     this.#deps.mesh.onPeer((peer, up) => {
       if (!up || !this.#witnesses.includes(peer)) return;
-      // The peer may have restarted before it saved what it was told.
-      if (this.#told.has(peer)) this.#told.set(peer, 0);
+      // Report the index again, because the peer may have restarted before it saved the last report.
+      if (this.#reported.has(peer)) this.#reported.set(peer, 0);
       void this.#call(peer);
     });
   }
 
-  /** Resolves when nothing is being written any more. */
+  /** Resolves when all writes have finished. */
   stop(): Promise<void> {
     if (!this.#saving.isIdle()) this.#saving.wake();
     this.#saving.stop();
@@ -135,7 +149,7 @@ export class Witnesses {
     }
     void this.#call(peer);
     const held = this.#calls.get(peer);
-    if (held !== undefined && held.length < most_held_frames) held.push(deliver);
+    if (held !== undefined && held.length < max_held_frames) held.push(deliver);
   }
 
   #tellSoon(): void {
@@ -145,27 +159,31 @@ export class Witnesses {
   #tell(): void {
     const { applied } = this.#replica!.status();
     for (const peer of this.#witnesses)
-      if (this.#deps.mesh.isUp(peer) && (this.#told.get(peer) ?? 0) < applied) void this.#call(peer);
+      if (this.#deps.mesh.isUp(peer) && (this.#reported.get(peer) ?? 0) < applied) void this.#call(peer);
   }
 
-  /** The first call to a peer only asks. If its answer is lost, the peer must still have what it knew. */
+  /**
+   * Calls a witness. The first call only asks and reports no index, so that the peer keeps its old record in
+   * case the answer is lost.
+   */
   async #call(peer: number): Promise<void> {
     const { mesh, file, life, start_index } = this.#deps;
     if (this.#telling.signal.aborted || this.#calls.has(peer)) return;
     const held: (() => void)[] = [];
     this.#calls.set(peer, held);
-    const is_first = !this.#told.has(peer);
-    // The number is explicit, because peers know a rejoining host by its new one before it has emptied its
-    // log.
+    const is_first = !this.#reported.has(peer);
+    // The member ID is sent explicitly, because peers already know a rejoining host by its new ID before it
+    // has emptied its Raft log.
     const params = { member: file.member, life, index: is_first ? 0 : this.#replica!.status().applied };
     let known = 0;
     try {
       known = (await mesh.call(peer, 'member.witness', params, { timeout_ms: ask_timeout_ms })).index;
-      this.#told.set(peer, params.index);
+      this.#reported.set(peer, params.index);
       this.#asked.add(peer);
       if (is_first) this.#tellSoon();
     } catch (error) {
-      // A peer that is connected but gives no answer, such as an earlier release, must not keep Raft waiting.
+      // A peer that is connected but does not answer, such as one with an earlier release, must not keep Raft
+      // waiting.
       const { code } = error as { readonly code?: string };
       if (code !== 'unreachable' && code !== 'broken' && mesh.isUp(peer)) this.#asked.add(peer);
     }
@@ -182,8 +200,8 @@ export class Witnesses {
   }
 
   /**
-   * Returns what an earlier agent of that member has told. The same one asks again if this host gets a new
-   * number.
+   * Records a member's report, and returns the index that an earlier run of its agent reported. A report from
+   * the same run is not returned, because that run asks again if this host gets a new member ID.
    */
   #note(told: Statement): number {
     const last = this.#witnessed.get(told.member);
@@ -191,7 +209,7 @@ export class Witnesses {
     if (told.index <= (last?.index ?? 0) || this.#telling.signal.aborted) return before;
     this.#witnessed.delete(told.member);
     this.#witnessed.set(told.member, told);
-    if (this.#witnessed.size > most_members) this.#witnessed.delete(this.#witnessed.keys().next().value!);
+    if (this.#witnessed.size > max_members) this.#witnessed.delete(this.#witnessed.keys().next().value!);
     this.#saving.wake(save_every_ms);
     return before;
   }

@@ -1,5 +1,6 @@
 /**
- * The cluster generation that this member announces to its peers, and its reaction to a peer of another one.
+ * Tells the mesh which cluster generation this member announces to its peers, and handles a peer from another
+ * generation. Each `cluster recover` starts a new generation.
  */
 
 import type { StateView } from '../../../config/api.ts';

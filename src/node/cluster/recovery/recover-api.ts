@@ -1,8 +1,11 @@
 /**
- * What the agent does for `skein cluster recover`: checks, stops the replica, keeps a copy, writes the order,
- * and starts anew, where the order is carried out (recover-store.ts). Also how a host stands down when it
- * hears that its cluster was recovered without it: it lays down its replica and the lead, and starts nothing,
- * until an operator has it follow or leave.
+ * The API methods for `skein cluster recover`. The agent checks that a recovery is allowed, stops the
+ * replica, copies its data, records the request in `member.json` and restarts. The recovery is then carried
+ * out during the start (recover-store.ts).
+ *
+ * This file also handles a host that learns that its cluster was recovered without it. That host "stands
+ * down": it stops its replica, gives up any leadership and starts nothing until an operator makes it follow
+ * the recovery or leave the cluster.
  */
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
@@ -19,23 +22,23 @@ import { type MemberFile, writeMemberFile } from '../membership/member-file.ts';
 import { orderFollow, orderRecovery } from './recover-store.ts';
 
 const word_timeout_ms = 15_000;
-/** After the answer to whoever asked. */
+/** The agent exits after this delay, so that the answer reaches the caller first. */
 const exit_delay_ms = 50;
 
 export interface RecoverApiDeps {
   readonly env: Pick<Env, 'after' | 'wall_s' | 'log' | 'fatal'>;
   readonly host: Host;
   member(): Member | null;
-  /** `member.json` of a host that stands down. */
+  /** Returns the content of `member.json` if this host has stood down, and otherwise null. */
   stood(): MemberFile | null;
-  /** Closes the running member without handing over: from now on this host has none. */
+  /** Closes the running member without handing over the leadership. `member` returns null afterwards. */
   stop(): Promise<void>;
-  /** A durable copy of log, state and `member.json`; answers where. */
+  /** Makes a durable copy of the Raft log, the state and `member.json`, and resolves with its path. */
   keepCopy(name: string): Promise<string>;
   exit(code: number): void;
 }
 
-/** Why a host stands down, and what to do, in one line. */
+/** Returns a one-line explanation of why this host has stood down. */
 export function supersededText({ cluster_name, superseded }: MemberFile): string {
   const { recovered_s = 0, recovered_by = '' } = superseded ?? {};
   const when = recovered_s > 0 ? ` on ${new Date(recovered_s * 1000).toISOString()}` : '';
@@ -46,7 +49,9 @@ export function supersededText({ cluster_name, superseded }: MemberFile): string
 export const superseded_next =
   'to rejoin and keep the instances running: skein cluster recover --follow; or skein node leave --force, then skein join TOKEN';
 
-/** After a recovery: who is not back, and what that means. */
+/**
+ * Returns a warning about the nodes that have neither returned since a recovery nor been confirmed to be off.
+ */
 export function unseenWarnings(state: StateView): readonly string[] {
   const unseen = unseenNodes(state.get('meta', meta_key)?.recovery);
   const silent = [...unseen].filter(([, word]) => !word);
@@ -61,14 +66,15 @@ export function unseenWarnings(state: StateView): readonly string[] {
 }
 
 /**
- * What to do at each greeting of a later generation: at the first that finds a member here, this host stands
- * down.
+ * Returns the handler for contact from a peer of a later generation. The first contact while a member is
+ * running makes this host stand down.
  */
 export function onSuperseded(deps: RecoverApiDeps): (theirs: ClusterGeneration) => void {
   let begun = false;
   return (theirs) => {
     const member = deps.member();
-    // The mesh is heard before its member has started: the next greeting says it again.
+    // The mesh accepts peers before the member has started. Such a contact can be ignored, because the peer
+    // will connect again.
     if (begun || member === null) return;
     begun = true;
     standDown(deps, member, theirs).catch((error: Error) =>
@@ -87,7 +93,8 @@ async function standDown(deps: RecoverApiDeps, member: Member, theirs: ClusterGe
   const file = {
     ...member.file,
     superseded: theirs,
-    // Those of the later generation: whoever follows begins without any state.
+    // Save the latest known peers. A host that follows the recovery starts without any state, and needs them
+    // to find the cluster.
     peers: known.length > 0 ? known : member.file.peers,
   };
   deps.env.log('error', supersededText(file), { next: superseded_next, ...theirs });
@@ -133,7 +140,10 @@ async function exclusively<T>(deps: Recovery, act: () => Promise<T>): Promise<T>
   }
 }
 
-/** From here on there is no member: whatever becomes of it, the next start finds out. */
+/**
+ * Runs `act` and then exits the agent, whether it succeeds or fails. No member is running afterwards, and the
+ * next start finds out from `member.json` what to do.
+ */
 async function ordered<T>(deps: Recovery, act: () => Promise<T>): Promise<T> {
   try {
     const result = await act();
@@ -147,7 +157,10 @@ async function ordered<T>(deps: Recovery, act: () => Promise<T>): Promise<T> {
 }
 
 export const recover_methods = {
-  /** What `cluster recover` would do here, and whether it may; asks every node directly, changes nothing. */
+  /**
+   * Reports whether `cluster recover` is allowed on this host, and what it would do. It asks every node
+   * directly, and changes nothing.
+   */
   'recover.look': hostMethod({
     params: no_params,
     access: 'root',
@@ -183,7 +196,8 @@ export const recover_methods = {
           member.file.generation,
           member.state.get('cluster', 'cluster')?.generation ?? 0,
         );
-        // Of two survivors recovered apart neither is taken for the other: the later one counts.
+        // The generation is based on the time, so two survivors that are recovered separately get different
+        // generations, and the later recovery wins.
         const generation = Math.max(before + 1, Math.floor(time * 1000));
         return ordered(deps, async () => {
           await deps.stop();

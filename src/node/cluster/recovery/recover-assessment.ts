@@ -1,7 +1,7 @@
 /**
- * Whether a cluster may be recovered here, and what an operator must know before: judged from what this host
- * has and what every other node answers when it is asked directly. Pure. It must never allow a recovery while
- * a leader is known anywhere or a majority answers, nor on a host whose log another survivor's is ahead of.
+ * Pure functions that decide whether the cluster may be recovered on this host, from its own Raft state and
+ * from the direct answers of all other nodes. A recovery must never be allowed while any node knows a leader,
+ * while a majority of the voters answers, or on a host whose Raft log is behind that of another survivor.
  */
 import { isJoint } from '../../../consensus/core/configuration.ts';
 import { quorumVote } from '../../../consensus/core/quorum.ts';
@@ -11,9 +11,12 @@ import type { RecoverAnswer } from '../../base/peer-calls.ts';
 export interface RecoverPeer {
   readonly name: string;
   readonly member: number;
-  /** null: it does not answer. */
+  /** Null if the node does not answer. */
   readonly answer: RecoverAnswer | null;
-  /** Unix seconds; null: not heard since this agent started. */
+  /**
+   * Since when the node has been unreachable, in Unix seconds. Null if it answers, or has not been connected
+   * since this agent started.
+   */
   readonly silent_since: number | null;
 }
 
@@ -24,12 +27,15 @@ export interface RecoverView {
 }
 
 export interface RecoverVerdict {
-  /** null: it may be recovered here. */
+  /** Why the cluster may not be recovered on this host, or null if it may. */
   readonly refusal: string | null;
   readonly next: string;
 }
 
-/** Whether the log of `a` is ahead of the log of `b`, as an election sees it (thesis, section 3.6.1). */
+/**
+ * Whether the Raft log of `a` is more up to date than that of `b`, by the rule for elections (Ongaro's Raft
+ * thesis, section 3.6.1).
+ */
 export function isAhead(a: RecoverAnswer, b: RecoverAnswer): boolean {
   return a.last_term > b.last_term || (a.last_term === b.last_term && a.last_index > b.last_index);
 }
@@ -71,7 +77,10 @@ export function judgeRecovery({ self, configuration, peers }: RecoverView): Reco
   return { refusal: null, next: '' };
 }
 
-/** The members whose vote counts now, each once. */
+/**
+ * Returns the members that currently vote, without duplicates. During a change of voters, this includes the
+ * outgoing ones.
+ */
 export function votersOf(configuration: Configuration): readonly number[] {
   const { voters, voters_outgoing } = configuration;
   return isJoint(configuration) ? [...new Set([...voters, ...voters_outgoing])] : voters;

@@ -1,13 +1,16 @@
 /**
- * After a recovery nodes that were not seen in it may be up, lead among themselves, and have taken over the
- * guests of hosts that were down meanwhile. They lay that down when they hear of the new generation, and what
- * their leases guarded has ended within T of it (docs/internals/fencing.md). Hence a leader whose agent has
- * just started grants no lease for T, as long as there is such a node that nobody said is off. Pure.
+ * A pure function that decides whether the leader must withhold leases after a cluster recovery.
+ *
+ * Nodes that have not been seen since the recovery may still be up, have their own leader, and have taken
+ * over the guests of hosts that were down. They stand down when they learn of the new generation, and their
+ * HA-managed guests then stop within the failover timeout (docs/internals/fencing.md). A leader whose agent
+ * has just started therefore grants no lease for one failover timeout, as long as any such node has not been
+ * confirmed to be off.
  */
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import type { HaParams, Meta } from '../../../config/model.ts';
 
-/** @param up_ms since the leader's mesh listens */
+/** @param up_ms The time since the leader's mesh began to listen. */
 export function holdsLeases(recovery: Meta['recovery'], ha: HaParams, up_ms: number): boolean {
   return recovery?.unseen.some(({ word }) => !word) === true && up_ms < horizonMs(ha, ha);
 }

@@ -1,8 +1,8 @@
 /**
- * The durable side of `cluster recover` and of following it. The order is one write of `member.json`; every
- * start carries out what is ordered there before anything else and clears it. Hence a crash at any moment
- * leaves either the old member, untouched, or the recovered one, perhaps with a start still to come. The
- * replica must be closed.
+ * Makes the changes on disk for `cluster recover`, and for following a recovery. The request is recorded with
+ * one write of `member.json`. Each start of the agent first carries out such a request, and then clears it. A
+ * crash at any moment therefore leaves either the old member unchanged, or the recovered member, which may
+ * need one more start. The replica must be closed during these calls.
  */
 import { encodeCommand } from '../../../config/store/codec.ts';
 import { bootstrapLog, openLogStore } from '../../../consensus/index.ts';
@@ -11,20 +11,26 @@ import type { ClusterGeneration } from '../../../mesh/mesh-types.ts';
 import type { Host } from '../../base/host/host.ts';
 import { type MemberFile, writeMemberFile } from '../membership/member-file.ts';
 
-/** A reserve that is there stays; none is made for one write. */
+/**
+ * Opens the Raft log without creating its reserve of disk space, which one write does not need. An existing
+ * reserve is kept.
+ */
 const offline = { reserve_bytes: 0 };
 
 type Stores = Pick<Host, 'membership' | 'openLogDisk'>;
 
 export interface RecoveryOrder {
   readonly generation: number;
-  /** Unix seconds. */
+  /** The time of the recovery in Unix seconds. */
   readonly time: number;
-  /** uuids of the nodes that the operator says are off. */
+  /** The UUIDs of the nodes that the operator has confirmed to be off. */
   readonly words: readonly string[];
 }
 
-/** @throws Error with nothing ordered when the log is damaged or does not know this member */
+/**
+ * Records the request for a recovery in `member.json`.
+ * @throws An error, with nothing recorded, if the Raft log is damaged or does not contain this member.
+ */
 export async function orderRecovery(host: Stores, file: MemberFile, order: RecoveryOrder): Promise<void> {
   const log = await openLogStore(await host.openLogDisk(), offline);
   try {
@@ -36,7 +42,10 @@ export async function orderRecovery(host: Stores, file: MemberFile, order: Recov
   }
 }
 
-/** To a host that stands down: it gives up its log and state, and waits for those of the later generation. */
+/**
+ * Records that this host, which a recovery has superseded, must discard its Raft log and state at the next
+ * start and receive those of the later generation.
+ */
 export async function orderFollow(
   host: Pick<Host, 'membership'>,
   file: MemberFile,
@@ -45,7 +54,9 @@ export async function orderFollow(
   await writeMemberFile(host.membership, { ...file, pending_follow: of });
 }
 
-/** What `member.json` says once everything that it orders is done. */
+/**
+ * Carries out the recovery or the following that `member.json` requests, and returns the file's new content.
+ */
 export async function completePending(
   host: Stores & Pick<Host, 'wipe'>,
   file: MemberFile,

@@ -1,6 +1,7 @@
 /**
- * Asks every other node, directly, what its replica knows: the leader has no part in it, as there should be
- * none. It changes nothing; what it finds is judged by recover-look.ts.
+ * Asks every other node directly for the status of its Raft replica, before a cluster recovery. The leader is
+ * not involved, because there should be none. This changes nothing, and recover-assessment.ts evaluates the
+ * answers.
  */
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
@@ -16,7 +17,10 @@ import { judgeRecovery, type RecoverPeer, votersOf } from './recover-assessment.
 import { type LastEntry, watchSilence } from './recover-watch.ts';
 
 const ask_timeout_ms = 3_000;
-/** A non-voter has to dial most nodes first. It dials 32 a second even if none of them answers. */
+/**
+ * Extra time for each node that is not connected. A non-voter has to dial most nodes first, and dials 32 per
+ * second even if none answers.
+ */
 const dial_allowance_ms = 40;
 
 const answer_schema = z.object({
@@ -38,8 +42,8 @@ export interface SurveyDeps {
 }
 
 /**
- * Answers others from now on; the function asks them. Never rejects: who does not answer is part of the
- * result.
+ * Starts answering the surveys of other nodes, and returns a function that surveys them. That function never
+ * rejects: nodes that do not answer are reported in its result.
  */
 export function serveSurvey(deps: SurveyDeps): () => Promise<RecoverLook> {
   const { mesh, replica, state, file } = deps;
@@ -48,10 +52,11 @@ export function serveSurvey(deps: SurveyDeps): () => Promise<RecoverLook> {
   function own(): RecoverAnswer {
     const status = replica.status();
     const { index, term, time } = deps.last();
-    // Who does not vote does not notice by itself that its leader is gone.
-    const heard = status.leader === file.member || mesh.isUp(status.leader);
+    // Also check the connection, because a non-voter's replica does not notice by itself that its leader is
+    // gone.
+    const is_reachable = status.leader === file.member || mesh.isUp(status.leader);
     return {
-      leader: heard ? status.leader : 0,
+      leader: is_reachable ? status.leader : 0,
       term: status.term,
       last_index: index,
       last_term: term,
@@ -67,7 +72,7 @@ export function serveSurvey(deps: SurveyDeps): () => Promise<RecoverLook> {
       return { name, member, answer: answer_schema.parse(value), silent_since: null };
     } catch (error) {
       deps.env.log('info', 'node is unreachable', { name, error: (error as Error).message });
-      // A host whose power went has a connection until its silence is noticed.
+      // A host that has lost its power still appears connected until the connection times out.
       const silent_since = mesh.isUp(member) ? deps.env.wall_s() : silentSince(member);
       return { name, member, answer: null, silent_since };
     }

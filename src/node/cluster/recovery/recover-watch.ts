@@ -1,6 +1,7 @@
 /**
- * What a survivor must be able to tell before it is recovered: where its log ends and of when that is, and
- * since when each other member is silent. It looks on; what passes through is never changed.
+ * Tracks the facts that a surviving host must report before a cluster recovery: the last entry of its Raft
+ * log with its time, and since when each other member has been unreachable. It only observes, and changes
+ * nothing.
  */
 import { tryDecodeCommand } from '../../../config/store/codec.ts';
 import type { DiskLogStore } from '../../../consensus/index.ts';
@@ -10,11 +11,14 @@ import type { Mesh } from '../../base/typed-mesh.ts';
 export interface LastEntry {
   readonly index: number;
   readonly term: number;
-  /** Wall clock of the last command, in Unix seconds, as its proposer had it; null: none is in the log. */
+  /**
+   * The Unix time in seconds of the last command, on its proposer's clock. Null if the Raft log contains no
+   * command.
+   */
   readonly time: number | null;
 }
 
-/** The same log, and where it ends now. */
+/** Wraps the Raft log, so that `last` can return where it currently ends. */
 export function watchLog(log: DiskLogStore): { readonly log: DiskLogStore; last(): LastEntry } {
   const { initial } = log;
   let end: { readonly index: number; readonly term: number } = initial.entries.at(-1) ?? initial.snapshot;
@@ -48,7 +52,10 @@ function timeOf(entry: Entry | null): number | null {
   return decoded.ok ? decoded.command.time : null;
 }
 
-/** Since when a member is not connected, in Unix seconds; null: connected, or never since this was made. */
+/**
+ * Returns a function that gives the Unix time in seconds at which a member was disconnected. It gives null if
+ * the member is connected, or has not been connected since this call.
+ */
 export function watchSilence(
   mesh: Pick<Mesh, 'onPeer'>,
   wall_s: () => number,

@@ -1,4 +1,4 @@
-/** What the parts of a host's shutdown share. */
+/** The types and helpers that the modules for a host's planned shutdown share. */
 
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { LiveNode } from '../../../ops/types.ts';
@@ -6,10 +6,13 @@ import type { ActionWorld } from '../../base/steps/types.ts';
 import type { LeaderClient } from '../leader/leader-client.ts';
 import type { LeaseLoop } from '../lease/lease-loop.ts';
 
-/** How many shutdowns are under way on this host. A UPS may begin one during another. */
+/**
+ * Counts the shutdowns in progress on this host. There can be several, because a UPS may trigger one during
+ * another.
+ */
 export interface ShutdownActivity {
   running: number;
-  /** Those of them that are stopping the guests, or have done so. No guest starts meanwhile. */
+  /** How many of them are stopping the guests or have done so. No guest starts while this is above 0. */
   stopping: number;
 }
 
@@ -26,7 +29,7 @@ export interface ShutdownDeps {
 /** Tells the administrator what the shutdown is doing. */
 export type Tell = (text: string, level?: 'info' | 'warn') => void;
 
-/** It is long enough for an election. A shutdown continues without a leader after this time. */
+/** This is long enough for an election. After this time, a shutdown continues without a leader. */
 export const leader_timeout_ms = 5_000;
 export const poll_ms = 250;
 

@@ -26,9 +26,9 @@ export type ShutdownEvent =
 type Listener = (event: ShutdownEvent) => void;
 
 export interface PrepareRequest {
-  /** Seconds for moving guests; undefined for the cluster's `host_shutdown_ms`. */
+  /** The time limit for moving guests, in seconds. If undefined, the cluster's `host_shutdown_ms` applies. */
   readonly time_limit?: number | undefined;
-  /** Seconds for a guest to shut down. */
+  /** The time that a guest gets to shut down, in seconds. */
   readonly shutdown_timeout: number;
   readonly priority: number;
   readonly reason: Job['reason'];
@@ -41,7 +41,7 @@ export interface HostShutdown {
   prepare(request: PrepareRequest, listener: Listener): Promise<{ readonly job: Job | null }>;
   /** Shuts down all guests and hosts. */
   shutDownCluster(timeout_s: number, listener: Listener): Promise<null>;
-  /** This host's part in a shutdown of the cluster that another host has begun. */
+  /** Shuts down this host as part of a cluster shutdown that another host has begun. */
   followCluster(timeout_s: number): void;
 }
 
@@ -54,7 +54,10 @@ const poweroff_ms = 600_000;
 const hasLevel = ({ world }: ShutdownDeps): boolean =>
   levelHasCommand(world.state.get('cluster', cluster_key)?.feature_level ?? 1, 'node-leaving');
 
-/** Runs the job that moves or stops the guests, for as long as it has a leader and time. */
+/**
+ * Submits the job that moves or stops the guests, and follows it until it ends, time runs out or the leader
+ * is lost.
+ */
 async function runJob(
   deps: ShutdownDeps,
   request: PrepareRequest,
@@ -114,13 +117,14 @@ async function announceLeaving(deps: ShutdownDeps, tell: Tell): Promise<void> {
   await awaitIndependence(deps, tell);
 }
 
-/** Stops the guests that are left, and returns when the other hosts can do without this one. */
+/** Stops the remaining guests, and returns when the other hosts no longer need this host. */
 async function depart(deps: ShutdownDeps, plan: Departure, has_leader: boolean, tell: Tell): Promise<void> {
   const { world, leader, activity } = deps;
   const { env, state, node_uuid: uuid, boot } = world;
   const is_recorded = has_leader && hasLevel(deps);
   const warn = ({ message }: Error): void => {
-    // Other hosts that shut down at the same time may have taken the quorum with them, which is no fault.
+    // Other hosts that shut down at the same time may have ended the quorum on purpose, which needs no
+    // warning.
     if (state.get('meta', meta_key)?.shutdown_disarm === undefined)
       tell(`cannot record the shutdown in the Raft log: ${message}`, 'warn');
   };
@@ -135,7 +139,8 @@ async function depart(deps: ShutdownDeps, plan: Departure, has_leader: boolean, 
     await stopGuests(deps, plan, tell);
     await awaitGuestsElsewhere(deps, { ...plan, deadline_ms: plan.wait_until_ms, has_leader }, tell);
     if (is_recorded) await announceLeaving(deps, tell).catch(warn);
-    // A guest that was paused at first is running again if the lease has returned.
+    // Stop the guests once more, because a guest that was paused before is running again if the lease has
+    // returned.
     await stopGuests(deps, plan, tell);
     for (const { name } of await localGuests(world))
       tell(`instance ${name} is paused or hangs, so it will be killed`, 'warn');
@@ -144,7 +149,7 @@ async function depart(deps: ShutdownDeps, plan: Departure, has_leader: boolean, 
   }
 }
 
-/** Resolves with the names of the nodes that did not answer. */
+/** Tells the other hosts to shut down. Resolves with the names of the nodes that did not answer. */
 async function tellOtherHosts(
   { world }: ShutdownDeps,
   timeout_s: number,
@@ -199,7 +204,8 @@ export function createHostShutdown(deps: ShutdownDeps): HostShutdown {
 
   async function prepare(request: PrepareRequest, tell: Tell, emit: Listener): Promise<{ job: Job | null }> {
     const since_ms = env.now_ms();
-    // The service manager asks again when `cluster shutdown` switches the host off.
+    // When `cluster shutdown` switches the host off, the service manager calls this again, and nothing is
+    // left to do.
     if (since_ms < powering_off_until_ms && (await localGuests(world)).length === 0) return { job: null };
     const { host_shutdown_ms = 300_000 } = haParams(state);
     const limit_ms = request.time_limit === undefined ? host_shutdown_ms : request.time_limit * 1000;

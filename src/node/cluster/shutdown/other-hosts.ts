@@ -14,17 +14,20 @@ import { poll_ms, reachesLeader, type ShutdownDeps, type Tell } from './deps.ts'
 import { localGuests, type StopPlan } from './stop-guests.ts';
 
 /**
- * Hosts that get the same signal begin their shutdowns within this time. Until then, any host may be about
- * to.
+ * Hosts that get the same signal, for example from a UPS, begin their shutdowns within this time. Until it
+ * has passed, any other host may be about to shut down too.
  */
 const together_ms = 5_000;
 const ask_timeout_ms = 3_000;
-const most_named = 8;
+const max_named = 8;
 
-/** The reports of all nodes are large, so a large cluster asks for them less often. */
+/** The polling interval. It grows with the cluster, because each poll fetches the reports of all nodes. */
 const intervalMs = ({ world }: ShutdownDeps): number => Math.max(poll_ms, 20 * world.state.count('nodes'));
 
-/** The instances that still run on hosts that are shutting down. It is empty without a leader. */
+/**
+ * Returns the instances that still run on hosts that are shutting down. The result is empty if there is no
+ * leader.
+ */
 async function stillRunning(deps: ShutdownDeps, since_ms: number): Promise<readonly Instance[]> {
   const { env, state } = deps.world;
   if (!(await reachesLeader(deps, true))) return [];
@@ -36,9 +39,9 @@ async function stillRunning(deps: ShutdownDeps, since_ms: number): Promise<reado
 }
 
 /**
- * The reverse of the start order, across all hosts. Each priority has an equal share of the time. When that
- * is over the next one begins, so that a guest which ignores its power button does not use up the time of the
- * others.
+ * Returns a function that selects the guests to stop next, in the reverse of the start order across all
+ * hosts. Each priority gets an equal share of the time. The next priority begins when that share is used up,
+ * so that a guest which ignores its power button does not take the time of the others.
  */
 export function reverseStartOrder(
   deps: ShutdownDeps,
@@ -70,7 +73,7 @@ export function reverseStartOrder(
 const statusOf = ({ world }: ShutdownDeps, { uuid }: Node): Promise<ShutdownStatus | undefined> =>
   world.ask(uuid, 'shutdown.status', {}, ask_timeout_ms).catch(() => undefined);
 
-/** The nodes whose running instances have their secondary replicas here. */
+/** Returns the primary nodes of the instances that have a secondary replica on this host. */
 function primaryNodes({ world: { state, node_uuid } }: ShutdownDeps): readonly Node[] {
   const owners = state
     .find('disks', `copy ${node_uuid}`)
@@ -92,7 +95,10 @@ function isVoteNeeded(deps: ShutdownDeps): boolean {
   return isVoter(deps) && 2 * staying.length <= voters.length;
 }
 
-/** Polls until `awaited` names nothing, and tells the administrator once what it waits for. */
+/**
+ * Polls until `awaited` returns no names or the deadline passes. It tells the administrator once what it is
+ * waiting for.
+ */
 async function awaitNone(
   deps: ShutdownDeps,
   deadline_ms: number,
@@ -104,7 +110,7 @@ async function awaitNone(
   for (let round = 0; ; round += 1) {
     const names = [...new Set(await awaited())].sort();
     if (names.length === 0) return;
-    const shown = `${names.slice(0, most_named).join(', ')}${names.length > most_named ? ', …' : ''}`;
+    const shown = `${names.slice(0, max_named).join(', ')}${names.length > max_named ? ', …' : ''}`;
     if (env.now_ms() >= deadline_ms) return tell(`timed out waiting for ${what}: ${shown}`, 'warn');
     if (round === 0) tell(`waiting for ${what}: ${shown}`);
     await sleep(env, intervalMs(deps));
@@ -115,13 +121,15 @@ export interface GuestWait {
   readonly since_ms: number;
   readonly deadline_ms: number;
   readonly has_leader: boolean;
-  /** The whole cluster is shutting down, so no host leaves before the last guest. */
+  /**
+   * True if the whole cluster is shutting down. No host then switches off before the last guest has stopped.
+   */
   readonly for_all: boolean;
 }
 
 /**
- * Guests that shut down with both replicas and a quorum need no resync afterwards, and can start on either
- * host.
+ * Waits for guests on other hosts that are shutting down. A guest that stops while both replicas and the
+ * quorum are available needs no resync afterwards, and can start on either host.
  */
 export function awaitGuestsElsewhere(deps: ShutdownDeps, wait: GuestWait, tell: Tell): Promise<void> {
   const { env, node_uuid } = deps.world;
@@ -140,8 +148,8 @@ export function awaitGuestsElsewhere(deps: ShutdownDeps, wait: GuestWait, tell: 
 }
 
 /**
- * After `node-leaving`, the other hosts need a lease to give up replicas and to disarm, and so they need the
- * quorum.
+ * Waits until the other hosts can continue without this host. After `node-leaving`, they must drop their
+ * replicas on this host and may have to disarm HA. That requires a lease, and thus the quorum.
  */
 export function awaitIndependence(deps: ShutdownDeps, tell: Tell): Promise<void> {
   const { env, state, node_uuid } = deps.world;

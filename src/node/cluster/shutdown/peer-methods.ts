@@ -1,4 +1,4 @@
-/** Answers the other hosts during their shutdown, and during that of the cluster. */
+/** Answers the peer calls that other hosts make during their own shutdown or a shutdown of the cluster. */
 
 import type { ShutdownStatus } from '../../base/peer-calls.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
@@ -10,8 +10,8 @@ export interface ShutdownServerDeps extends Pick<ShutdownDeps, 'world' | 'activi
   readonly mesh: Pick<Mesh, 'handle'>;
   isArmed(): boolean;
   /**
-   * The UUIDs of the disks whose writes could wait for their secondary replicas, as the gate and DRBD report
-   * it.
+   * Returns the UUIDs of the disks whose writes could wait for their secondary replicas, according to the
+   * disk gate and DRBD.
    */
   replicatingDisks(): Promise<ReadonlySet<string>>;
 }

@@ -1,6 +1,7 @@
 /**
- * Ends this node's planned shutdown when its service starts again. A reboot does that by itself from feature
- * level 5, but a restart of the service leaves the boot number as it was.
+ * Records that this node is back from a planned shutdown when its service starts again. From feature level 5,
+ * a reboot ends the shutdown automatically. A restart of the service does not, because the boot number stays
+ * the same.
  */
 
 import { type Command, levelHasCommand } from '../../../config/commands.ts';
@@ -13,7 +14,7 @@ import type { ShutdownActivity } from './deps.ts';
 export interface ReturnRecordDeps
   extends Pick<ActionWorld, 'env' | 'state' | 'node_uuid' | 'boot' | 'propose'> {
   readonly activity: ShutdownActivity;
-  /** The node has a lease, so its state is recent. */
+  /** Whether the node has a lease, which means that its state is recent. */
   isCurrent(): boolean;
 }
 
@@ -21,7 +22,8 @@ function returnCommands({ env, state, node_uuid, boot }: ReturnRecordDeps): read
   const time = env.wall_s();
   if (levelHasCommand(state.get('cluster', cluster_key)?.feature_level ?? 1, 'node-returned'))
     return [{ type: 'node-returned', time, uuid: node_uuid, boot }];
-  // The leader undrains the node a minute later, and its guests must not be unprotected until then.
+  // Below feature level 5, clear `home` of the guests that stayed here. The leader undrains the node only a
+  // minute later, and they must not be without failover until then.
   const stopped = state
     .find('instances', `home ${node_uuid}`)
     .filter(({ owner }) => owner.node === node_uuid);

@@ -15,19 +15,25 @@ export type LocalGuest = GuestInfo & { readonly hypervisor: string };
 export interface StopPlan {
   /** Guests that still run at this time are killed. */
   readonly deadline_ms: number;
-  /** Resolves with the guests whose turn has come. */
+  /** Selects the waiting guests that should be stopped now. */
   due(waiting: readonly LocalGuest[]): Promise<readonly LocalGuest[]>;
 }
 
 const list_timeout_ms = 5_000;
 /** A guest that has just arrived by migration is resumed within this time. */
 const resume_ms = 5_000;
-/** A guest's shutdown waits this long for its migration to end, or a third of its time if that is less. */
+/**
+ * A guest's shutdown waits this long for its migration to end, or a third of the time until the deadline if
+ * that is less.
+ */
 const migration_ms = 30_000;
-/** For a guest to be killed after the deadline, and for the state of its replicas to be recorded. */
+/** The extra time after the deadline for killing a guest and recording the state of its replicas. */
 export const kill_allowance_ms = 15_000;
 
-/** A hypervisor that does not answer must not keep the guests of the others from being shut down. */
+/**
+ * Lists the guests of all hypervisors. A hypervisor that does not answer is skipped, so that the guests of
+ * the others are still shut down.
+ */
 export async function localGuests({ env, drivers }: ActionWorld): Promise<readonly LocalGuest[]> {
   const lists = [...drivers.hypervisors].map(([hypervisor, driver]) =>
     within(env.after, driver.list(), list_timeout_ms, `listing ${hypervisor} guests`).then(
@@ -49,7 +55,8 @@ export async function stopGuests({ world, lease }: ShutdownDeps, plan: StopPlan,
   const paused_since_ms = new Map<string, number>();
   const keyOf = ({ uuid, pid }: LocalGuest): string => `${uuid} ${pid}`;
   const hold_until_ms = env.now_ms() + Math.min(migration_ms, (plan.deadline_ms - env.now_ms()) / 3);
-  // A migration may pause its guest at any moment, and a stop kills a guest that it finds paused.
+  // Do not stop a migrating guest yet. The migration may pause it at any moment, and a stop kills a guest
+  // that it finds paused.
   const isHeld = (guest: LocalGuest): boolean =>
     guest.state === 'running' &&
     state.get('instances', guest.uuid)?.migration !== undefined &&
@@ -61,7 +68,7 @@ export async function stopGuests({ world, lease }: ShutdownDeps, plan: StopPlan,
     asked.add(keyOf(guest));
     under_way.add(keyOf(guest));
     tell(`shutting down instance ${name}`);
-    // A timeout of 0 would not press the power button.
+    // With a timeout of 0, the guest would be killed without a press of its power button.
     const timeout_ms = Math.max(poll_ms, plan.deadline_ms - env.now_ms());
     try {
       await stopInstance(world, { instance: uuid, name, hypervisor, timeout_ms });
@@ -80,7 +87,8 @@ export async function stopGuests({ world, lease }: ShutdownDeps, plan: StopPlan,
     const ready = waiting.filter((guest) => !isHeld(guest));
     for (const guest of is_late || ready.length === 0 ? ready : await plan.due(ready)) void stop(guest);
     const has_lease = lease.left_ms() > 0;
-    // A guest in the downtime of a migration is about to continue, here or on the other host.
+    // A paused guest may only be in the downtime of a migration, and about to resume here or on the other
+    // host.
     for (const guest of paused)
       if (!paused_since_ms.has(keyOf(guest))) paused_since_ms.set(keyOf(guest), env.now_ms());
     const mayContinue = (guest: LocalGuest): boolean =>

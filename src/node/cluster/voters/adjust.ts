@@ -1,21 +1,24 @@
 /**
- * Who votes: compares the nodes with the Raft group and says the one thing to do next, and why. Pure.
+ * Pure functions that choose the Raft voters. They compare the cluster's nodes with the Raft group, and
+ * return the single next step with its reason. docs/internals/consensus.md describes the rules.
  *
- * It never leaves an even number of voters as a final state, never takes the leader's vote before the lead is
- * handed over, never makes the group smaller because of a loss, and moves no vote that has no reason to move:
- * a voter that comes back from a loss finds its vote given away and stays a learner, unless a stand-by has
- * it. docs/internals/consensus.md has the rules in words.
+ * - The final number of voters is never even.
+ * - The leader never loses its vote before it has handed over the leadership.
+ * - The loss of a node never reduces the number of voters.
+ * - No vote moves without a reason. A voter that was replaced while it was lost stays a learner when it
+ *   returns, unless its replacement is not a master candidate.
  */
 import type { MemberId } from '../../../consensus/types.ts';
 import { bestHeir, bestLearner, largestDomain, weakestVoter } from './choose.ts';
 import { change, names, none, type VoterStep } from './step.ts';
 import { VoterFacts, type VoterView } from './view.ts';
 
-/** A rule: null when it has nothing to say. */
+/** A rule returns the next step, or null if it does not apply. */
 type Rule = (facts: VoterFacts) => VoterStep | null;
 
 /**
- * In this order. Those before `pace` do not wait for anything: they end a state that nobody wants to stay in.
+ * The first rule that applies wins. The rules before `pace` are not rate-limited, because they end states
+ * that should not last.
  */
 const rules: readonly Rule[] = [
   underWay,
@@ -34,7 +37,7 @@ const rules: readonly Rule[] = [
   witnessLeads,
 ];
 
-/** What the leader should do next about who votes. */
+/** Returns what the leader should do next to adjust the voters. */
 export function adjustVoters(view: VoterView): VoterStep {
   const facts = new VoterFacts(view);
   for (const rule of rules) {
@@ -45,9 +48,10 @@ export function adjustVoters(view: VoterView): VoterStep {
 }
 
 /**
- * What to do next so that `member` leaves the group for good (`skein node remove`): an operator waits for it,
- * so neither pace nor patience counts. A leader that is to go hands over first; asked again there, it goes
- * on. `none` with reason '' when the member is not in the group.
+ * Returns the next step to remove `member` from the Raft group permanently (`skein node remove`). An operator
+ * is waiting, so the usual delays do not apply. If the member is the leader, it first hands over the
+ * leadership, and the new leader continues when it is asked again. Returns `none` with an empty reason if the
+ * member is not in the group.
  */
 export function leaveStep(view: VoterView, member: MemberId): VoterStep {
   const facts = new VoterFacts({ ...view, nodes: view.nodes.filter((node) => node.member !== member) });
@@ -69,7 +73,10 @@ function underWay({ view }: VoterFacts): VoterStep | null {
   return voters.includes(view.self) ? null : none('the leader is leaving the Raft group');
 }
 
-/** The lead first, then the vote; a lone voter gets a second one beside it to hand the lead to. */
+/**
+ * A leader that is unfit to vote hands over the leadership first, and loses its vote later. If it is the only
+ * voter, a second voter is added to take over.
+ */
 function leaderUnfit(facts: VoterFacts): VoterStep | null {
   const { self, configuration } = facts.view;
   const unfit = facts.unfit(self);
@@ -93,7 +100,10 @@ function leaderUnfit(facts: VoterFacts): VoterStep | null {
   );
 }
 
-/** The leader keeps its vote, and keeps the lead too if nobody would do better. */
+/**
+ * A leader that cannot serve the master IP hands over the leadership, but only to a voter that can. It keeps
+ * its vote.
+ */
 function leaderCannotServe(facts: VoterFacts): VoterStep | null {
   const { self, master_ip } = facts.view;
   const heir = master_ip?.trouble ? bestHeir(facts) : undefined;
@@ -102,14 +112,20 @@ function leaderCannotServe(facts: VoterFacts): VoterStep | null {
   return { type: 'hand-over', to: heir, reason: `${why}: ${facts.name(heir)} takes over` };
 }
 
-/** Nobody is missing, there are just too few: nothing to be patient about. */
+/**
+ * Adds voters without the usual delays if all current voters are healthy and there are merely too few, as in
+ * a new cluster.
+ */
 function bootstrap(facts: VoterFacts): VoterStep | null {
   const { voters } = facts.view.configuration;
-  const well = voters.every((id) => facts.isLive(id) && facts.unfit(id) === '');
-  return well ? grow(facts, (id) => facts.isCaughtUp(id)) : null;
+  const are_healthy = voters.every((id) => facts.isLive(id) && facts.unfit(id) === '');
+  return are_healthy ? grow(facts, (id) => facts.isCaughtUp(id)) : null;
 }
 
-/** Left by a hand-over from a lone voter, or by a leader that died between two steps. */
+/**
+ * Removes a voter if their number is even. That happens after a handover from a single voter, or if a leader
+ * died between two steps.
+ */
 function evenNumber(facts: VoterFacts): VoterStep | null {
   const { voters } = facts.view.configuration;
   if (voters.length % 2 === 1) return null;
@@ -120,13 +136,14 @@ function evenNumber(facts: VoterFacts): VoterStep | null {
 }
 
 /**
- * A number that no node has any more: its node was given another one. It counts for nothing, so that the vote
- * need not wait for long; but the group never gets smaller by it, since the node is coming back.
+ * Removes a voter whose member ID no longer belongs to any node, because its node has rejoined with a new ID.
+ * The old ID cannot vote, so it is replaced without the usual delays. The number of voters is not reduced for
+ * this, because the node is coming back.
  */
 function formerVoter(facts: VoterFacts): VoterStep | null {
   const { self, configuration } = facts.view;
-  const nobodys = configuration.voters.filter((id) => id !== self && facts.node(id) === undefined);
-  const former = weakestVoter(facts, nobodys);
+  const orphaned = configuration.voters.filter((id) => id !== self && facts.node(id) === undefined);
+  const former = weakestVoter(facts, orphaned);
   if (former === undefined) return null;
   const rest = configuration.voters.filter((id) => id !== former);
   if (rest.length % 2 === 0 && rest.length < facts.target) {
@@ -154,7 +171,10 @@ function barredVoter(facts: VoterFacts): VoterStep | null {
   return takeVote(facts, first, reason, (id) => facts.isStable(id));
 }
 
-/** The pool became smaller, or the hosts that may vote became fewer. */
+/**
+ * Demotes voters if there are more than the target, because the candidate pool has shrunk or fewer hosts may
+ * vote.
+ */
 function surplus(facts: VoterFacts): VoterStep | null {
   const { voters } = facts.view.configuration;
   const { target } = facts;
@@ -175,7 +195,10 @@ function surplus(facts: VoterFacts): VoterStep | null {
   );
 }
 
-/** One at a time, by a swap: the group never has fewer voters meanwhile. */
+/**
+ * Replaces one unfit voter with a stable learner in a single change, so that the number of voters never
+ * drops.
+ */
 function unfitVoter(facts: VoterFacts): VoterStep | null {
   const { self, configuration } = facts.view;
   const { voters } = configuration;
@@ -199,8 +222,9 @@ function growth(facts: VoterFacts): VoterStep | null {
 }
 
 /**
- * `master_candidate=no` takes the vote, as in Ganeti, once a candidate is ready for it; a leader's after the
- * lead. Not at the price of a domain that holds a majority: `spread` would move it back.
+ * A node with `master_candidate=no` loses its vote, as in Ganeti, once a candidate is ready to replace it. A
+ * leader first hands over the leadership. The swap is skipped if it would concentrate a majority of the votes
+ * in one failure domain, because `spread` would undo it.
  */
 function standByYields(facts: VoterFacts): VoterStep | null {
   const { self, configuration, limits } = facts.view;
@@ -238,8 +262,9 @@ function standByYields(facts: VoterFacts): VoterStep | null {
 }
 
 /**
- * Votes leave a domain that holds a majority of them, if that ends with no such domain; then its loss no
- * longer stops the cluster. One vote a step, and only while nothing else is wrong.
+ * Moves votes out of a failure domain that holds a majority of them, so that losing the domain no longer
+ * stops the cluster. It does so only if no domain holds a majority in the end. It moves one vote per step,
+ * and only while nothing else is wrong.
  */
 function spread(facts: VoterFacts): VoterStep | null {
   const { self, configuration, limits } = facts.view;
@@ -271,14 +296,17 @@ function spread(facts: VoterFacts): VoterStep | null {
   }
 }
 
-/** It is there to vote; the lead, and the master IP with it, belong on a host that was bought for work. */
+/**
+ * A witness (a node that runs no guests) exists only to vote. It hands the leadership, and with it the master
+ * IP, to a regular host.
+ */
 function witnessLeads(facts: VoterFacts): VoterStep | null {
   const { self, configuration, leads_for_ms, limits } = facts.view;
   if (!facts.isWitness(self) || leads_for_ms < limits.stable_ms) return null;
   if (!configuration.voters.every((id) => facts.isLive(id))) return null;
   const heir = bestHeir(facts);
   if (heir === undefined || facts.isWitness(heir) || !facts.isStable(heir)) return null;
-  // An heir that cannot serve the master IP would give the lead back.
+  // A successor that cannot serve the master IP would hand the leadership back.
   if (facts.view.master_ip?.able.has(heir) === false) return null;
   return {
     type: 'hand-over',
@@ -287,7 +315,9 @@ function witnessLeads(facts: VoterFacts): VoterStep | null {
   };
 }
 
-/** Up to the largest odd number that the target and those who are `ready` allow. */
+/**
+ * Promotes `ready` learners, up to the largest odd number of voters that the target and those learners allow.
+ */
 function grow(facts: VoterFacts, ready: (id: MemberId) => boolean): VoterStep | null {
   const { voters } = facts.view.configuration;
   let spare = fitLearners(facts).filter(ready);
@@ -305,8 +335,8 @@ function grow(facts: VoterFacts, ready: (id: MemberId) => boolean): VoterStep | 
 }
 
 /**
- * Takes the vote of `drop`; whoever is `ready` gets it, or else another vote goes too, so that the number
- * stays odd.
+ * Takes the vote from `drop` and gives it to a `ready` learner. If no learner can take it, a second voter is
+ * demoted too, so that the number stays odd.
  */
 function takeVote(
   facts: VoterFacts,
@@ -337,7 +367,7 @@ function fitLearners(facts: VoterFacts): readonly MemberId[] {
   return facts.view.configuration.learners.filter((id) => facts.unfit(id) === '');
 }
 
-/** What is missing although there is nothing to do about it. */
+/** Describes the remaining problems with the voters, which no step can fix at present. */
 function incomplete(facts: VoterFacts): string {
   const { voters } = facts.view.configuration;
   const missing = voters

@@ -1,13 +1,14 @@
 /**
- * Who belongs to the Raft group at all: every node, at first as a learner. Pure, and apart from the choice of
- * voters: a host that joins waits for no change of the voters, and gets no vote by joining.
+ * A pure function that keeps every node in the Raft group, initially as a learner. It is separate from the
+ * choice of voters, so a joining host does not wait for changes of the voters, and does not get a vote by
+ * joining.
  */
 import type { Configuration, MemberChange, MemberId } from '../../../consensus/types.ts';
 
 /**
- * Learners to take in and to let go; none of it changes who votes.
- * @param nodes members of the cluster's configuration
- * @param leaving members that are just being removed: they are not taken in again
+ * Returns the learners to add and to remove. These changes never affect the voters.
+ * @param nodes The member IDs of the nodes in the cluster's configuration.
+ * @param leaving The members that are being removed, which must not be added again.
  */
 export function admitMembers(
   configuration: Configuration,

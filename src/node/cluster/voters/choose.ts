@@ -1,6 +1,6 @@
 /**
- * Who of several: the best learner to promote, the weakest voter to let go, the best voter to hand the lead
- * to. Total orders over the members, so that every leader that sees the same chooses the same.
+ * Ranks members to choose the best learner to promote, the weakest voter to demote, and the best voter to
+ * become the leader. Each ranking is a total order, so any leader with the same view makes the same choice.
  */
 import type { MemberId } from '../../../consensus/types.ts';
 import type { VoterFacts } from './view.ts';
@@ -20,7 +20,7 @@ function byRank(rank: (id: MemberId) => Rank): (a: MemberId, b: MemberId) => num
 
 const no = (is: boolean) => (is ? 0 : 1);
 
-/** How many domains `id` shares with `others`, each counted as often as it is shared. */
+/** Returns the number of failure domains that `id` shares with each of `others`, summed over all of them. */
 function crowding(facts: VoterFacts, id: MemberId, others: readonly MemberId[]): number {
   const mine = facts.node(id)?.domains ?? [];
   return others
@@ -32,8 +32,8 @@ function crowding(facts: VoterFacts, id: MemberId, others: readonly MemberId[]):
 }
 
 /**
- * The best of `learners` to vote beside `voters`: candidates, then fresh failure domains, then witnesses.
- * undefined: nobody.
+ * Returns the best of `learners` to add to `voters`, or undefined if there is none. It prefers master
+ * candidates, then nodes in failure domains with fewer voters, then witnesses.
  */
 export function bestLearner(
   facts: VoterFacts,
@@ -48,7 +48,9 @@ export function bestLearner(
   return learners.toSorted(byRank(rank))[0];
 }
 
-/** Whom to let go first; never the leader. undefined: nobody else votes. */
+/**
+ * Returns the voter to demote first, which is never the leader. Returns undefined if there is no other voter.
+ */
 export function weakestVoter(facts: VoterFacts, voters: readonly MemberId[]): MemberId | undefined {
   const rank = (id: MemberId) => [
     no(facts.barred(id) !== ''),
@@ -64,8 +66,9 @@ export function weakestVoter(facts: VoterFacts, voters: readonly MemberId[]): Me
 }
 
 /**
- * The voter to hand the lead to: fit and caught up. One that can serve the master IP comes first, then hosts
- * of guests before witnesses, then the one that is furthest.
+ * Returns the best voter to take over the leadership, which must be fit and caught up. It prefers voters that
+ * can serve the master IP, then hosts of guests over witnesses, then master candidates, then the smallest
+ * lag.
  */
 export function bestHeir(facts: VoterFacts): MemberId | undefined {
   const { self, configuration, progress, master_ip } = facts.view;
@@ -80,7 +83,10 @@ export function bestHeir(facts: VoterFacts): MemberId | undefined {
     .toSorted(byRank(rank))[0];
 }
 
-/** The most votes that any one domain holds, and which; 0 and '' when no voter is in a domain. */
+/**
+ * Returns the failure domain with the most votes, and their number. If no voter is in a domain, the name is
+ * empty and the number is 0.
+ */
 export function largestDomain(
   facts: VoterFacts,
   voters: readonly MemberId[],

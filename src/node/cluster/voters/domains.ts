@@ -1,12 +1,12 @@
 /**
- * Which failure domains a node is in, by Ganeti's convention: the cluster's tag `htools:nlocation:PREFIX`
- * makes every node tag `PREFIX:…` the name of a domain (a rack, a power feed). A node may be in several.
- * Without that convention the node groups are the domains: hosts of a group tend to share a room and a
- * switch.
+ * Determines a node's failure domains by Ganeti's convention. With the cluster tag `htools:nlocation:PREFIX`,
+ * every node tag `PREFIX:…` names a domain, such as a rack or a power feed. A node may be in several domains.
+ * Without such a cluster tag, the node groups are the domains, because the hosts of a group tend to share a
+ * room and a switch.
  */
 const convention = 'htools:nlocation:';
 
-/** @param group uuid of the node's group */
+/** @param node The node's tags, and the name of its group. */
 export function failureDomains(
   cluster_tags: readonly string[],
   node: { readonly tags: readonly string[]; readonly group: string },

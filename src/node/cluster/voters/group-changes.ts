@@ -1,6 +1,6 @@
 /**
- * The single changes of the Raft group that the deciders of this folder ask for, each kind with its own
- * back-off.
+ * Carries out the changes to the Raft group that the pure functions in this folder decide on, one at a time.
+ * Each kind of change has its own back-off.
  */
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { MemberId } from '../../../consensus/types.ts';
@@ -22,12 +22,12 @@ export interface VoterReconcilerDeps {
   readonly self: MemberId;
   /** Whether the connection to a member is up. */
   isUp(member: MemberId): boolean;
-  /** Empty as long as the cluster is not founded. */
+  /** The list is empty until the cluster has been initialized. */
   nodes(): readonly VoterNode[];
   candidatePoolSize(): number;
   leaseMs(): number;
   masterIp?(): MasterIpView | undefined;
-  /** Gives the node that has this number another one, by a command of the log. */
+  /** Proposes the Raft command that gives this member's node a new member ID. */
   renew(member: MemberId): Promise<void>;
 }
 
@@ -43,13 +43,16 @@ export interface GroupChanges {
   renew(): Promise<boolean>;
   /** Changes who votes or leads. */
   adjust(): Promise<boolean>;
-  /** What the last `adjust` did or waited for; '' if nothing. */
+  /** Returns what the last `adjust` did or waited for, or an empty string. */
   reason(): string;
 }
 
-/** A removed member's node stays in the configuration for a moment; it is not taken in again meanwhile. */
+/**
+ * A node stays in the configuration briefly after its member has left the Raft group. It is not admitted
+ * again for this long.
+ */
 const leaving_for_ms = 30_000;
-/** So many leases pass before a node is given a new number again. */
+/** The minimum time, in lease durations, before the same node gets a new member ID again. */
 const renewal_rest_leases = 60;
 
 /** The refusals in a row of one kind of change, and the time until which it is not tried again. */
@@ -66,7 +69,7 @@ export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
   const admissions: Refusals = { count: 0, until_ms: 0 };
   const voters: Refusals = { count: 0, until_ms: 0 };
   const renewals: Refusals = { count: 0, until_ms: 0 };
-  /** When a node was last given a new number, by its name: the number changes. */
+  /** When each node last got a new member ID. The key is the node's name, because its ID changes. */
   const renewed = new Map<string, number>();
   let changed_ms = began_ms;
   let reason = '';
@@ -80,7 +83,8 @@ export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
       .map(({ id, active, match, state }) => ({
         id,
         active: active && deps.isUp(id),
-        // Few entries may be many bytes of snapshot: nobody is to wait for such an heir.
+        // A member that needs a snapshot counts as infinitely behind. It may lack few entries but many bytes,
+        // and a change of voters or leader must not wait for it.
         lag: match === 0 || state === 'snapshot' ? Number.POSITIVE_INFINITY : status.last_index - match,
       }));
     const faulty = new Map(status.faulty.map(({ id, reason: fault }) => [id, fault]));
@@ -107,13 +111,13 @@ export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
       return;
     }
     env.log('info', 'changing the voters', { reason: step.reason, changes: step.changes });
-    // Whatever becomes of it: it may have come about.
+    // Record the time before the call too, because the change may take effect even if the call fails.
     changed_ms = env.now_ms();
     await replica.changeMembers(step.changes);
     changed_ms = env.now_ms();
   }
 
-  /** @returns whether there was something to do */
+  /** @returns Whether the change was attempted. It is false during the back-off. */
   async function attempt(refusals: Refusals, what: string, act: () => Promise<void>): Promise<boolean> {
     if (env.now_ms() < refusals.until_ms) return false;
     try {

@@ -1,6 +1,6 @@
 /**
- * Turns moments into durations: for how long each member has been silent, or active and caught up. A leader's
- * memory of its own term; it knows nothing of what an earlier leader saw.
+ * Tracks for how long each member has been unreachable, or active and caught up, from the leader's periodic
+ * samples. It covers only the current term, and knows nothing of what an earlier leader saw.
  */
 import type { MemberId } from '../../../consensus/types.ts';
 import type { MemberProgress } from './view.ts';
@@ -20,7 +20,10 @@ export class MemberWatch {
     this.#caught_up_entries = caught_up_entries;
   }
 
-  /** To be called with all members at each look; who is not in `sights` is forgotten. */
+  /**
+   * Records a sample, which must include all members, and returns their durations. Members that are missing
+   * from `sights` are forgotten.
+   */
   look(now_ms: number, sights: readonly MemberSight[]): ReadonlyMap<MemberId, MemberProgress> {
     const stable = (sight: MemberSight) => sight.active && sight.lag <= this.#caught_up_entries;
     this.#silent_since = since(

@@ -1,8 +1,8 @@
 /**
- * Keeps the Raft group as the deciders of this folder want it, while this member leads. One change at a time,
- * apart from the heartbeats; after a refusal it waits longer each time. Taking in a new host waits for no
- * pace and no patience of the voters: only for a change that is being committed, since Raft allows one at a
- * time (thesis, section 4.1).
+ * The leader's loop that keeps the Raft group as the pure functions in this folder decide. It makes one
+ * change at a time, independently of the heartbeats, and backs off after each refusal. A new host is admitted
+ * without the delays that apply to voters. It waits only for a change that is being committed, because Raft
+ * allows one at a time (Ongaro's Raft thesis, section 4.1).
  */
 import { ConsensusError } from '../../../consensus/api.ts';
 import type { MemberId } from '../../../consensus/types.ts';
@@ -13,22 +13,23 @@ import { createGroupChanges, type VoterReconcilerDeps } from './group-changes.ts
 import { type MemberStanding, memberStandings } from './standing.ts';
 
 export interface VoterReconciler {
-  /** The nodes or the cluster's parameters changed. */
+  /** Call it when the nodes or the cluster's parameters have changed. */
   wake(): void;
   /**
-   * Takes a member out of the group for good; resolves at once for one that is not in it.
-   * @throws ConsensusError `not-proposed`: not now, try again; `unknown`: in doubt, or the lead was handed
-   * over and the next leader is to be asked.
+   * Removes a member from the Raft group permanently. Resolves at once if it is not in the group.
+   * @throws ConsensusError. The outcome `not-proposed` means that the caller should try again later.
+   * `unknown` means that the outcome is in doubt, or that the leadership was handed over and the new leader
+   * must be asked.
    */
   removeMember(member: MemberId): Promise<void>;
-  /** What is missing or being waited for, in words; '' when all is as it should be. */
+  /** Describes what the choice of voters lacks or waits for. Empty if the voters are as they should be. */
   reason(): string;
-  /** How each member stands now. */
+  /** Returns each member's current role and the reason for it. */
   standings(): readonly MemberStanding[];
   stop(): void;
 }
 
-/** Several changes of the nodes that come together are one. */
+/** Changes of the nodes within this time are handled together. */
 const debounce_ms = 50;
 
 export function createVoterReconciler(deps: VoterReconcilerDeps): VoterReconciler {
@@ -38,7 +39,7 @@ export function createVoterReconciler(deps: VoterReconcilerDeps): VoterReconcile
   const changes = createQueue();
   let again = false;
 
-  /** One poll: hosts that came or went first, and in a poll of their own. */
+  /** Runs one poll, which makes at most one change. Nodes that have joined or left are handled first. */
   async function act(signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
     again = false;

@@ -1,34 +1,37 @@
 /**
- * Which faulty member (docs/internals/consensus.md) rejoins under a new number, if any. Pure. One at a time,
- * never while half of the voters or more are faulty, and not before a vote that a sound learner can have has
- * gone there.
+ * A pure function that chooses which member with damaged storage (docs/internals/consensus.md) rejoins under
+ * a new member ID, if any. Members rejoin one at a time, and only while a majority of the voters is healthy.
+ * If a healthy learner can take over a faulty voter's vote, that happens first.
  *
- * The renewal is one command of the log (`node-renew`): the node has another number from then on. What
- * follows needs no memory of it, so that any leader goes on with it: the new number is taken in as any that
- * the group lacks (admit.ts), the old one let go, as a learner at once and as a voter when somebody can vote
- * in its place (adjust.ts).
+ * The new ID is assigned by one Raft command, `node-renew`. The remaining steps need no other record, so any
+ * leader can continue them. The new ID is admitted like any node that the group lacks (admit.ts). The old ID
+ * is removed at once if it is a learner, and otherwise when another node can vote in its place (adjust.ts).
  */
 import type { MemberId } from '../../../consensus/types.ts';
 import { VoterFacts, type VoterView } from './view.ts';
 
 export interface FaultyMember {
   readonly id: MemberId;
-  /** Its connection is up. */
+  /** Whether the connection to the member is up. */
   readonly answers: boolean;
   /**
-   * Its node was not given a number just now: a disk that fails again and again must not keep the group busy.
+   * False if its node has recently been given a new member ID. A disk that keeps failing must not keep the
+   * Raft group busy.
    */
   readonly rested: boolean;
 }
 
-/** The member to give a new number, voters first; undefined: none, or not now. */
+/**
+ * Returns the member that should get a new ID, voters first. Returns undefined if there is none, or if it has
+ * to wait.
+ */
 export function memberToRenew(view: VoterView, faulty: readonly FaultyMember[]): MemberId | undefined {
   const facts = new VoterFacts(view);
   const { voters, voters_outgoing, learners } = view.configuration;
   const isFaulty = (id: MemberId) => faulty.some((of) => of.id === id);
   if (
     voters_outgoing.length > 0 ||
-    view.nodes.some(({ member }) => isTakenIn(facts, member, isFaulty(member)))
+    view.nodes.some(({ member }) => isBeingAdmitted(facts, member, isFaulty(member)))
   )
     return undefined;
   const sound = voters.filter((id) => facts.isLive(id) && !isFaulty(id));
@@ -43,8 +46,11 @@ export function memberToRenew(view: VoterView, faulty: readonly FaultyMember[]):
     .sort((a, b) => a.rank - b.rank || a.id - b.id)[0]?.id;
 }
 
-/** Not in the group yet, or there with nothing of the log; unless it is lost, and nobody waits for it. */
-function isTakenIn(facts: VoterFacts, id: MemberId, faulty: boolean): boolean {
+/**
+ * Whether the member is still being admitted: it is not in the Raft group yet, or has not received the Raft
+ * log. A member of the group that is lost or faulty is not waited for.
+ */
+function isBeingAdmitted(facts: VoterFacts, id: MemberId, faulty: boolean): boolean {
   const { view } = facts;
   const { voters, learners } = view.configuration;
   if (!voters.includes(id) && !learners.includes(id)) return true;

@@ -1,25 +1,25 @@
 /**
- * How each member stands, in words for an operator: whether it votes, and why or why not. Pure; from the same
- * view that the choice of voters is made from (adjust.ts), so that it says what that will do.
+ * Pure functions that explain to an operator whether each member votes, and why. They use the same view as
+ * the choice of voters (adjust.ts), so that the explanation matches what the leader will do.
  */
 import type { MemberId } from '../../../consensus/types.ts';
 import { VoterFacts, type VoterView } from './view.ts';
 
 export interface MemberStanding {
   readonly member: MemberId;
-  /** '' for a number that no node has any more. */
+  /** The node's name. Empty if the member ID no longer belongs to any node. */
   readonly name: string;
   readonly role: 'leader' | 'voter' | 'learner' | 'outside';
-  /** Entries that it lacks; null: not known. */
+  /** The number of Raft entries that the member lacks, or null if it is unknown. */
   readonly lag: number | null;
-  /** 0 while it answers. */
+  /** For how long the member has been unreachable. It is 0 while the member answers. */
   readonly silent_for_ms: number;
-  /** What is wrong with its log; '' for nothing. */
+  /** The damage to the member's Raft log, or an empty string if there is none. */
   readonly fault: string;
   readonly why: string;
 }
 
-/** @param faulty what is wrong with the log, by member. */
+/** @param faulty The description of the damage for each member whose Raft log is damaged. */
 export function memberStandings(
   view: VoterView,
   faulty: ReadonlyMap<MemberId, string>,
@@ -44,7 +44,7 @@ export function memberStandings(
       name: facts.node(member)?.name ?? '',
       role: member === view.self ? 'leader' : role,
       lag: Number.isFinite(lag) ? lag : null,
-      // What a faulty member says counts for nothing, but it is not silent.
+      // Raft ignores the messages of a faulty member, but it must not be shown as unreachable.
       silent_for_ms: fault === '' ? (progress?.silent_for_ms ?? 0) : 0,
       fault,
       why: role === 'voter' ? whyItVotes(facts, member, fault) : whyItDoesNot(facts, member, role, fault),

@@ -1,14 +1,17 @@
 /**
- * What a decider of this folder may want, and the one check that every change passes: it never proposes what
- * could not be committed, nor a group that those who answer could not lead.
+ * The steps that the choice of voters can return, and the safety check that every change of voters passes. A
+ * change is never proposed unless the reachable members could commit it, and could elect a leader afterwards.
  */
 import type { MemberChange, MemberId } from '../../../consensus/types.ts';
 import type { VoterFacts } from './view.ts';
 
 export type VoterStep =
-  /** `reason`: what it waits for; '' when all is as it should be. */
+  /**
+   * Nothing is to be done now. `reason` says what the leader waits for, and is empty if the voters are as
+   * they should be.
+   */
   | { readonly type: 'none'; readonly reason: string }
-  /** To be made in one step, a joint one where more than one voter changes. */
+  /** These changes are applied together, through joint consensus if more than one voter changes. */
   | { readonly type: 'change'; readonly changes: readonly MemberChange[]; readonly reason: string }
   | { readonly type: 'hand-over'; readonly to: MemberId; readonly reason: string };
 
@@ -17,8 +20,8 @@ export function none(reason: string): VoterStep {
 }
 
 /**
- * Gives votes to `add` and takes those of `drop`; who is not in the cluster any more leaves the group
- * altogether. Answers none if fewer than a majority of the old or of the new voters answers.
+ * Returns the step that promotes `add` and demotes `drop`. A dropped member that is no longer a node leaves
+ * the Raft group entirely. Returns `none` unless majorities of both the old and the new voters are reachable.
  */
 export function change(
   facts: VoterFacts,

@@ -1,7 +1,6 @@
 /**
- * What the choice of voters is made from, and the plain questions one may ask of it. Everything is a value:
- * the deciders of this folder read no clock and remember nothing. All durations were measured on the leader's
- * own clock.
+ * The input for the choice of voters, and simple queries on it. The input is plain data, so the functions
+ * that use it read no clock and keep no state. All durations were measured on the leader's clock.
  */
 import type { Configuration, MemberId } from '../../../consensus/types.ts';
 
@@ -13,42 +12,45 @@ export interface VoterNode {
   readonly master_candidate: boolean;
   readonly offline: boolean;
   readonly drained: boolean;
-  /** Failure domains that it is in (domains.ts). */
+  /** The failure domains that contain the node (domains.ts). */
   readonly domains: readonly string[];
   /**
-   * Why else it should not vote, in words (damaged storage, a slow disk, a bad clock); '' for nothing of the
-   * kind.
+   * Any other reason why the node should not vote, such as damaged storage or a shutdown. Empty if there is
+   * none.
    */
   readonly trouble: string;
 }
 
 /** How the leader sees another member. */
 export interface MemberProgress {
-  /** It was heard within an election timeout and its connection is up. */
+  /** Whether the member has answered within an election timeout and its connection is up. */
   readonly active: boolean;
-  /** Entries that it lacks; Infinity when it is not known to have any, or needs a snapshot. */
+  /**
+   * The number of entries that the member lacks. Infinity if it is not known to have any, or needs a
+   * snapshot.
+   */
   readonly lag: number;
-  /** Since when it has not been active; 0 while it is. */
+  /** For how long the member has been inactive. It is 0 while the member is active. */
   readonly silent_for_ms: number;
-  /** For how long it has been active and caught up without a break; 0 while it is not. */
+  /** For how long the member has been continuously active and caught up. It is 0 if it is not. */
   readonly stable_for_ms: number;
 }
 
 export interface VoterLimits {
   /** A learner is caught up when it lacks no more entries than this. */
   readonly caught_up_entries: number;
-  /** A learner gets a vote after it was caught up for so long without a break. */
+  /** A learner can be promoted after it has been continuously caught up for this long. */
   readonly stable_ms: number;
-  /** A voter that is silent for longer is replaced. */
+  /** A voter that has been unreachable for this long is replaced. */
   readonly replace_after_ms: number;
-  /** The least time between two changes of the voters. */
+  /** The minimum time between two changes of the voters. */
   readonly between_ms: number;
 }
 
 export interface MasterIpView {
-  /** Why the leader has been unable to serve the master IP for some time; '' if it serves it. */
+  /** Why the leader has been unable to serve the master IP for some time. Empty if it serves the address. */
   readonly trouble: string;
-  /** The other voters that could serve it. */
+  /** The other voters that could serve the master IP. */
   readonly able: ReadonlySet<MemberId>;
 }
 
@@ -56,12 +58,14 @@ export interface VoterView {
   readonly self: MemberId;
   readonly configuration: Configuration;
   readonly nodes: readonly VoterNode[];
-  /** Of the other members. */
+  /** The progress of all members except the leader. */
   readonly progress: ReadonlyMap<MemberId, MemberProgress>;
   readonly candidate_pool_size: number;
-  /** Since the last change of the voters, or since this leader began if it made none. */
+  /**
+   * The time since the last change of the voters, or since this leader's election if it has made no change.
+   */
   readonly since_change_ms: number;
-  /** Since this leader began. */
+  /** The time since this leader's election. */
   readonly leads_for_ms: number;
   readonly limits: VoterLimits;
   /**
@@ -73,9 +77,9 @@ export interface VoterView {
 export const most_voters = 7;
 
 /**
- * The patience that fits a lease: 30 s, 60 s and 10 s with the default lease of 10 s, shorter in a lab with
- * short leases.
- * @param lease_ms L of docs/internals/fencing.md
+ * Returns the delays for a lease duration. They are 30 s, 60 s and 10 s with the default lease of 10 s, and
+ * shorter in a lab with short leases.
+ * @param lease_ms The lease duration, which docs/internals/fencing.md calls L.
  */
 export function voterLimits(lease_ms: number): VoterLimits {
   return {
@@ -86,13 +90,16 @@ export function voterLimits(lease_ms: number): VoterLimits {
   };
 }
 
-/** The largest odd number that the pool and the hosts that may vote allow; at least 1. */
+/**
+ * Returns the wanted number of voters: the largest odd number that the pool size and the number of
+ * master-capable hosts allow. It is at least 1.
+ */
 export function voterTarget(capable: number, candidate_pool_size: number): number {
   const most = Math.max(1, Math.min(capable, candidate_pool_size, most_voters));
   return most % 2 === 1 ? most : most - 1;
 }
 
-/** The questions, with the nodes looked up once. */
+/** Answers questions about the members of a {@link VoterView}. It indexes the nodes once. */
 export class VoterFacts {
   readonly view: VoterView;
   readonly #nodes: ReadonlyMap<MemberId, VoterNode>;
@@ -110,14 +117,18 @@ export class VoterFacts {
     return this.node(id)?.name ?? `member ${id}`;
   }
 
-  /** Odd; counts every host that may vote, in whatever state it is: a loss alone never shrinks the group. */
+  /**
+   * The wanted number of voters, which is odd. It counts every master-capable host whatever its health, so
+   * the loss of a node never reduces it.
+   */
   get target(): number {
     const capable = this.view.nodes.filter((node) => node.master_capable).length;
     return voterTarget(capable, this.view.candidate_pool_size);
   }
 
   /**
-   * May not vote under any circumstances: its vote is taken even if nobody else can have it. In words, or ''.
+   * Returns why the member must not vote at all, or an empty string. Such a member loses its vote even if no
+   * other node can take it.
    */
   barred(id: MemberId): string {
     const node = this.node(id);
@@ -125,7 +136,7 @@ export class VoterFacts {
     return node.master_capable ? '' : 'is not master_capable';
   }
 
-  /** Should not vote if somebody better can: in words, or ''. */
+  /** Returns why the member should give its vote to a better node if there is one, or an empty string. */
   unfit(id: MemberId): string {
     const barred = this.barred(id);
     if (barred !== '') return barred;
@@ -149,12 +160,15 @@ export class VoterFacts {
     return !this.isLive(id) && silent_for_ms >= this.view.limits.replace_after_ms;
   }
 
-  /** Silent, not for long enough to call it lost, and nothing else is known of it. */
+  /**
+   * Whether the member is unreachable, but not for long enough to count as lost, and has no other known
+   * problem.
+   */
   isSuspect(id: MemberId): boolean {
     return !this.isLive(id) && this.unfit(id) === '';
   }
 
-  /** Answers and has nearly all of the log. */
+  /** Whether the member is reachable and has nearly all of the Raft log. */
   isCaughtUp(id: MemberId): boolean {
     const progress = this.view.progress.get(id);
     return progress?.active === true && progress.lag <= this.view.limits.caught_up_entries;

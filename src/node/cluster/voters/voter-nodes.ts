@@ -1,11 +1,9 @@
-/**
- * The nodes of the replicated state as the choice of voters sees them.
- */
+/** Converts the nodes of the replicated state into the input for the choice of voters. */
 import type { StateView } from '../../../config/api.ts';
 import { failureDomains } from './domains.ts';
 import type { VoterNode } from './view.ts';
 
-/** Empty as long as the cluster is not founded. */
+/** The list is empty until the cluster has been initialized. */
 export function voterNodes(state: Pick<StateView, 'get' | 'list'>): readonly VoterNode[] {
   const cluster_tags = state.get('cluster', 'cluster')?.tags ?? [];
   return state.list('nodes').map((node) => ({

@@ -1,20 +1,23 @@
 /**
- * The agent's core as one service sees it. Node passes an asynchronous context on to every timer, promise and
- * socket, and that context says whose failure an error is. A call through this view leaves the service's
- * context, so that work which the core begins for a service is never mistaken for the service's own.
- * Callbacks return to that context.
+ * Wraps the agent's core for use by one supervised service. Node.js passes an asynchronous context on to
+ * every timer, promise and socket, and the supervisor uses that context to tell which service an error
+ * belongs to. A call through this wrapper leaves the service's context, so that work which the core starts
+ * for a service is never mistaken for the service's own. Callbacks run in the service's context again.
  */
 
 export interface Border {
   /** Runs `act` in the context of the core. */
   outside<T>(act: () => T): T;
-  /** Replaces a call of a method that takes a callback, or returns null for any other method. */
+  /** Returns a replacement for a method that registers a callback, or null for any other method. */
   subscription(method: string): ((register: Callable, args: readonly unknown[]) => unknown) | null;
 }
 
 export type Callable = (...args: readonly unknown[]) => unknown;
 
-/** These begin no work in the core. The state is also read too often to be wrapped. */
+/**
+ * These properties are not wrapped, because they start no work in the core. The state is also read too often
+ * to be wrapped.
+ */
 const passed_keys: ReadonlySet<string> = new Set(['state', 'options', 'file', 'requests']);
 
 export function viewOf<Parts extends object>(parts: Parts, border: Border): Parts {
@@ -37,7 +40,8 @@ export function viewOf<Parts extends object>(parts: Parts, border: Border): Part
         const result = border.outside(() =>
           Reflect.apply(Reflect.get(target, key) as Callable, target, args),
         );
-        // If the service ignores a rejection, that is its own failure.
+        // `then()` creates a promise in the service's context, so an unhandled rejection counts as the
+        // service's failure.
         return result instanceof Promise ? result.then() : result;
       };
       const subscribe = border.subscription(key);
@@ -61,7 +65,7 @@ function isData(value: object): boolean {
   );
 }
 
-/** Includes the methods of classes. */
+/** Returns the object's property names, including the methods that it inherits from classes. */
 function keysOf(target: object): ReadonlySet<string> {
   const keys = new Set<string>();
   for (let at = target; at !== null && at !== Object.prototype; at = Object.getPrototypeOf(at))

@@ -5,22 +5,23 @@
 import type { HostProblem } from '../../../ops/host-problems.ts';
 
 export interface ServiceSpec<Parts, Running> {
-  /** For users, as in "the service NAME has failed". */
+  /** The name that users see, as in "the service NAME has failed". */
   readonly name: string;
-  /** Everything of the agent's core that the service uses. It must reach the core in no other way. */
+  /** All parts of the agent's core that the service uses. It must not reach the core in any other way. */
   readonly parts: Parts;
   start(parts: Parts): Running;
   stop(running: Running): unknown;
   /**
-   * It is started again only if its start has failed. This suits a server, where a restart for one failed
-   * request would interrupt all other clients.
+   * If true, the service is restarted only if its start has failed. This suits a server, where a restart for
+   * one failed request would interrupt all other clients.
    */
   readonly keeps_running?: true;
 }
 
 export interface Service<Running> {
   /**
-   * The last one that has started, which may have been stopped since. It is null until a start has succeeded.
+   * Returns the most recently started instance of the service, which may have been stopped since. Null until
+   * a start has succeeded.
    */
   latest(): Running | null;
   stop(): Promise<void>;
@@ -33,7 +34,10 @@ export interface Services {
   problems(): readonly HostProblem[];
 }
 
-/** For simulations, in which every failure is a bug that must end the run. */
+/**
+ * Runs services without supervision. It is for simulations, in which every failure is a bug that must end the
+ * run.
+ */
 export const unsupervised: Services = {
   start({ parts, start, stop }) {
     const running = start(parts);

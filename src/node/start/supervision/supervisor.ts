@@ -15,22 +15,27 @@ import { type Border, type Callable, viewOf } from './service-view.ts';
 import type { Service, ServiceSpec, Services } from './services.ts';
 
 const first_delay_ms = 1_000;
-const most_delay_ms = 60_000;
-/** A service works again when it has run for this long without a failure. An alert needs half of that. */
+const max_delay_ms = 60_000;
+/**
+ * A service counts as healthy again after it has run for this long without a failure. A problem must last
+ * half as long to raise an alert.
+ */
 const stable_ms = 60_000;
 const stop_timeout_ms = 5_000;
-/** A service may fail for every entry of the Raft log. */
+/** Failures are logged at most this often, because a service may fail for every entry of the Raft log. */
 const log_every_ms = 10_000;
 
-/** The methods of the core whose last argument is a listener, and that return what removes it. */
+/**
+ * The methods of the core that take a listener as their last argument and return a function that removes it.
+ */
 const listening_methods: ReadonlySet<string> = new Set(['on', 'onApplied', 'onChanges', 'onPeer', 'follow']);
-/** The methods that register the one handler of a name for good. */
+/** The methods that permanently register the only handler for a name. */
 const handling_methods: ReadonlySet<string> = new Set(['handle', 'handleStream']);
 
 /** The context of one start of a service. */
 interface Scope {
   readonly name: string;
-  /** Schedules a restart, if this start is the current one. */
+  /** Schedules a restart of the service, unless this start has already been stopped. */
   failed?(): void;
 }
 
@@ -44,14 +49,15 @@ export class Supervisor implements Services {
   readonly #env: Pick<Env, 'after' | 'now_ms' | 'log' | 'tasks'>;
   readonly #context = new AsyncLocalStorage<Scope | undefined>();
   readonly #failures = new Map<string, Failure>();
-  /** The obstacles that services have reported themselves. */
+  /** The errors that services have reported through `setObstacle`, by service name. */
   readonly #obstacles = new Map<string, string>();
   /** The current handler of each peer call, because the mesh accepts only one registration. */
   readonly #handlers = new Map<string, Callable>();
 
   constructor(env: Pick<Env, 'after' | 'now_ms' | 'log' | 'tasks'>) {
     this.#env = env;
-    // Node gives a connection that a server accepts no context.
+    // Node.js gives accepted connections no asynchronous context, so bind their events to the server's
+    // context.
     subscribe('net.server.socket', (message) => {
       const { socket } = message as { readonly socket: Socket };
       if (this.#context.getStore() !== undefined)
@@ -59,7 +65,10 @@ export class Supervisor implements Services {
     });
   }
 
-  /** For the process's handlers of uncaught errors. Returns false if the error must end the agent. */
+  /**
+   * Records an uncaught error as the failure of the current service. The process's error handlers call it.
+   * Returns false if the error must end the agent.
+   */
   absorb(error: unknown): boolean {
     const scope = this.#context.getStore();
     if (scope === undefined || endsAgent(error)) return false;
@@ -75,7 +84,10 @@ export class Supervisor implements Services {
     return this.#context.run(undefined, act);
   }
 
-  /** Like {@link run}, but only later failures are the service's. The caller gets the result or the error. */
+  /**
+   * Like {@link run}, but the caller gets the result or the error of `act`. Only later asynchronous failures
+   * count as the service's.
+   */
   inside<T>(name: string, act: () => T): T {
     return this.#context.run({ name }, act);
   }
@@ -85,8 +97,8 @@ export class Supervisor implements Services {
   }
 
   /**
-   * For a service that retries by itself: says what keeps it from working, or null when nothing does any
-   * more.
+   * Lets a service that retries on its own report the error that keeps it from working. Null clears the
+   * error.
    */
   setObstacle(name: string, error: Error | null): void {
     if (error === null) this.#obstacles.delete(name);
@@ -127,7 +139,7 @@ export class Supervisor implements Services {
     let end: () => Promise<void> = async () => undefined;
     let cancel: () => void = () => undefined;
     let is_stopped = false;
-    const backoff = new Backoff(first_delay_ms, most_delay_ms);
+    const backoff = new Backoff(first_delay_ms, max_delay_ms);
 
     const begin = (): void => {
       const begun_ms = env.now_ms();
@@ -137,7 +149,7 @@ export class Supervisor implements Services {
       let ended: Promise<void> | null = null;
       const endOnce = (): Promise<void> =>
         (ended ??= (async () => {
-          // Nobody else can cancel the timers of a start that has failed halfway.
+          // If the start failed halfway, `stop` is not called, so its timers must be canceled here.
           for (const off of [...listeners, ...(started ? [] : timers)]) off();
           if (started === null) return;
           const { running } = started;
@@ -180,7 +192,7 @@ export class Supervisor implements Services {
   #border(scope: Scope, listeners: Set<() => void>, timers: Set<() => void>): Border {
     const keepIn = (kept: Set<() => void>) => (register: Callable, args: readonly unknown[]) => {
       const callback = args.at(-1);
-      // A driver may have a method of the same name.
+      // A driver may have a method of the same name that takes no callback.
       if (typeof callback !== 'function') return register(...args);
       const remove = register(...args.slice(0, -1), (...values: readonly unknown[]) => {
         if (kept === timers) kept.delete(off);
@@ -238,7 +250,10 @@ export class Supervisor implements Services {
     if (failed) this.outside(failed);
   }
 
-  /** The time until the restart does not count as time without a failure. */
+  /**
+   * Extends the reporting of a failure by the delay before the restart, which must not count as time without
+   * a failure.
+   */
   #extend(name: string, wait_ms: number): void {
     const failure = this.#failures.get(name)!;
     this.#failures.set(name, { ...failure, until_ms: this.#env.now_ms() + wait_ms + stable_ms });

@@ -18,9 +18,9 @@ import { stormThreshold } from '../observe.ts';
 import type { HaWorld } from '../world.ts';
 import type { SilentNode } from './power-watch.ts';
 
-/** At most {@link mostNodes} nodes are switched off within this time. */
+/** At most {@link maxNodes} nodes are switched off within this time. */
 const window_ms = 600_000;
-/** A failed attempt is followed by another after 30 s, then twice that, up to 10 min. */
+/** A failed attempt is retried after 30 s. The delay then doubles, up to 10 min. */
 const first_retry_ms = 30_000;
 const last_retry_ms = 600_000;
 /**
@@ -30,7 +30,7 @@ const last_retry_ms = 600_000;
 const surely_old_s = 86_400;
 
 /** Returns how many nodes of a cluster of this size may be switched off within `window_ms`. */
-const mostNodes = (nodes: number): number => Math.max(1, Math.floor(nodes / 10));
+const maxNodes = (nodes: number): number => Math.max(1, Math.floor(nodes / 10));
 
 export interface Wanted extends SilentNode {
   readonly reason: string;
@@ -72,7 +72,7 @@ export interface PowerOffDeps {
   log(level: 'info' | 'warn', message: string, fields?: Record<string, unknown>): void;
   nodes(): readonly Node[];
   propose(command: Command): Promise<unknown>;
-  /** Runs `PROGRAM power-off NODE`. Ends in bounded time; rejects when the program fails. */
+  /** Runs `PROGRAM power-off NODE` with a timeout. Rejects if the program fails. */
   powerOff(program: string, node: string): Promise<void>;
   /**
    * Returns the current result of {@link nodesToPowerOff}, or an empty list once this node is no longer the
@@ -135,7 +135,7 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
     const may = deps.wanted().filter(({ uuid }) => {
       const node = of(uuid);
       if (node === undefined || !mayTry(node)) return false;
-      return recent.has(uuid) || recent.size < mostNodes(nodes.length);
+      return recent.has(uuid) || recent.size < maxNodes(nodes.length);
     });
     return [...may].sort((a, b) => tries(a) - tries(b))[0] ?? null;
   }

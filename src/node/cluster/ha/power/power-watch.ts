@@ -14,7 +14,7 @@ export interface SilentNode {
   readonly name: string;
   /** The node's boot number in the Raft log. */
   readonly boot: number;
-  /** Path of its out-of-band program; '' for none. */
+  /** The path of the node's out-of-band program, or an empty string if it has none. */
   readonly program: string;
 }
 
@@ -27,7 +27,7 @@ export interface PowerProof {
 export interface PowerWatchDeps {
   now_ms(): number;
   log(level: 'info' | 'warn', message: string, fields?: Record<string, unknown>): void;
-  /** Ends in bounded time; rejects when the program gives no answer. */
+  /** Queries the power status with a timeout. Rejects if the program gives no answer. */
   isPowered(program: string, node: string): Promise<boolean>;
 }
 
@@ -43,9 +43,9 @@ export interface PowerWatch {
   proofs(): ReadonlyMap<string, PowerProof>;
 }
 
-const most_asked_at_once = 8;
+const max_parallel_queries = 8;
 const first_pause_ms = 1_000;
-const most_pause_ms = 30_000;
+const max_pause_ms = 30_000;
 
 interface Asked {
   readonly node: SilentNode;
@@ -92,7 +92,7 @@ export function createPowerWatch(deps: PowerWatchDeps): PowerWatch {
       const fresh = (node: SilentNode): Asked => ({
         node,
         running: false,
-        pauses: new Backoff(first_pause_ms, most_pause_ms),
+        pauses: new Backoff(first_pause_ms, max_pause_ms),
         next_at_ms: 0,
         proof: null,
         problem: '',
@@ -107,7 +107,7 @@ export function createPowerWatch(deps: PowerWatchDeps): PowerWatch {
       asked = next;
       let running = [...asked.values()].filter((one) => one.running).length;
       for (const one of asked.values()) {
-        if (running >= most_asked_at_once) return;
+        if (running >= max_parallel_queries) return;
         if (one.running || one.proof !== null || deps.now_ms() < one.next_at_ms) continue;
         running += 1;
         ask(one);

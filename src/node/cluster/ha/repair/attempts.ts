@@ -22,7 +22,10 @@ const last_retry_ms = 300_000;
  */
 const failed_starts = 2;
 const slow_start_ms = 10_000;
-/** They are also tried, but only once, after this many attempts if the guest starts and soon ends. */
+/**
+ * Other nodes are also tried, but only once, after this many attempts in which the guest starts and soon
+ * stops again.
+ */
 const short_runs = 3;
 
 /** How long an instance is left alone after its `count`th failure in a row: 1 s doubling to 5 min. */
@@ -44,11 +47,11 @@ export interface Attempt {
    */
   readonly state: 'running' | 'started' | 'failed';
   readonly at_ms: number;
-  /** The job starts the guest on its own node. */
+  /** True if the job starts the guest on its current node. */
   readonly is_in_place?: true;
   /**
-   * The node that a job of this series was last meant to take the guest from, because it did not start there.
-   * It is null if the nodes have changed since.
+   * The node from which an attempt in this series last tried to move the guest, because the guest did not
+   * start there. Null if the states of the nodes have changed since.
    */
   readonly left?: string | null;
   /** See {@link HaView.failures}. */
@@ -83,8 +86,8 @@ export function updateAttempts(attempts: Attempts, view: AttemptsView): Attempts
 /** Returns the attempt's next state, or null if the repair has succeeded. */
 function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): Attempt | null {
   const become = (state: Attempt['state']): Attempt => ({ ...attempt, state, at_ms: view.now_ms });
-  // A guest that has already moved in vain is probably at fault itself, and must not wander from node to
-  // node.
+  // If moving the guest has not helped, the guest itself is probably at fault, and it must not be moved from
+  // node to node.
   const has_moved = (attempt.left ?? instance.owner.node) !== instance.owner.node;
   const may_move =
     attempt.is_in_place === true && (!has_moved || retryDelayMs(attempt.count) === last_retry_ms);
@@ -189,7 +192,8 @@ export const nodeStatesKey = ({ nodes, live }: Pick<HaView, 'nodes' | 'live'>): 
     .join(' ');
 
 /**
- * Lets every failed repair be retried at once and on any node, because its cause may have gone or changed.
+ * Allows every failed repair to be retried at once and on any node, because the cause of the failure may have
+ * disappeared or changed.
  */
 export function withoutDelays(attempts: Attempts): Map<string, Attempt> {
   return new Map(

@@ -1,7 +1,7 @@
 /**
- * Moves guests off a host that has lost their network (docs/reference/repair.md, "Lost guest networks"). A
- * guest is migrated if possible, and is restarted only if it is of no use where it is. The delays are read
- * from the replicated jobs, so they hold across a change of leader.
+ * Moves guests off a host that has lost its connection to their network (docs/reference/repair.md, "Lost
+ * guest networks"). A guest is migrated if possible, and is restarted elsewhere only if it is useless where
+ * it is. The delays are computed from the replicated jobs, so they survive a change of leader.
  */
 import type { StateView } from '../../../../config/api.ts';
 import { waitsForHost } from '../../../../config/ha/planned-shutdown.ts';
@@ -22,21 +22,27 @@ import type { HaWorld } from '../world.ts';
 import { isReportedDown } from './attempts.ts';
 import type { RepairJobs } from './repair-jobs.ts';
 
-/** These three are in leases. The first lets a restart of the host's networking pass. */
+/**
+ * These three delays are multiples of the lease duration. The first is long enough to ignore a restart of the
+ * host's networking.
+ */
 const leases_before_migration = 1;
 /** A switch port with spanning tree forwards nothing for 30 s after its link has come up. */
 const leases_before_restart = 4;
 /**
- * With the time to notice the loss, an urgent restart then begins no later than a failover by the timeout
- * would.
+ * Together with the time to detect the loss, this lets an urgent restart begin no later than a failover after
+ * the failover timeout would.
  */
 const leases_for_urgent_migration = 1.2;
-/** The guest reaches no client, and a failover by the timeout would give it no time at all. */
+/**
+ * The shutdown timeout of an urgent restart is short. The guest reaches no client anyway, and a failover of a
+ * lost node would give it no time at all.
+ */
 const urgent_shutdown_s = 2;
 const shutdown_s = 20;
-/** More would share the bandwidth, so that none of them ends soon. */
+/** More concurrent migrations would share the bandwidth, so that none would finish soon. */
 const migrations_per_node = 2;
-/** Earlier repairs of a guest lengthen its delays for this long. */
+/** For this long, earlier repairs of a guest increase the delay before its next repair. */
 const memory_s = 3_600;
 
 export interface CutOffGuest {
@@ -46,31 +52,32 @@ export interface CutOffGuest {
   readonly may_migrate: boolean;
   /** Whether the repair policy and the disks allow a failover. */
   readonly may_fail_over: boolean;
-  /** The earlier repairs of this cause, the newest first. */
+  /** The guest's earlier repair jobs for a lost network, newest first. */
   readonly jobs: readonly Job[];
 }
 
 const isMigration = ({ ops }: Job): boolean => ops[0]!.input.OP_ID === 'OP_INSTANCE_MIGRATE';
 const isOpen = ({ end_timestamp }: Job): boolean => end_timestamp === null;
-const doubling = (first_s: number, count: number, most_s: number): number =>
-  count === 0 ? 0 : backoffDelay(first_s, most_s, count - 1);
+const doubling = (first_s: number, count: number, max_s: number): number =>
+  count === 0 ? 0 : backoffDelay(first_s, max_s, count - 1);
 
 /**
- * Returns the guest's next step, or null if it has to wait. `cancel` gives up its unfinished migration. Pure.
+ * Returns the next step for the guest, or null if it has to wait. `cancel` aborts its unfinished migration.
+ * This function is pure.
  */
 export function nextStep(
   { cut_off, waited_ms, may_migrate, may_fail_over, jobs }: CutOffGuest,
   lease_ms: number,
   wall_s: number,
 ): 'migrate' | 'restart' | 'cancel' | null {
-  // An earlier leader may have recorded a time that is far in the future.
+  // The absolute value is used because an earlier leader may have recorded a time that is far in the future.
   const since_s = (time: number | null): number => Math.abs(wall_s - (time ?? wall_s));
   const { is_urgent } = cut_off;
   const may_restart = may_fail_over && cut_off.justifies_restart;
   const moves = jobs.filter(({ status }) => status === 'success');
   const failures = moves[0] === undefined ? jobs : jobs.slice(0, jobs.indexOf(moves[0]));
-  // Only the first attempt has a deadline that counts from the loss. A later one would be too late from the
-  // start.
+  // Only the first migration's deadline counts from the loss of the network. Otherwise a later attempt would
+  // be overdue as soon as it began.
   const is_late = (spent_ms: number): boolean =>
     is_urgent && may_restart && spent_ms >= leases_for_urgent_migration * lease_ms;
   const [last] = failures;
@@ -108,19 +115,19 @@ function hasRefuge(
   );
 }
 
-/** Returns a step of the HA loop. */
+/** Creates the step of the HA loop that moves guests which have lost their network. */
 export function createCutOffHandler(
   ports: HaPorts,
   repairs: Pick<RepairJobs, 'submit'>,
 ): (world: HaWorld) => Promise<void> {
   const { env, state } = ports;
-  /** Since when each guest has been cut off, as of the last pass and of this one. */
+  /** Since when each guest has been cut off, according to the previous pass and to the current pass. */
   let earlier_ms: ReadonlyMap<string, number> = new Map();
   let since_ms = new Map<string, number>();
 
   /**
-   * An older or milder fault of the same node must not shorten the wait, or a brief loss would restart the
-   * guest.
+   * Returns how long the guest has been cut off with this severity. An older or milder fault of the node must
+   * not shorten the wait, or a brief loss would restart the guest.
    */
   function waitedMs({ uuid, owner }: Instance, cut_off: CutOff, now_ms: number): number {
     const key = [uuid, owner.epoch, cut_off.is_urgent, cut_off.justifies_restart].join();
@@ -210,7 +217,8 @@ export function createCutOffHandler(
     if (affected.length === 0 || !levelHas(world.cluster.feature_level, 'the repair of partial failures'))
       return;
     if (world.memory?.storm.on !== false || isWatcherPaused(world.cluster.tags, world.wall_s)) return;
-    // HA is disarmed for work on the network, and a planned shutdown moves the guests itself.
+    // Skip disarmed nodes, because HA is disarmed for work on the network. Also skip nodes in a planned
+    // shutdown, which moves the guests itself.
     for (const node of affected)
       if (node.disarmed === undefined && node.returns === undefined) await handleNode(world, node);
   };

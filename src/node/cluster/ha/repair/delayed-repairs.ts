@@ -1,6 +1,6 @@
 /**
- * Says which job keeps repair from starting a guest, for `instance why`, `ha status`, the health report and
- * alerts. Pure.
+ * Pure functions that explain which job keeps automatic repair from starting a guest, for `instance why`,
+ * `ha status`, the health report and alerts.
  */
 import type { StateView } from '../../../../config/api.ts';
 import type { Job } from '../../../../config/model.ts';

@@ -24,7 +24,7 @@ import {
   withoutDelays,
 } from './attempts.ts';
 
-/** An action that is to get an instance running. */
+/** An action whose purpose is to get an instance running. */
 type Repair = Extract<HaAction, { type: 'failover' | 'remake' | 'start' }>;
 
 export interface RepairJobs {

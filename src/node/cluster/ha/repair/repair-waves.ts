@@ -10,7 +10,7 @@ import type { HaParams } from '../../../../config/model.ts';
  * wave.
  */
 const first_wave_work = 3_200;
-const least_wave = 4;
+const min_wave_size = 4;
 /**
  * Without overload, a wave lasts two lease renewal intervals: one for its entries to reach the nodes, and one
  * for their renewals to show the load.
@@ -40,9 +40,9 @@ function isOver({ begun_ms }: Wave, { now_ms, ha, is_overloaded }: WaveView): bo
 }
 
 function nextSize(last: Wave | null, nodes: number): number {
-  const first = Math.max(least_wave, Math.floor(first_wave_work / nodes));
+  const first = Math.max(min_wave_size, Math.floor(first_wave_work / nodes));
   if (last === null || last.admitted < last.size) return first;
-  return last.saw_overload ? Math.max(least_wave, Math.floor(last.size / 2)) : 2 * last.size;
+  return last.saw_overload ? Math.max(min_wave_size, Math.floor(last.size / 2)) : 2 * last.size;
 }
 
 export function createRepairWaves(): AdmitRepairs {

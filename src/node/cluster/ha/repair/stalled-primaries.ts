@@ -1,4 +1,7 @@
-/** The repair of a mirrored guest whose primary storage hangs or is full (docs/internals/hung-primary.md). */
+/**
+ * Decides how to repair a mirrored guest whose primary node's storage hangs or is full
+ * (docs/internals/hung-primary.md).
+ */
 import { byUuid } from '../../../../config/by-uuid.ts';
 import { volumeTemplate } from '../../../../config/disk-templates.ts';
 import { waitsForHost } from '../../../../config/ha/planned-shutdown.ts';
@@ -16,8 +19,8 @@ import { isHealthy } from '../evidence.ts';
 import type { HaAction } from '../ha-types.ts';
 import type { HaWorld } from '../world.ts';
 
-/** With less free space on its new node, a guest with larger disks would soon pause again. */
-const least_free_mib = 256;
+/** With less free space than this on its new node, a guest with larger disks would soon pause again. */
+const min_free_mib = 256;
 
 export function leaveStalledPrimary(
   world: HaWorld,
@@ -42,7 +45,7 @@ export function leaveStalledPrimary(
   // A restart would lose the writes that the paused guest holds.
   const is_live =
     canMigrate(world.cluster, instance) && !fillBeParams(world.cluster, instance).always_failover;
-  if (!is_live || !permitsMigration(policy) || !hasRoom(world, disks, owner, target)) return null;
+  if (!is_live || !permitsMigration(policy) || !hasFreeSpace(world, disks, owner, target)) return null;
   return {
     ...action,
     live: true,
@@ -50,13 +53,13 @@ export function leaveStalledPrimary(
   };
 }
 
-function hasRoom({ live }: HaWorld, disks: readonly Disk[], owner: Node, target: Node): boolean {
+function hasFreeSpace({ live }: HaWorld, disks: readonly Disk[], owner: Node, target: Node): boolean {
   // A logical volume runs out of space only in a thin pool.
   const is_thin = disks.some(({ dev_type, logical_id }) => volumeTemplate(dev_type, logical_id) !== dev_type);
   const freeOn = ({ uuid }: Node): number =>
     (is_thin ? live.get(uuid)?.volume_group?.thin_pool : live.get(uuid))?.free_disk_mib ?? 0;
   const size_mib = disks.reduce((sum, { size }) => sum + size, 0);
-  // Storage can refuse writes while it reports free space. The comparison keeps the guest from moving back
-  // and forth then.
-  return freeOn(target) >= Math.min(size_mib, least_free_mib) && freeOn(target) > freeOn(owner);
+  // Storage can refuse writes although it reports free space. Requiring more space on the target keeps the
+  // guest from moving back and forth in that case.
+  return freeOn(target) >= Math.min(size_mib, min_free_mib) && freeOn(target) > freeOn(owner);
 }

@@ -1,7 +1,8 @@
 /**
- * The repair of an instance that uses only its secondary replicas (docs/internals/failed-primary.md).
- * Attempts alternate between a migration and a failover. A failover checks its target before it stops the
- * guest, so a guest whose secondary node has no room keeps running, and migrates when there is room.
+ * Decides how to repair a "switched" instance, whose guest uses only its secondary replicas because the
+ * primary replicas have failed (docs/internals/failed-primary.md). Attempts alternate between a migration and
+ * a failover. A failover checks its target before it stops the guest, so the guest keeps running while its
+ * secondary node lacks capacity, and migrates once there is enough.
  */
 import { byUuid } from '../../../../config/by-uuid.ts';
 import { faultOn } from '../../../../config/disks/generations.ts';
@@ -10,11 +11,15 @@ import type { Instance } from '../../../../config/model.ts';
 import type { HaWorld } from '../world.ts';
 import { isReportedDown } from './attempts.ts';
 
-/** The next attempt for a switched guest, or null if the instance is not switched or its guest has ended. */
+/**
+ * Returns the kind of the next attempt, or null if the instance is not switched to its secondary replicas or
+ * its guest has stopped.
+ */
 export function switchedRepair(world: HaWorld, instance: Instance): 'migrate' | 'restart' | null {
   const { uuid, owner, disks } = instance;
   const mirrors = disks.map((disk) => byUuid(world.disks, disk)?.mirror);
-  // A guest whose primary image was deleted still has it open and intact, so it can leave in the same way.
+  // A guest whose primary disk image was deleted still has that file open and intact, so it can be moved in
+  // the same way.
   const faults = mirrors.flatMap((mirror) =>
     mirror?.own_failed ? 'failed' : (faultOn(mirror, owner.node) ?? []),
   );

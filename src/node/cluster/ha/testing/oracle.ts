@@ -1,15 +1,15 @@
 /**
- * Oracle O1, "no double run": the intervals in which a protected instance's virtual CPUs run on different
- * hosts never overlap (docs/internals/fencing.md, property P). Pure, over what somebody outside all agents
- * saw on one clock.
+ * The test oracle O1, "no double run". It checks that the virtual CPUs of a protected instance never run on
+ * two hosts at the same time (docs/internals/fencing.md, property P). It is a pure function of events that an
+ * observer outside the agents recorded on a single clock.
  */
 
 export interface RunEvent {
-  /** One observer's clock. Events of a list are in its order. */
+  /** The time on the observer's clock. The events of a list must be sorted by this time. */
   readonly at_ms: number;
   readonly host: string;
   readonly instance: string;
-  /** Its virtual CPUs may run from now on, or no longer. */
+  /** True if the guest's virtual CPUs may run from now on, and false if they have stopped. */
   readonly runs: boolean;
 }
 
@@ -17,7 +17,7 @@ export interface DoubleRun {
   readonly instance: string;
   readonly hosts: readonly [string, string];
   readonly from_ms: number;
-  /** null: until the end of what was seen. */
+  /** Null if the overlap lasts until the end of the observation. */
   readonly to_ms: number | null;
 }
 

@@ -1,4 +1,7 @@
-/** A call to a member that was just elected, and whose first entry is not committed yet. */
+/**
+ * A test fixture that calls a member which was just elected leader, and whose first Raft entry is not
+ * committed yet.
+ */
 import { createState } from '../../../../config/store/state.ts';
 import { createTestEnv, type TestEnv } from '../../../../runtime/testing/env.ts';
 import { type Leadership, type LeadershipDeps, startLeadership } from '../../../start/leadership.ts';

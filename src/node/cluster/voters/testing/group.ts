@@ -1,6 +1,6 @@
 /**
- * A Raft group of real replicas in virtual time, each with a reconciler while it leads: what the tests of the
- * reconciler run on.
+ * The test fixture for the voter reconciler: a Raft group of real replicas in virtual time. Each replica runs
+ * a reconciler while it is the leader.
  */
 import assert from 'node:assert/strict';
 import type { ReplicaApi, Timing } from '../../../../consensus/api.ts';
@@ -38,7 +38,7 @@ export function plainNode(member: MemberId): VoterNode {
   };
 }
 
-/** Counts commands. */
+/** A state machine that only tracks the last applied entry and the configuration. */
 class CountingMachine implements StateMachine {
   readonly durable: SnapshotMeta = { index: 0, term: 0, configuration: configurationOf([]) };
   #meta = this.durable;
@@ -78,15 +78,15 @@ export class TestGroup {
   readonly clock: VirtualClock;
   readonly network: MemoryNetwork;
   readonly members = new Map<MemberId, Member>();
-  /** What each leader saw its group become, oldest first. */
+  /** The configurations that the leaders have seen, oldest first. */
   readonly configurations: Configuration[] = [];
   readonly lines: string[] = [];
   nodes: readonly VoterNode[] = [];
   pool = 5;
-  /** Old and new number of each node that began anew. */
+  /** The old and the new member ID of each node that has rejoined. */
   readonly renewals: (readonly [MemberId, MemberId])[] = [];
   next_number = 101;
-  /** Whether a host that is given a new number starts under it. */
+  /** Whether a host that is given a new member ID restarts under it. */
   hosts_return = true;
 
   constructor(seed = 1) {
@@ -94,7 +94,7 @@ export class TestGroup {
     this.network = new MemoryNetwork(this.clock);
   }
 
-  /** The first founds the group, the others wait to be taken in. */
+  /** Adds a host. The first host creates the Raft group, and later hosts wait to be admitted. */
   async add(id: MemberId): Promise<void> {
     const disk = new MemoryDisk();
     await bootstrapLog(disk, this.members.size === 0 ? configurationOf([id]) : configurationOf([]));
@@ -116,7 +116,7 @@ export class TestGroup {
     });
   }
 
-  /** Its log is found damaged at its next start, which is now. */
+  /** Restarts a member with a damaged Raft log. */
   async damage(id: MemberId): Promise<void> {
     const disk = this.members.get(id)?.disk;
     assert.ok(disk);
@@ -127,8 +127,8 @@ export class TestGroup {
   }
 
   /**
-   * What `node-renew` does, and the host behind the number: it starts anew under the new one, if it is to
-   * come back.
+   * Simulates the `node-renew` command. If `hosts_return` is set, the host then restarts under its new ID
+   * with an empty Raft log.
    */
   async #renew(old: MemberId): Promise<void> {
     const number = this.next_number;
@@ -178,7 +178,7 @@ export class TestGroup {
     for (const { reconciler } of this.members.values()) reconciler?.reconciler.wake();
   }
 
-  /** As kill -9: for good. */
+  /** Stops a member abruptly and permanently, like `kill -9`. */
   kill(id: MemberId): void {
     this.members.get(id)?.env.stop();
     this.network.leave(id);
@@ -189,17 +189,20 @@ export class TestGroup {
     return [...this.members.values()].find(({ reconciler }) => reconciler !== null);
   }
 
-  /** As the leader's log has them; nobody while they change, or while there is no leader. */
+  /**
+   * Returns the voters according to the leader. The list is empty during a change of voters, or if there is
+   * no leader.
+   */
   voters(): readonly MemberId[] {
     const { voters = [], voters_outgoing = [] } = this.leader()?.replica.status().configuration ?? {};
     return voters_outgoing.length > 0 ? [] : voters;
   }
 
-  /** Waits until `id` votes no more, and nothing is under way. */
+  /** Waits until `id` is no longer a voter and no change is in progress. */
   async untilWithout(id: MemberId, limit_ms: number): Promise<void> {
     const without = () => this.voters().length > 0 && !this.voters().includes(id);
     await this.until(without, limit_ms, `n${id} votes no more`);
-    // The last configuration is applied, too.
+    // Commit one more entry, to ensure that the last configuration has been applied too.
     await this.commits();
   }
 
@@ -208,7 +211,7 @@ export class TestGroup {
     assert.ok(held, `${what}: voters ${this.voters()}\n${this.lines.slice(-20).join('\n')}`);
   }
 
-  /** Lets time pass until `promise` is answered. */
+  /** Advances virtual time until `promise` settles. */
   async wait<T>(promise: Promise<T>, limit_ms = 30_000): Promise<T> {
     let over = false;
     const done = () => {
@@ -219,7 +222,7 @@ export class TestGroup {
     return promise;
   }
 
-  /** The group has a leader, and commits. */
+  /** Checks that the group has a leader and can commit an entry. */
   async commits(): Promise<void> {
     await this.until(() => this.leader() !== undefined, 20_000, 'no leader');
     await this.wait(this.leader()!.replica.propose(new Uint8Array([1])));

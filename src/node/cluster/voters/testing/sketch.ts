@@ -1,7 +1,7 @@
 /**
- * Clusters written as a line, for the tests of this folder: voters, then learners, each with what is to be
- * known of it. `n1* n2 n3(silent 61) | n4(rack B)`: n1 leads, n3 has not been heard for 61 s, n4 is a learner
- * in rack B.
+ * A one-line notation for clusters in the tests of this folder. Voters come before the `|` and learners after
+ * it, each with its properties in parentheses. In `n1* n2 n3(silent 61) | n4(rack B)`, n1 is the leader, n3
+ * has been unreachable for 61 s, and n4 is a learner in rack B.
  */
 import type { MemberId } from '../../../../consensus/types.ts';
 import type { VoterStep } from '../step.ts';
@@ -9,9 +9,9 @@ import { type MemberProgress, type VoterNode, type VoterView, voterLimits } from
 
 export interface SketchOptions {
   readonly pool?: number;
-  /** Seconds since the last change; long ago if left out. */
+  /** The seconds since the last change of voters. The default is a very long time. */
   readonly changed_s?: number;
-  /** Seconds that this leader has led; long if left out. */
+  /** The seconds since the leader was elected. The default is a very long time. */
   readonly leads_s?: number;
   readonly joint?: boolean;
 }
@@ -65,7 +65,10 @@ function applyWord(
   }
 }
 
-/** @throws Error for a sketch that cannot be read */
+/**
+ * Parses the notation into a view.
+ * @throws An error if the text is invalid.
+ */
 export function sketch(text: string, options: SketchOptions = {}): VoterView {
   const [voters_text = '', learners_text = ''] = text.split('|');
   const voters = hosts(voters_text);
@@ -116,7 +119,10 @@ export function sketch(text: string, options: SketchOptions = {}): VoterView {
   };
 }
 
-/** `+n4 -n3` gives and takes votes, `xn3` leaves the group, `lead n2` hands over, `none` waits. */
+/**
+ * Formats a step for assertions. `+n4 -n3` promotes n4 and demotes n3, `xn3` removes n3 from the group,
+ * `lead n2` hands the leadership to n2, and `none` does nothing.
+ */
 export function shortly(step: VoterStep): string {
   if (step.type === 'none') return 'none';
   if (step.type === 'hand-over') return `lead n${step.to}`;

@@ -1,5 +1,6 @@
 /**
- * Causes the named failures one by one in a real process, and prints for each whether it would end the agent.
+ * A test program for the supervisor. It causes the named failures one by one in a real process, and prints
+ * for each whether it would end the agent.
  */
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
