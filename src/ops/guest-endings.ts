@@ -1,7 +1,7 @@
 /**
- * How a guest has ended when no job asked for it. Its node reports that until the guest runs again. The
- * repair job keeps it in its reason trail, which is replicated and which every release accepts. Nothing here
- * comes from the guest. Pure.
+ * Pure functions that describe why a guest ended when no job stopped it. The guest's node reports the cause
+ * until the guest runs again. The repair job stores it in its reason trail, which is replicated and which
+ * every release accepts. None of this data comes from the guest itself.
  */
 import type { Instance, Job } from '../config/model.ts';
 import type { GuestCrash } from '../drivers/hypervisor/types.ts';
@@ -42,7 +42,10 @@ function endingText(ending: GuestEnding): string {
   }
 }
 
-/** @param report that of the instance's node */
+/**
+ * Returns why the guest ended in its current epoch, if its node has reported that.
+ * @param report The report of the instance's node.
+ */
 export function reportedEnding(
   { uuid, owner }: Instance,
   report: { readonly endings?: readonly ReportedEnding[] } | undefined,

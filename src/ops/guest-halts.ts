@@ -1,4 +1,7 @@
-/** Why a guest that has a process does not run, and what ends that. Pure. */
+/**
+ * Pure functions that explain why a guest is paused or hung although its process exists, and how it can be
+ * resumed.
+ */
 import type { StateView } from '../config/api.ts';
 import { autorepairPolicy } from '../config/ha/protected.ts';
 import { isWatcherPaused } from '../config/ha/watcher-pause.ts';
@@ -6,10 +9,11 @@ import type { Instance } from '../config/model.ts';
 import type { GuestHalt } from '../drivers/hypervisor/types.ts';
 
 interface HaltTraits {
-  /** It follows the name of the instance. */
+  /** The explanation. It continues a sentence that begins with the name of the instance. */
   readonly text: string;
   /**
-   * Its node resumes the guest after this time. Without it, whatever has paused the guest also resumes it.
+   * The node resumes the guest after this time. If undefined, the node does not, and whatever paused the
+   * guest is expected to resume it.
    */
   readonly resume_after_s?: number;
   /** The verb of `skein instance` that makes the guest run if nothing else does. */
@@ -55,11 +59,11 @@ function isRepairOff(state: State, instance: Instance, time: number): boolean {
 }
 
 /**
- * How long its node leaves the guest halted; null if the node does not resume it.
- * @param time Unix seconds
+ * Returns after how many seconds the node resumes the halted guest, or null if it does not resume it.
+ * @param time Unix seconds.
  */
 export function resumeDelayS(state: State, instance: Instance, halt: GuestHalt, time: number): number | null {
-  // Skein has caused this one, so ending it is no repair.
+  // Skein itself causes a `freeze` halt, so the guest is resumed from it even if automatic repair is off.
   if (halt !== 'freeze' && isRepairOff(state, instance, time)) return null;
   return traitsOf(halt).resume_after_s ?? null;
 }

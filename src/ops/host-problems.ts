@@ -1,6 +1,6 @@
 /**
- * What the probes of a host find (docs/internals/probes.md). Nodes send it with their lease renewals, outside
- * of the Raft log.
+ * Types for the problems that a host's health checks (probes) find (docs/internals/probes.md). Nodes send
+ * them with their lease renewals, outside of the Raft log.
  */
 
 export const host_problem_kinds = [
@@ -17,7 +17,7 @@ export const host_problem_kinds = [
 export type HostProblemKind = (typeof host_problem_kinds)[number];
 
 export interface HostProblem {
-  /** It is unique on its node, and stays the same while the problem lasts. */
+  /** The ID is unique on its node, and stays the same while the problem lasts. */
   readonly id: string;
   readonly kind: HostProblemKind;
   /** `cluster verify` and `host check` fail on a critical problem. */
@@ -31,15 +31,15 @@ export interface HostProblem {
   /** The UUID of the node at the other end of a path. The problem is not shown while that node is down. */
   readonly peer?: string;
   /**
-   * The network that this path uses. If that has failed between the two nodes, the two are shown as one
-   * problem.
+   * The network that the failing path uses. If that whole network has failed between the two nodes, both
+   * failures are shown as one problem.
    */
   readonly over?: 'primary' | 'secondary';
   /** The agents of these peers, by their UUIDs, can be reached only over the other network. */
   readonly network?: { readonly name: 'primary' | 'secondary'; readonly peers: readonly string[] };
   /**
-   * Nothing has failed. `cluster verify` and `host check` show it, but it is no problem of the cluster's
-   * health.
+   * The problem is only advice, and nothing has failed. `cluster verify` and `host check` show it, but it
+   * does not affect the cluster's health.
    */
   readonly is_hint?: true;
   /**
@@ -56,7 +56,8 @@ export interface HostProblem {
    */
   readonly unmet?: { readonly key: string; readonly reason: string };
   /**
-   * The fault is this host's own, so repair migrates the running guests that `unmet` or `cuts_off` concerns.
+   * The fault is on this host, so automatic repair migrates away the running guests that `unmet` or
+   * `cuts_off` affects.
    */
   readonly repels_guests?: true;
   /** `cluster verify` has a check of its own for this, whose error code scripts may rely on. */
@@ -71,13 +72,13 @@ export interface LostBridge {
   /** A clause, such as `bridge "br1" is down`. */
   readonly reason: string;
   /**
-   * Otherwise only the host's own frames may be affected, for example by a firewall or because they have no
-   * VLAN tag.
+   * If false, the fault may affect only the host's own frames and not those of guests, for example because of
+   * a firewall or because they have no VLAN tag.
    */
   readonly is_certain: boolean;
 }
 
-/** What a host knows against the networks of its guests. */
+/** The faults that a host has detected in the networks of its guests. */
 export interface GuestNetworkFaults {
   readonly lost: readonly LostBridge[];
   /** The bridges that have never reached the other nodes, although those reach each other. */
@@ -90,10 +91,13 @@ export interface GuestNetworkFaults {
 }
 
 export interface ProbeReport {
-  /** Absent if there are none. */
+  /** Undefined if there are no faults. */
   readonly guest_networks?: GuestNetworkFaults;
   readonly problems: readonly HostProblem[];
-  /** By the name of a probe: the host's wall clock at its last result, or null if it has no current one. */
+  /**
+   * Maps the name of each probe to the host's wall-clock time of its last result, or to null if it has no
+   * current result.
+   */
   readonly checked: Readonly<Record<string, number | null>>;
 }
 

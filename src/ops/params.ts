@@ -1,9 +1,10 @@
 /**
- * Opcode parameters as a table: name, type, default. From the table comes the parser, which refuses what it
- * does not know, by name, with the value and what was expected; it never guesses and never ignores.
+ * Declares the parameters of an opcode as a table of names, types and defaults, and builds the opcode's
+ * parser from that table. The parser never guesses or ignores anything. Its errors name the parameter, the
+ * value and what was expected.
  *
- * Ganeti's clients send every parameter, defaults included. A parameter of Ganeti's that Skein does not offer
- * (yet) is therefore accepted with the values that change nothing (`only`), and refused with any other.
+ * Ganeti's clients send every parameter, including defaults. A Ganeti parameter that Skein does not support
+ * is therefore accepted with the values that have no effect (`only`), and refused with any other value.
  */
 
 import type { Params } from '../config/model.ts';
@@ -13,19 +14,21 @@ import type { Opcode, OpInput } from './types.ts';
 import { OpError } from './types.ts';
 
 export interface Param<T> {
-  /** Completes "expected …". */
+  /** Completes the error message "expected …". */
   readonly expected: string;
-  /** The value as the opcode gets it; undefined when it is not acceptable. */
+  /** Returns the value in the form that the opcode gets, or undefined if it is not acceptable. */
   readonly read: (value: unknown) => T | undefined;
   readonly required: boolean;
   readonly fallback?: T;
-  /** Parameters of that name are checked and then dropped. */
+  /** The parameter is validated, but not passed to the opcode. */
   readonly unused?: true;
-  /** JSON Schema that whatever is acceptable fits. Absent: `expected` alone says it. */
+  /**
+   * A JSON Schema that every acceptable value matches. If undefined, only `expected` describes the values.
+   */
   readonly schema?: object;
 }
 
-/** Names of parameters whose values are not repeated. */
+/** Matches the names of parameters whose values must not appear in messages. */
 const is_secret = /_(private|secret)/;
 
 type Table = { readonly [name: string]: Param<unknown> };
@@ -35,12 +38,12 @@ function required<T>(expected: string, read: Param<T>['read'], schema: object = 
   return { expected, read, required: true, schema };
 }
 
-/** Absent means `fallback`. */
+/** Makes a parameter optional, with `fallback` as its default. */
 export function optional<T>(param: Param<T>, fallback: T): Param<T> {
   return { ...param, required: false, fallback };
 }
 
-/** Absent, or given as null, means null. */
+/** Makes a parameter optional and lets it accept null, which is also its default. */
 export function nullable<T>(param: Param<T>): Param<T | null> {
   return {
     expected: param.expected,
@@ -65,7 +68,7 @@ export const flag = required<boolean>(
   { type: 'boolean' },
 );
 
-/** Whoever uses it checks it. */
+/** Accepts any value. The code that uses the value must validate it. */
 export const anything = required<unknown>('any value', (value) => value);
 
 export function integer(least: number, most: number): Param<number> {
@@ -139,15 +142,18 @@ export function only(...values: readonly unknown[]): Param<null> {
   };
 }
 
-/** As {@link only}, for what has no use here at all, and says why. */
+/**
+ * Like {@link only}, for a parameter that has no meaning in Skein. The error message gives `why` as the
+ * reason.
+ */
 export function idle(why: string, ...values: readonly unknown[]): Param<null> {
   const shown = values.map((value) => JSON.stringify(value)).join(' or ');
   return { ...only(...values), expected: `${shown}: ${why}` };
 }
 
-/** What every opcode takes. */
+/** The parameters that every opcode accepts. */
 const base: Table = {
-  /** Whoever runs the op sees to it (dry-run.ts). */
+  /** The job runner handles this parameter, not the opcode (dry-run.ts). */
   dry_run: { ...nullable(flag), unused: true },
   debug_level: { ...nullable(integer(0, 100)), unused: true },
   priority: { ...optional(integer(-20, 19), 0), unused: true },
@@ -162,26 +168,32 @@ const base: Table = {
   },
 };
 
-/** A key that no JSON has: a parser hands its table to the function under it. */
+/**
+ * If the input has a function under this key, the parser calls it with its table. The key is a symbol, so
+ * JSON input cannot contain it.
+ */
 const tell_table = Symbol('tell_table');
 
 /**
- * The table that an opcode reads its input by: asked of its parser, so that there is no second one to keep
- * alike.
+ * Returns the parameter table of an opcode. It is obtained from the opcode's parser, so that there is no
+ * second table to keep in sync.
  */
 export function paramsOf(opcode: Opcode<unknown>): Table {
   const tables: Table[] = [];
   try {
     opcode.parse({ OP_ID: opcode.id, [tell_table]: (table: Table) => tables.push(table) });
   } catch (error) {
-    // Most refuse an input without parameters.
+    // Most parsers refuse an input without parameters, but by then they have passed on their table.
     if (!(error instanceof OpError)) throw error;
   }
   if (tables[0] === undefined) throw new Error(`${opcode.id} is not read by a table`);
   return tables[0];
 }
 
-/** Parses an opcode by its table. Throws {@link OpError} `wrong_input`. */
+/**
+ * Builds the parser of an opcode from its table. The parser throws an {@link OpError} with the code
+ * `wrong_input`.
+ */
 export function parser<S extends Table>(table: S): (input: OpInput) => Parsed<S> {
   const known: Table = { ...base, ...table };
   return (input) => {
@@ -206,7 +218,7 @@ export function parser<S extends Table>(table: S): (input: OpInput) => Parsed<S>
       }
       const parsed = param.read(value);
       if (parsed === undefined) {
-        // What is secret is not repeated: errors are kept, and shown to others.
+        // Secret values are left out, because errors are stored and shown to other users.
         const shown = is_secret.test(key) ? '(value not shown)' : shorten(value);
         throw refuse(`invalid ${key} ${shown}: expected ${param.expected}${notYet(key, value)}`);
       }
@@ -219,7 +231,10 @@ export function parser<S extends Table>(table: S): (input: OpInput) => Parsed<S>
 /** The hypervisors of Ganeti that Skein lacks. */
 const without_driver = /^(lxc|chroot)$/;
 
-/** Tells what is right for Ganeti from a slip of the pen. */
+/**
+ * Returns an addition to the error message if the value is a hypervisor that is valid in Ganeti, so that the
+ * user does not look for a typo.
+ */
 function notYet(key: string, value: unknown): string {
   if (!key.includes('hypervisor')) return '';
   const lacking = [value].flat().filter((one) => typeof one === 'string' && without_driver.test(one));
@@ -239,7 +254,7 @@ export function checkParameter(parameter: string, problem: string | null | undef
 export function shorten(value: unknown): string {
   const hide = (key: string, one: unknown) =>
     is_secret.test(key) ? '(not shown)' : typeof one === 'string' ? redactUrls(one) : one;
-  // A URL that is cut off before its @ could no longer be redacted.
+  // Redact before truncating. A URL that is cut off before its @ could no longer be redacted.
   const shown = JSON.stringify(value, hide) ?? String(value);
   return shown.length > 80 ? `${shown.slice(0, 77)}...` : shown;
 }
@@ -252,7 +267,8 @@ function isScalar(value: unknown): boolean {
   return (
     value === null ||
     typeof value === 'boolean' ||
-    // No argument and no environment holds a NUL, and Node's refusal of one repeats the value.
+    // A process argument or environment variable cannot contain a NUL, and Node's error message for that
+    // would reveal the value.
     (typeof value === 'string' && !value.includes('\0')) ||
     (typeof value === 'number' && Number.isFinite(value))
   );
@@ -262,7 +278,10 @@ function same(a: unknown, b: unknown): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
 }
 
-/** The known name that shares the longest beginning, if that is at least half of it. */
+/**
+ * Returns the known name that has the longest common prefix with `wrong`, if that prefix is at least half of
+ * the name. Otherwise returns null.
+ */
 function nearest(wrong: string, names: readonly string[]): string | null {
   const shared = (other: string): number => {
     let count = 0;

@@ -1,11 +1,11 @@
-/** How a job asks for nodes. planning/placement-queue.ts implements it. */
+/** The interface through which jobs ask placement for nodes. planning/placement-queue.ts implements it. */
 
 import type { StateView } from '../config/api.ts';
 import type { Disk, Instance, Nic } from '../config/model.ts';
 import type { PlacementAnswer, PlacementAsk } from '../placement/placement-ask.ts';
 import type { Report, ReportOf } from '../placement/reports.ts';
 
-/** Parts of an instance that placement counts. */
+/** The fields of an instance that placement takes into account. */
 export type ChosenInstance = Pick<
   Instance,
   | 'uuid'
@@ -21,68 +21,74 @@ export type ChosenInstance = Pick<
 > &
   Partial<Pick<Instance, 'os' | 'hvparams'>> & { readonly nics?: readonly Pick<Nic, 'network'>[] };
 
-/** A new instance for a node. */
+/** The node that was chosen for a new instance. */
 export interface NewChoice {
   readonly kind: 'new';
   readonly job: number;
   readonly op: number;
   readonly node: string;
-  /** Where the second copy of its disks will be. */
+  /** The node that will have the secondary replica of its disks. */
   readonly second?: string;
   readonly instance: ChosenInstance;
   readonly disks: readonly Pick<Disk, 'size'>[];
-  /** It will be started at once. */
+  /** Whether the instance is started right after its creation. */
   readonly starts: boolean;
 }
 
-/** An instance that goes to another node. */
+/** The node that was chosen as the target of an instance's move. */
 export interface MoveChoice {
   readonly kind: 'move';
   readonly job: number;
   readonly op: number;
   readonly node: string;
   readonly instance: string;
-  /** It replaces a node that its op has chosen before. */
+  /** This choice replaces an earlier choice of the same op. */
   readonly again?: true;
 }
 
-/** What an instance will take that is owned already, and is being made. */
+/** The resources that an instance will need which already has its node but is still being created. */
 export interface MakingChoice {
   readonly kind: 'making';
   readonly job: number;
   readonly op: number;
   readonly instance: string;
   readonly starts: boolean;
-  /** Of disks that are not there yet. */
+  /** The total size of the disks that do not exist yet. */
   readonly disk_mib: number;
 }
 
-/** An instance that is to take more memory where it is. */
+/** An instance that will use more memory on its current node. */
 export interface GrowChoice {
   readonly kind: 'grow';
   readonly job: number;
   readonly op: number;
-  /** As it will be. */
+  /** The instance with its new settings. */
   readonly instance: Instance;
 }
 
 export type Choice = NewChoice | MoveChoice | MakingChoice | GrowChoice;
 
-/** The choice that an answer means, for the others to see. */
+/**
+ * Builds the choice from the nodes that placement has answered, so that later requests take it into account.
+ */
 export type ChoiceOf = (node: string, second: string | undefined) => Choice | null;
 
 export interface PlacementQueue {
   /**
-   * @param choiceOf is called with the first node of an answer that has one; what it returns counts until the
-   * job has recorded its plan, or its op has ended
-   * @throws OpError when there is no answer, or too many wait for one
+   * Asks placement for nodes.
+   * @param choiceOf Is called with the chosen nodes, if there are any. The returned choice reserves capacity
+   * until the job has recorded its plan or its op has ended.
+   * @throws OpError if no answer can be computed, or if too many requests are waiting.
    */
   choose(ask: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer>;
-  /** A job begins, or begins again: what it has chosen and not recorded is not to be in its own way. */
+  /**
+   * Drops the choices of a job that starts or resumes, so that its own unrecorded choices do not block it.
+   */
   forget(job: number): void;
   /**
-   * Of the cluster as it is now or is `supposed` to be, with what was chosen.
-   * @throws OpError when there is no answer
+   * Computes a report on the current state, or on the hypothetical state `supposed`. The pending choices of
+   * jobs are included.
+   * @throws OpError if no answer can be computed.
    */
   report<R extends Report>(ask: R, supposed?: StateView): Promise<ReportOf<R>>;
 }

@@ -3,7 +3,7 @@ import type { RightKind, RightVerb } from '../config/access/api-token.ts';
 import type { StateView } from '../config/api.ts';
 import type { OpInput } from '../config/model.ts';
 
-/** The kinds whose rights can be limited to names. */
+/** The kinds of objects for which a right can be limited to certain names. */
 export type NamedKind = Exclude<RightKind, 'cluster' | 'job'>;
 
 /** The checks of `src/node/services/access`, bound to the caller. Each throws if a right is missing. */
@@ -17,7 +17,10 @@ export interface RightsCheck {
   permitOp(op: OpInput): OpInput;
 }
 
-/** Throws, or returns the opcode to submit. Its parameters have not been validated yet. */
+/**
+ * Checks the caller's rights. It throws if one is missing, and otherwise returns the opcode to submit. The
+ * opcode's parameters have not been validated yet.
+ */
 type Permit = (check: RightsCheck, op: OpInput) => OpInput;
 
 interface ObjectRights {

@@ -1,7 +1,9 @@
 /**
- * Opcodes as durable functions, and what the job engine needs from the world. An opcode runs on the leader;
- * whatever it does or learns goes through {@link OpContext}, is recorded in the log before the next step
- * begins, and is not done again when another leader runs the function from the top.
+ * The types of opcodes, and the ports through which the job engine reaches the rest of the system.
+ *
+ * An opcode is a durable function that runs on the leader. Everything that it does or reads goes through
+ * {@link OpContext}, and is recorded in the Raft log before the next step begins. A new leader replays the
+ * function from the top, and gets the recorded results instead of repeating the steps.
  */
 
 import type { StateView } from '../config/api.ts';
@@ -22,7 +24,10 @@ import type { ImportOffer } from './verbs/export-verbs.ts';
 import type { NodeCopy, NodeVerifyReport } from './verbs/host-verbs.ts';
 import type { NodeVerbs, VerbName } from './verbs/node-verbs.ts';
 
-/** Identifies one step for ever: the node joins a second call with the same key to the first. */
+/**
+ * Identifies a step permanently. If a node gets a second call with the same key, it returns the result of the
+ * first call.
+ */
 export interface StepKey {
   readonly job: number;
   readonly op: number;
@@ -34,8 +39,8 @@ export interface StepKey {
 type Queried = 'cluster' | 'os' | 'extstorage';
 
 /**
- * A query of a job. `cells`: each value with its status; `values`: bare rows, and an unknown field is an
- * error.
+ * A query that a job makes. With `cells`, each value comes with its status. With `values`, the rows have only
+ * the values, and an unknown field is an error.
  */
 export type Question =
   | { readonly form: 'info' }
@@ -47,25 +52,31 @@ export type Question =
       readonly filter: readonly unknown[] | null;
     };
 
-/** What jobs ask of another site. */
+/** The requests that jobs make to another site. */
 export interface SitePorts {
-  /** Exchanges the roles now. It resolves with null once the answer is applied, or with the problem. */
+  /**
+   * Exchanges the instances' roles with the other site now. Resolves with null once its answer has been
+   * applied, or with a description of the problem.
+   */
   contact(site: string): Promise<string | null>;
-  /** Whether these standbys of this site would work. */
+  /** Checks whether the given standbys at the local site would work. */
   checkHere(questions: readonly StandbyQuestion[]): Promise<readonly StandbyCheck[]>;
   /**
-   * The same for that site. Null if it runs an earlier release, which answers only `warnings` and
-   * `obstacles`.
+   * Checks the standbys at the other site. Resolves with null if that site runs an earlier release, which
+   * answers only `warnings` and `obstacles`.
    */
   checkThere(site: string, questions: SwitchQuestion[]): Promise<readonly StandbyCheck[] | null>;
-  /** Those of the standbys at that site, by UUID. */
+  /** Returns the warnings about the standbys at the other site, by instance UUID. */
   warnings(site: string): Promise<ReadonlyMap<string, readonly string[]>>;
-  /** For each instance, why that site could not take it over. */
+  /** Returns, for each instance, why the other site could not take it over, or null if it could. */
   obstacles(
     site: string,
     instances: { instance: string; start: boolean }[],
   ): Promise<readonly (string | null)[]>;
-  /** Those of the instances that run at that site with a secondary replica out of sync. */
+  /**
+   * Returns those of the given instances that run at the other site and have a secondary replica that is out
+   * of sync.
+   */
   outOfSync(site: string, instances: string[]): Promise<readonly string[]>;
   /**
    * Begins or continues the comparison of the standbys at that site. Null if its feature level is too low.
@@ -80,16 +91,22 @@ export interface StandbyChecks {
   readonly findings: { instance: string; text: string; failed: boolean }[];
 }
 
-/** What the engine needs. `propose` rejects with ConsensusError-like errors (`code`, `outcome`). */
+/**
+ * The dependencies of the job engine. `propose` rejects with errors that have `code` and `outcome`, like a
+ * ConsensusError.
+ */
 export interface OpsPorts {
-  /** Whether many agents get too little CPU time. If it is absent, they never do. */
+  /**
+   * Returns whether many agents get too little CPU time. If it is undefined, they never count as overloaded.
+   */
   isOverloaded?(): boolean;
   /** The leader's own applied state; changes only between awaits. */
   readonly state: StateView;
   propose(command: Command): Promise<{ index: number; value: unknown }>;
   /**
-   * Calls a verb on a node for a step that is open at `index`; resolves with its result. Rejects with
-   * {@link NodeCallError}. Retries by itself while the node is not lost; ends with `node-lost` when it is.
+   * Calls a verb on a node, for a step that is open at the Raft log index `index`, and resolves with the
+   * verb's result. The call is retried until the node is lost, and then rejects with the code `node-lost`.
+   * All failures are a {@link NodeCallError}.
    */
   call(
     node_uuid: string,
@@ -111,22 +128,29 @@ export interface OpsPorts {
    */
   ping(node_uuid: string, signal: AbortSignal): Promise<void>;
   /**
-   * Waits a few seconds for a node to apply the present filters, and says why it has not. It never rejects.
+   * Waits a few seconds for a node to apply the current network filters, and returns the reasons why it has
+   * not. It never rejects.
    */
   filterProblems(node_uuid: string): Promise<readonly string[]>;
   /** Absent in tests without a second site. */
   readonly sites?: SitePorts | undefined;
-  /** Where instances go. */
+  /** Chooses the nodes for instances. */
   readonly placement: PlacementQueue;
-  /** The number of CPUs that each instance keeps busy, by UUID. Absent in tests. @throws OpError */
+  /**
+   * Returns the number of CPUs that each instance keeps busy, by UUID. Undefined in tests.
+   * @throws OpError
+   */
   measuredLoad?(): Promise<Readonly<Record<string, number>>>;
-  /** Answers in Ganeti's form, from what the leader knows now. @throws OpError */
+  /**
+   * Answers a query in Ganeti's format, from the leader's current knowledge.
+   * @throws OpError
+   */
   query(question: Question): Promise<unknown>;
   /** Live data of nodes, as of their last lease renewal; undefined when the leader has none. */
   live(node_uuid: string): LiveNode | undefined;
   /**
-   * Whether the leader, right now, may act on this node's loss (evidence), and by what; with `instance_uuid`,
-   * or on its having given up that instance.
+   * Returns the fencing evidence that allows the leader to act on this node's loss right now, or null if
+   * there is none. With `instance_uuid`, it also counts if the node has given up that instance.
    */
   evidence(node_uuid: string, instance_uuid?: string): import('../config/model.ts').Evidence | null;
   /**
@@ -134,10 +158,11 @@ export interface OpsPorts {
    * rule 4 for the leader).
    */
   barLease(node_uuid: string): () => void;
-  /** Removes a member from the Raft group before its node object goes. */
+  /** Removes a member from the Raft group. Call it before the node is deleted from the configuration. */
   removeMember(member: number): Promise<void>;
   /**
-   * What the failure of each of these nodes would do, by their UUIDs. Absent: only capacity is judged.
+   * Predicts the effect of each node's failure. If it is undefined, only capacity is checked.
+   * @param nodes The UUIDs of the nodes.
    * @throws OpError
    */
   forecast?(
@@ -145,7 +170,7 @@ export interface OpsPorts {
   ): Promise<readonly import('./planning/failure-forecast.ts').FailureForecast[]>;
   /** Member numbers of the voters, both halves of a joint configuration. */
   voters(): readonly number[];
-  /** uuid of the node that leads. */
+  /** Returns the UUID of the leader. */
   leader(): string;
   now_ms(): number;
   /** Wall clock in seconds, for timestamps only. */
@@ -164,7 +189,10 @@ export interface DiskSpace {
   readonly disk_problem?: string;
 }
 
-/** Only a `working` balloon is relied on. The guide explains each state (docs/guide/memory.md). */
+/**
+ * The state of a guest's memory balloon. Placement relies only on a `working` balloon. docs/guide/memory.md
+ * explains each state.
+ */
 export type BalloonState =
   | 'fixed'
   | 'manual'
@@ -181,8 +209,8 @@ export interface LiveNode extends DiskSpace {
   readonly total_memory_mib: number;
   readonly free_memory_mib: number;
   /**
-   * With automatic ballooning: the memory for guests, the part that no guest can claim now, and what guests
-   * have given up.
+   * Present with automatic ballooning: the total memory for guests, the part of it that no guest can claim
+   * now, and the amount that guests have given up.
    */
   readonly ballooning?: {
     readonly capacity_mib: number;
@@ -190,9 +218,9 @@ export interface LiveNode extends DiskSpace {
     readonly withheld_mib: number;
   };
   readonly cpus: number;
-  /** What new KVM guests get. Absent: not known. */
+  /** The accelerator that new KVM guests get. Undefined if it is unknown. */
   readonly accelerator?: import('../drivers/hypervisor/types.ts').HostAccelerator;
-  /** What the CPUs are made of. Absent: not known. */
+  /** This field and the next two describe the CPU topology. They are undefined if it is unknown. */
   readonly threads_per_core?: number;
   readonly numa_nodes?: number;
   readonly sockets?: number;
@@ -202,18 +230,22 @@ export interface LiveNode extends DiskSpace {
   /** Absent if the node has mounted no huge pages, or runs an older release. */
   readonly huge_pages?: readonly import('../drivers/hypervisor/types.ts').HugePages[];
   /**
-   * The node's own {@link DiskSpace} is that of the file storage directory. Absent: no enabled template uses
-   * a volume group, or it is not measured yet.
+   * The space in the volume group. The node's own {@link DiskSpace} fields describe the file storage
+   * directory instead. Undefined if no enabled template uses a volume group, or if it has not been measured
+   * yet.
    */
   readonly volume_group?: DiskSpace & {
-    /** With exclusive storage: its physical volumes, and the empty ones. */
+    /** With exclusive storage, the number of physical volumes and how many of them are empty. */
     readonly spindles?: { readonly total: number; readonly free: number };
     /** Its logical sector size. Earlier releases do not report it. */
     readonly sector_bytes?: number;
     /** The thin pool that the node's disks inherit. */
     readonly thin_pool?: DiskSpace;
   };
-  /** By disk template, for `sharedPoolTemplates`. A pool that is not measured yet is absent. */
+  /**
+   * The space in the shared pools, by disk template (see `sharedPoolTemplates`). A pool that has not been
+   * measured yet is left out.
+   */
   readonly shared_pools?: Readonly<Record<string, SharedPoolSpace>>;
   readonly guests: readonly {
     readonly name: string;
@@ -228,7 +260,7 @@ export interface LiveNode extends DiskSpace {
     /** Where VNC or SPICE listens. */
     readonly screen_port?: number;
     readonly assignment?: import('../drivers/hypervisor/types.ts').Assignment;
-    /** Disks, by index, that are full: it stands still until there is room. */
+    /** The indices of the disks whose storage is full. The guest is paused until there is free space. */
     readonly full_disks?: readonly number[];
     readonly storage_hang?: StorageHang;
     readonly halt?: import('../drivers/hypervisor/types.ts').GuestHalt;
@@ -236,56 +268,62 @@ export interface LiveNode extends DiskSpace {
   /** The UUIDs of the instances whose killed processes cannot exit. They are not among `guests`. */
   readonly stuck_guests?: readonly string[];
   /**
-   * Disks whose second copies it brings up to date now, or cannot for a reason that the other node gave.
-   * Absent: none.
+   * The disks whose secondary replicas this node is resyncing, or cannot resync because the other node
+   * reported a problem. Undefined if there are none.
    */
   readonly mirrors?: readonly {
     readonly disk: string;
     readonly left_bytes: number;
-    /** An estimate, once the resync has advanced. */
+    /** The estimated remaining time. It is set once the resync has made progress. */
     readonly left_s?: number;
     readonly problem?: string;
-    /** It has failed for as long as a lost host is waited for: `since` of the pair that is meant. */
+    /**
+     * Set once the secondary replica has kept failing for as long as repair waits for a lost host. The value
+     * is `mirror.since`, which identifies the pair of replicas.
+     */
     readonly keeps_failing?: number;
-    /** It has not advanced for a minute, or its attempts keep failing. */
+    /** The resync has made no progress for a minute, or its attempts keep failing. */
     readonly stalled?: true;
-    /** Why they fail. */
+    /** Why the attempts to resync fail. */
     readonly stall_cause?: string;
   }[];
-  /** By the UUID of each primary disk that is connected to its secondary. */
+  /** The write path of each primary replica on this node that is connected to its secondary, by disk UUID. */
   readonly write_paths?: Readonly<Record<string, WritePath>>;
   readonly os: readonly string[];
-  /** Feature levels that its agent knows. Absent: the first. */
+  /** The feature levels that the node's agent supports. If undefined, it supports only level 1. */
   readonly levels?: KnownLevels;
-  /** The version of its agent. Absent: 0.1.0. */
+  /** The version of the node's agent. If undefined, it is 0.1.0. */
   readonly version?: string;
-  /** Names of the instances that it has backups of. Absent: none. */
+  /** The names of the instances that the node has exports of. Undefined if there are none. */
   readonly backups?: readonly string[];
   /**
-   * Path of the program that would reboot it, which it lacks. Absent: it has one, or its agent does not say.
+   * The path of the reboot program, if the node lacks that program. Undefined if the node has it, or if its
+   * agent does not report this.
    */
   readonly no_reboot_program?: string;
   /** Its agent is carrying out a planned shutdown. */
   readonly shutting_down?: true;
-  /** What the host says to be wrong with itself. Absent: nothing. */
+  /** The fault for which the host reports itself as degraded. Undefined if it is healthy. */
   readonly ailing?: string;
-  /** Storage directories that hang or fail, a sentence each. Absent: none. */
+  /** One sentence for each storage directory that hangs or fails. Undefined if there are none. */
   readonly storage_problems?: readonly string[];
   /** The reason of each storage problem. Releases up to 0.2.0 do not report them. */
   readonly storage_reasons?: readonly ErrorInfo[];
-  /** Filters and network services that fail, or were just repaired. Absent: none. */
+  /** The network filters and services that fail, or were just repaired. Undefined if there are none. */
   readonly network_problems?: readonly string[];
-  /** The NICs of its running guests that it cannot restore. Absent: none. */
+  /** The NICs of running guests that the node cannot restore. Undefined if there are none. */
   readonly broken_nics?: readonly BrokenNic[];
-  /** The copies of other nodes that it has refused. Absent: none. */
+  /**
+   * The hosts that this node has refused because they are copies of other nodes. Undefined if there are none.
+   */
   readonly copies?: readonly NodeCopy[];
-  /** Earlier releases have no probes. */
+  /** The results of the host's health checks. Undefined if it runs an earlier release. */
   readonly probes?: ProbeReport;
-  /** Guests that shut themselves down here, and the epoch that they had. Absent: none. */
+  /** The guests that shut themselves down on this node, each with its epoch. Undefined if there are none. */
   readonly ended?: readonly { readonly uuid: string; readonly epoch: number }[];
   /**
-   * How the guests that should run here have ended, until they run again. Absent: none, or an earlier
-   * release.
+   * Why guests that should run on this node have ended. An entry stays until its guest runs again. Undefined
+   * if there are none, or if the node runs an earlier release.
    */
   readonly endings?: readonly import('./guest-endings.ts').ReportedEnding[];
   /** Its wall clock when it sent its last renewal. Earlier releases do not report it. */
@@ -311,8 +349,11 @@ export interface Progress {
 
 export class NodeCallError extends Error {
   /**
-   * `failed`: the node tried and says why. `node-lost`: evidence ended the step. `refused`: step closed,
-   * stale term or no lease. `canceled`: by signal.
+   * Why the call failed:
+   * - `failed`: the node tried the verb and reported an error.
+   * - `node-lost`: there is evidence that the node is lost.
+   * - `refused`: the step is closed, the term is stale, or the node has no lease.
+   * - `canceled`: the call's signal was aborted.
    */
   readonly code: 'failed' | 'node-lost' | 'refused' | 'canceled';
   constructor(code: NodeCallError['code'], message: string, info?: ErrorInfo) {
@@ -324,7 +365,8 @@ export class NodeCallError extends Error {
 }
 
 /**
- * An operator-visible failure, with Ganeti's class and code: [class, [message, ecode]] is the op's result.
+ * A failure that the operator sees, with Ganeti's error class and code. The op's result becomes
+ * `[class, [message, ecode]]`.
  */
 export class OpError extends Error {
   readonly kind: 'OpPrereqError' | 'OpExecError' | 'ParameterError' | 'HooksAbort';
@@ -351,26 +393,26 @@ export class OpError extends Error {
 
 export interface StepOptions<V extends VerbName> {
   /**
-   * What undoes this step, as data: recorded before the step begins, so that a leader that never saw the
-   * opcode run can undo it.
+   * The verb and arguments that undo this step. They are recorded before the step begins, so that a later
+   * leader can undo it without running the opcode.
    */
   readonly undo?: { [U in VerbName]: { verb: U; args: NodeVerbs[U]['args'] } }[VerbName];
-  /** The node being lost does not fail the opcode: the step ends with null. */
+  /** If true, the loss of the node does not fail the opcode, and the step returns null. */
   readonly tolerate_lost?: boolean;
   /** Computes configuration changes to commit in one entry with the step's result. */
   readonly commit?: (result: NodeVerbs[V]['result']) => readonly Command[];
 }
 
-/** All of a durable function's dealings with the world. */
+/** The interface through which an opcode does everything that has an effect or can vary between runs. */
 export interface OpContext {
   readonly job: number;
   readonly op: number;
   /**
-   * The state as of now; anything decided from it must go through `learn`, or be re-checked by a condition in
-   * a command.
+   * The current state. A decision that is based on it must be made inside `learn`, or be checked again by a
+   * condition in a command.
    */
   readonly state: StateView;
-  /** A recorded act on a node. Returns the recorded result on replay. */
+  /** Runs a verb on a node as a recorded step. A replay returns the recorded result. */
   step<V extends VerbName>(
     name: string,
     node: string,
@@ -379,10 +421,10 @@ export interface OpContext {
     options?: StepOptions<V>,
   ): Promise<NodeVerbs[V]['result']>;
   /**
-   * Changes the configuration; a refusal becomes an {@link OpError}. Returns each command's apply value.
-   * @param undo restores the configuration when the job is undone
-   * @param extra follow `commands` in the same entry. A replay does not compare them, so a release that lacks
-   * them can resume the job.
+   * Changes the configuration, and returns the result of each command. A refusal becomes an {@link OpError}.
+   * @param undo The commands that restore the configuration if the op is rolled back.
+   * @param extra Commands that follow `commands` in the same entry. A replay does not compare them, so a
+   * release that lacks them can resume the job.
    */
   commit(
     name: string,
@@ -390,23 +432,29 @@ export interface OpContext {
     undo?: readonly Command[],
     extra?: readonly Command[],
   ): Promise<readonly unknown[]>;
-  /** Records what `fn` found (a choice, a time, an id, a reading): plain data. */
+  /**
+   * Runs `fn` and records its result, such as a choice, a time or an ID. A replay returns the recorded result
+   * without calling `fn`. The result must be plain data.
+   */
   learn<T>(name: string, fn: () => T | Promise<T>): Promise<T>;
-  /** From here on the op is not undone by a failure: what was built stays, the error is reported. */
+  /** After this call, a failure no longer rolls the op back. The changes stay, and the error is reported. */
   pointOfNoReturn(): void;
   time(): Promise<number>;
   uuid(name: string): Promise<string>;
   log(text: string, kind?: 'message' | 'warning'): Promise<void>;
   /**
-   * Tells whoever moves an instance here where its disks are taken: a line of Ganeti's log type
-   * `remote-import`.
+   * Writes a job log entry of Ganeti's type `remote-import`. It tells the tool that moves an instance to this
+   * cluster where to send the disks.
    */
   logImport(offer: ImportOffer): Promise<void>;
-  /** Not recorded: shown to whoever watches. */
+  /** Sends a progress message to the job's watchers. It is not recorded. */
   progress(p: Progress): void;
-  /** Sleeps durably: a new leader sleeps only the rest. Interrupted by cancellation. */
+  /**
+   * Sleeps until a recorded time, so that a new leader sleeps only for the remainder. A cancellation
+   * interrupts it.
+   */
   sleep(name: string, ms: number): Promise<void>;
-  /** Throws if cancellation was requested. Called by every step by itself. */
+  /** Throws if cancellation was requested. Every step calls this automatically. */
   checkCanceled(): void;
   readonly ports: Pick<
     OpsPorts,
@@ -435,9 +483,9 @@ export type GuestEffect = 'none' | 'power' | 'ownership';
 
 export interface Opcode<P> {
   readonly id: string;
-  /** Raise when steps, their order or their arguments change. */
+  /** Increment this when the opcode's steps, their order or their arguments change. */
   readonly version: number;
-  /** The hook scripts that run before and after it. Absent: none. */
+  /** The hook scripts that run before and after the opcode. Undefined if it has no hooks. */
   readonly hooks?: HookSpec;
   readonly rights: OpRights;
   /**
@@ -448,24 +496,26 @@ export interface Opcode<P> {
   /** Ganeti's one-line summary, e.g. `INSTANCE_CREATE(web1)`. */
   summary(params: P): string;
   locks(params: P, state: StateView): readonly LockWish[];
-  /** Absent: `power`. */
+  /**
+   * Returns the op's effect on the guest of the named instance. If it is undefined, the effect is `power`.
+   */
   effectOnGuest?(params: P, instance_name: string): GuestEffect;
   /**
-   * Those that it needs from now to its end, undoing included, once the state shows what it has chosen; null:
-   * still all.
-   * @param plan what its first step, `plan`, has recorded; null: nothing yet
+   * Returns the locks that the op still needs until its end, including a rollback, once the state shows which
+   * nodes it has chosen. Returns null while it needs all of its locks.
+   * @param plan The result of its first step, `plan`, or null if that is not available yet.
    */
   locksLeft?(params: P, state: StateView, plan: unknown): readonly LockWish[] | null;
   /**
-   * It spends its time waiting for jobs of its own: it counts not against the number of running jobs, or it
-   * might wait for ever. Nor may it take the lock `cluster`: whoever waited for that would stand between it
-   * and them.
+   * Set this if the opcode mainly waits for child jobs. It then does not count against `max_running_jobs`,
+   * because it could otherwise wait forever for its children to get a slot. It must not take the `cluster`
+   * lock either, because a job that waits for that lock exclusively would block the children.
    */
   readonly waits_for_jobs?: true;
   run(ctx: OpContext, params: P): Promise<unknown>;
 }
 
-/** What watchers see of a job, besides state changes. */
+/** A progress message for the watchers of a job. */
 export interface JobProgress {
   readonly job: number;
   readonly op: number;
@@ -474,22 +524,28 @@ export interface JobProgress {
 }
 
 export interface JobEngine {
-  /** Takes up the leader's duty for this term; the own-term entry must be applied. Idempotent per term. */
+  /**
+   * Starts running jobs as the leader of this term. The first entry of the term must already be applied. A
+   * second call for the same term does nothing.
+   */
   start(term: number): void;
-  /** Stops at once: nothing that was begun goes on, no proposal leaves afterwards. */
+  /** Stops the engine immediately. Running jobs do not continue, and nothing more is proposed. */
   stop(): void;
   /** Must be called after every applied batch while started (new jobs, cancellations). */
   wake(): void;
   /**
-   * Must be called when a node has reported, or evidence may have come: jobs wait for these, which are in no
-   * entry.
+   * Must be called when a node has sent a report, or when new fencing evidence may exist. Jobs wait for both,
+   * and neither arrives through the Raft log.
    */
   nodesChanged(): void;
   onProgress(handler: (p: JobProgress) => void): () => void;
-  /** What a waiting job waits for, in words; null when it does not wait. */
+  /** Describes what a job is waiting for. Returns null if it is not waiting. */
   why(job: number): string | null;
   wait(job: number): JobWait;
-  /** What a job that runs last told of itself, beside its steps; null: nothing. */
+  /**
+   * Returns the last progress message of a running job's opcode, not counting those of its steps. Returns
+   * null if there is none.
+   */
   doing(job: number): string | null;
 }
 
@@ -506,6 +562,6 @@ export interface SharedPoolSpace {
 /** How the writes to a mirrored disk reach its secondary replica. */
 export interface WritePath {
   readonly fast: boolean;
-  /** What frees space on both replicas: the zeros that the guest writes, or its discards as well. */
+  /** Which guest operations free space on both replicas: only writing zeros, or discards as well. */
   readonly frees?: 'zeros' | 'discards';
 }

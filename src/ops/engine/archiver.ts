@@ -1,13 +1,13 @@
-/** Jobs that ended long ago leave the queue by themselves, as Ganeti's watcher has them do. */
+/** Archives jobs that ended long ago, as Ganeti's watcher does. */
 import type { StateView } from '../../config/api.ts';
 import { startTask } from '../../runtime/task.ts';
 import type { OpsPorts } from '../types.ts';
 
-/** Ganeti's. */
+/** The same delay as in Ganeti. */
 export const archive_after_s = 6 * 3600;
-const look_every_ms = 10 * 60_000;
+const check_interval_ms = 10 * 60_000;
 
-/** Ids of those that ended at `before_s` or earlier, and on which no other waits. */
+/** Returns the IDs of the jobs that ended at `before_s` or earlier and on which no unfinished job depends. */
 export function endedBefore(state: StateView, before_s: number): readonly number[] {
   const needed = new Set<number>();
   const ended: number[] = [];
@@ -23,7 +23,7 @@ export type ArchiverDeps = Pick<
   'state' | 'propose' | 'now_ms' | 'wall_s' | 'after' | 'log' | 'tasks'
 >;
 
-/** On the leader, for one term. To what ends it. */
+/** Starts the archiver, which runs on the leader for one term. Returns a function that stops it. */
 export function startArchiver(deps: ArchiverDeps): () => void {
   /**
    * When this leader first saw that each job had ended. A job's own timestamp may come from a wrong clock.
@@ -36,7 +36,7 @@ export function startArchiver(deps: ArchiverDeps): () => void {
     ended_ms = new Map(ended.map((id) => [id, ended_ms.get(id) ?? deps.now_ms()]));
   }
 
-  async function look(): Promise<void> {
+  async function archiveOldJobs(): Promise<void> {
     const time = deps.wall_s();
     noteEnded();
     const jobs = [...ended_ms].flatMap(([id, at_ms]) =>
@@ -46,8 +46,8 @@ export function startArchiver(deps: ArchiverDeps): () => void {
   }
 
   return startTask(deps, 'job-archiving', {
-    every_ms: look_every_ms,
+    every_ms: check_interval_ms,
     on_failure: ['info', 'cannot archive old jobs; retrying later'],
-    run: look,
+    run: archiveOldJobs,
   }).stop;
 }

@@ -1,7 +1,6 @@
 /**
- * The fingerprint of what a step was asked to do. A replay that asks for something else under the same number
- * must be noticed, so equal requests give equal hashes whatever the order of their keys, and different ones
- * differ.
+ * Hashes the request of a job step. The engine uses the hash to detect a replay that makes a different
+ * request under the same step number. Equal requests have equal hashes, whatever the order of their keys.
  */
 import { createHash } from 'node:crypto';
 
@@ -18,7 +17,7 @@ export function canonicalJson(value: unknown): string {
   return JSON.stringify(value ?? null);
 }
 
-/** 32 hex digits over verb, node and arguments. */
+/** Returns a hash of the verb, the node and the arguments, as 32 hex digits. */
 export function argsHash(verb: string, node: string, args: unknown): string {
   return createHash('sha256')
     .update(canonicalJson([verb, node, args]))
@@ -27,8 +26,8 @@ export function argsHash(verb: string, node: string, args: unknown): string {
 }
 
 /**
- * What a value is after it was recorded: plain data, so that the first run sees exactly what a replay will
- * see.
+ * Converts a value to the plain JSON data that would be recorded, so that the first run sees exactly what a
+ * replay will see.
  */
 export function toPlain<T>(value: T): T {
   if (value === undefined || value === null) return null as T;

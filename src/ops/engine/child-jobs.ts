@@ -1,8 +1,10 @@
 /**
- * Jobs that a job has done by others: submitted once whatever becomes of the leader, and waited for or not.
+ * Lets a job submit child jobs and wait for them. Each child is submitted exactly once, even if the leader
+ * changes.
  *
- * They take their own locks and are jobs like all others: seen, waited for, canceled. Only an op that counts
- * not against the number of running jobs (`waits_for_jobs`) may wait for them, or it might wait for ever.
+ * Child jobs are ordinary jobs: they take their own locks, and users can list, watch and cancel them. An
+ * opcode may only wait for its children if it sets `waits_for_jobs`, which exempts it from the limit on
+ * running jobs. Otherwise it could wait forever.
  */
 
 import { isFinal } from '../../config/jobs/job-status.ts';
@@ -15,21 +17,25 @@ import type { RunContext } from './op-context.ts';
 
 export interface ChildEnd {
   readonly job: number;
-  /** null: it succeeded. Otherwise what became of it, for people. */
+  /** Null if the job succeeded. Otherwise a description of the outcome for the user. */
   readonly problem: string | null;
   /** The reason of its error, or `other` if it has none. */
   readonly info: ErrorInfo;
 }
 
-/** Lines of a trail that are handed down: a thousand jobs with them are one entry of the log. */
-const most_inherited = 20;
+/**
+ * How many entries of the parent's reason trail a child job inherits. The limit is needed because a thousand
+ * child jobs may be submitted in a single Raft log entry.
+ */
+const max_inherited_reasons = 20;
 
 /**
- * Submits one job for each op, or for several that are done one after the other, all or none, once. To their
- * ids, or to none if that was so long ago that they are not known any more.
- * @param name unique within the op
- * @param at_a_time each job waits for the end of the one that is this many places before it
- * @param project the UUID of the project that confines the jobs, as if a member had submitted them
+ * Submits one job for each element of `ops`. An element that is an array becomes one job with several
+ * opcodes. The submission is atomic and happens only once. Returns the job IDs, or an empty list if the
+ * submission is so old that they are no longer known.
+ * @param name Must be unique within the op.
+ * @param at_a_time Limits concurrency: each job depends on the job that is this many places before it.
+ * @param project The UUID of the project that confines the jobs, as if a member had submitted them.
  */
 export async function submitChildren(
   ctx: RunContext,
@@ -41,7 +47,9 @@ export async function submitChildren(
 ): Promise<readonly number[]> {
   const request_id = `job-${ctx.job}-${ctx.op}-${name}`;
   const parent = ctx.state.get('jobs', jobKey(ctx.job));
-  const inherited = parent ? [...parent.reason.slice(0, most_inherited), opcodeReasons(parent)[ctx.op]!] : [];
+  const inherited = parent
+    ? [...parent.reason.slice(0, max_inherited_reasons), opcodeReasons(parent)[ctx.op]!]
+    : [];
   const reason = [...inherited, ['skein', why, 0] as const];
   await ctx.commit(`submit-${name}`, [
     {
@@ -60,17 +68,20 @@ export async function submitChildren(
   return ctx.learn(`jobs-${name}`, () => ctx.state.get('requests', request_id)?.jobs ?? []);
 }
 
-/** The source by which a job's reasons name the opcode that has submitted it; null if no job has. */
+/**
+ * Returns the source (`gnt:opcode:…`) that names the parent opcode in a job's reason trail. Returns null if
+ * the job was not submitted by another job.
+ */
 export function parentSource(reason: ReasonTrail): string | null {
   const [parent = '', last] = reason.slice(-2).map(([source]) => source);
   return last === 'skein' && parent.startsWith('gnt:opcode:') ? parent : null;
 }
 
 /**
- * Submits one job, once, and resolves with what became of it when it has ended.
- * @param name unique within the op
- * @param isEnough from when this is true of the state the job is canceled, and its end awaited
- * @param enough_ms with `isEnough`: the same after so long
+ * Submits one child job, exactly once, and resolves with its outcome when it has ended.
+ * @param name Must be unique within the op.
+ * @param isEnough As soon as this returns true, the child is canceled. Its end is still awaited.
+ * @param enough_ms The child is also canceled after this time. Only used together with `isEnough`.
  */
 export async function runChild(
   ctx: RunContext,
@@ -118,13 +129,13 @@ function endOf(ctx: RunContext, job: number): Omit<ChildEnd, 'job'> | string | n
   return failed === undefined ? problem : { problem, info: opErrorInfo(failed) };
 }
 
-/** One that has left the state has, too. */
+/** A job that is no longer in the state also counts as ended. */
 export function hasEnded(ctx: RunContext, job: number): boolean {
   const found = ctx.state.get('jobs', jobKey(job));
   return found === undefined || isFinal(found.status);
 }
 
-/** Null if it has succeeded. */
+/** Returns why a finished job did not succeed, or null if it succeeded. */
 export function problemOf(ctx: Pick<RunContext, 'state'>, job: number): string | null {
   const found = ctx.state.get('jobs', jobKey(job));
   if (found === undefined) return 'it was archived before its result was read';

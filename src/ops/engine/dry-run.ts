@@ -1,6 +1,7 @@
 /**
- * A dry run is the opcode itself up to its first act: it learns, decides, and asks nodes what they have, and
- * ends well where it would begin to change something. So it refuses what the real one would.
+ * Implements dry runs. A dry run executes the real opcode, including its checks and its read-only node calls,
+ * and ends successfully just before the first change. It therefore rejects the same requests as a real run
+ * would up to that point.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -10,9 +11,9 @@ import { verbTraits } from '../verbs/node-verbs.ts';
 import type { RunContext } from './op-context.ts';
 import { opErrorOfRefusal } from './op-result.ts';
 
-/** Not an error: the op would have begun. */
+/** Thrown to end a dry run where the op would make its first change. It does not indicate a failure. */
 export class DryRunEnds extends Error {
-  /** Of the op. */
+  /** The result that the op reports. */
   readonly result: unknown;
   constructor(result: unknown) {
     super('this was a dry run');
@@ -21,11 +22,14 @@ export class DryRunEnds extends Error {
   }
 }
 
-/** For checks that the real job leaves to its acts, or to the jobs that it submits. */
+/**
+ * Lets an opcode make extra checks in a dry run, which a real run leaves to its later steps or to its child
+ * jobs.
+ */
 export const isDryRun = ({ state, job, op }: RunContext): boolean =>
   state.get('jobs', jobKey(job))?.ops[op]?.input['dry_run'] === true;
 
-/** The same context, with nothing in it that acts. */
+/** Wraps a context so that every operation that would change something ends the dry run instead. */
 export function dryContext(context: RunContext): RunContext {
   let result: unknown = null;
   function end(): never {
@@ -49,7 +53,8 @@ export function dryContext(context: RunContext): RunContext {
         commands: [...commands, ...extra],
       });
       if (!foreseen.ok) throw opErrorOfRefusal(foreseen.error);
-      // A job reserves its quota before it has made all of its checks.
+      // A quota reservation does not end the dry run, because a job reserves its quota before it has made all
+      // of its checks.
       return commands.length === 1 && commands[0]?.type === 'quota-hold' ? [null] : end();
     },
     commitNow: end,

@@ -5,13 +5,13 @@ import { createScheduler, type Scheduler } from './scheduler.ts';
 import { createSession, isRefusal, messageOf, type Session } from './session.ts';
 
 const settle_first_ms = 250;
-const settle_most_ms = 30_000;
+const settle_max_ms = 30_000;
 
 export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Opcode<unknown>>): JobEngine {
   const handlers = new Set<(progress: JobProgress) => void>();
   let term = 0;
   let scheduler: Scheduler | null = null;
-  /** The last session, until the fate of what it proposed is known. */
+  /** The previous session. It is kept until the outcome of all its proposals is known. */
   let unsettled: Session | null = null;
   let wake_pending = false;
   let settling: Task | null = null;
@@ -37,12 +37,15 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
     scheduler = null;
     unsettled = session;
     if (outcome_unknown) settle(settle_first_ms);
-    else settle(settle_most_ms / 10);
+    else settle(settle_max_ms / 10);
   }
 
-  /** Finds out, by an entry of our own, that everything proposed before is decided; then goes on. */
+  /**
+   * Commits an empty entry, which proves that all earlier proposals have been decided, and then opens a new
+   * session.
+   */
   function settle(first_ms: number): void {
-    const backoff = new Backoff(2 * first_ms, settle_most_ms);
+    const backoff = new Backoff(2 * first_ms, settle_max_ms);
     async function run(signal: AbortSignal): Promise<number | null> {
       try {
         await ports.propose({ type: 'batch', time: ports.wall_s(), commands: [] });
@@ -70,8 +73,8 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
   function wake(): void {
     if (wake_pending || scheduler === null) return;
     wake_pending = true;
-    // Joins the wakes of one turn, and keeps proposals out of the caller's stack (it may be applying
-    // entries).
+    // The microtask merges all wake-ups of one event loop turn. It also keeps proposals out of the stack of
+    // the caller, which may be applying Raft log entries.
     queueMicrotask(() => {
       wake_pending = false;
       scheduler?.update();
@@ -84,7 +87,8 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
     const ending = scheduler;
     scheduler = null;
     if (!ending) return;
-    // Its proposals may still commit, so its bars stay until a later term's own entry has decided about them.
+    // The session's proposals may still commit. The leases that it has barred therefore stay barred until a
+    // later term has committed an entry of its own.
     unsettled = ending.session;
     ending.session.halt(true, 'stopped');
   }

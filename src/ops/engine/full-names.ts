@@ -1,6 +1,7 @@
 /**
- * Short names in submitted opcodes: `web1` for `web1.example.org` where that is the only one, as Ganeti takes
- * them. They are replaced once, when a job is taken in: later the same word might mean another instance.
+ * Expands short names in submitted opcodes as Ganeti does: `web1` becomes `web1.example.org` if that is the
+ * only match. Names are expanded once, at submission, because the same short name might later match another
+ * instance.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -18,7 +19,10 @@ interface Named {
   readonly uuid: string;
 }
 
-/** What a word means: a name in any letter case, a UUID, or the first parts of one name alone. */
+/**
+ * Finds the object that the user means by `typed`: a name in any letter case, a UUID, or the leading
+ * dot-separated labels of exactly one name.
+ */
 export function findNamed<T extends Named>(all: readonly T[], typed: string): T | undefined {
   const word = normalizeName(typed);
   const exact =
@@ -28,7 +32,7 @@ export function findNamed<T extends Named>(all: readonly T[], typed: string): T 
   return others.length > 0 ? undefined : found;
 }
 
-/** {@link findNamed} among the instances, without going through them. */
+/** Like {@link findNamed} for instances, but uses an index instead of scanning them all. */
 export function findNamedInstance(state: StateView, typed: string): Instance | undefined {
   const word = normalizeName(typed);
   return (
@@ -38,14 +42,20 @@ export function findNamedInstance(state: StateView, typed: string): Instance | u
   );
 }
 
-/** The word itself where it is a UUID, or means none or several. */
+/**
+ * Returns the full name for `word`. Returns `word` unchanged if it is a UUID, matches nothing, or is
+ * ambiguous.
+ */
 function fullName(word: unknown, find: (word: string) => Named | undefined): unknown {
   if (typeof word !== 'string') return word;
   const found = find(word);
   return found === undefined || found.uuid === word ? word : found.name;
 }
 
-/** Names that instances are about to get: until then nobody else is meant by them. */
+/**
+ * Returns the names that these ops will give to new or renamed instances. Such a name must not be expanded to
+ * the name of an existing instance.
+ */
 function comingNames(ops: readonly OpInput[]): ReadonlySet<unknown> {
   return new Set(
     ops.flatMap(({ OP_ID, instance_name, new_name }) => {
@@ -55,7 +65,10 @@ function comingNames(ops: readonly OpInput[]): ReadonlySet<unknown> {
   );
 }
 
-/** @param ops of everything that is submitted together */
+/**
+ * Returns a function that expands the short names in an opcode.
+ * @param ops The opcodes of all jobs that are submitted together.
+ */
 export function fullNames(state: StateView, ops: readonly OpInput[]): (op: OpInput) => OpInput {
   let coming: ReadonlySet<unknown> | null = null;
   const nodeOf = (word: unknown) => fullName(word, (text) => findNamed(state.list('nodes'), text));
@@ -66,7 +79,8 @@ export function fullNames(state: StateView, ops: readonly OpInput[]): (op: OpInp
       ...ops,
       ...state.find('jobs', 'open').flatMap((job) => job.ops.map(({ input }) => input)),
     ]);
-    // Its own short name is a good one to rename an instance to.
+    // An instance may be renamed to its own short name, so the name is still expanded if it equals the op's
+    // `new_name`.
     return coming.has(normalizeName(String(word))) && word !== new_name ? normalizeName(String(word)) : full;
   }
   return (op) => {

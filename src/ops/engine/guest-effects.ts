@@ -1,6 +1,6 @@
 /**
- * What a running job does to the guests of the instances that it has locked. Repair decides by this whether
- * to wait for it. Pure.
+ * Pure functions that tell how a running job affects the guests of the instances that it has locked.
+ * Automatic repair uses them to decide whether to wait for the job or to interrupt it.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -19,11 +19,17 @@ export const instanceLock = (name: string): string => `${instance_prefix}${name}
 export const lockedInstances = ({ locks }: Job): readonly string[] =>
   locks.flatMap(({ name }) => (name.startsWith(instance_prefix) ? name.slice(instance_prefix.length) : []));
 
-/** @param is_lost there is evidence that the guest does not run on its node any more */
+/**
+ * Returns whether a repair may interrupt a job that has this effect on the guest.
+ * @param is_lost True if there is evidence that the guest no longer runs on its node.
+ */
 export const mayInterrupt = (effect: GuestEffect, is_lost: boolean): boolean =>
   effect === 'none' || (effect === 'power' && is_lost);
 
-/** `pre`: the running op has not acted yet. `post`: it has done all of its work. */
+/**
+ * Returns `pre` if the running op is in its pre hooks and has changed nothing yet, `post` if it has done all
+ * of its work and is in its post hooks, and null otherwise.
+ */
 export function hookPhase(state: Pick<StateView, 'get'>, job: Job): 'pre' | 'post' | null {
   const op = job.ops.findLastIndex(hasBegun);
   for (let at = 0; ; at++) {
@@ -46,17 +52,20 @@ function declaredEffect(opcodes: Opcodes, { input }: JobOp, instance_name: strin
   }
 }
 
-/** Whether a node's report from before this job may be wrong about the guest. */
+/**
+ * Returns whether the job may have changed the guest's state, which would make a node's report from before
+ * the job outdated.
+ */
 export const mayHaveStarted = (opcodes: Opcodes, job: Job, instance_name: string): boolean =>
   job.ops.some((op) => hasBegun(op) && declaredEffect(opcodes, op, instance_name) !== 'none');
 
-/** Whether that is true of all ops of a job, including those that have not begun. */
+/** Returns whether no op of the job affects the guest, including the ops that have not begun. */
 export const leavesGuestAlone = (opcodes: Opcodes, job: Job, instance_name: string): boolean =>
   job.ops.every((op) => declaredEffect(opcodes, op, instance_name) === 'none');
 
 /**
- * Whether the job has this instance's lock only for its other ops, as a scheduled backup does while it
- * prunes.
+ * Returns whether the job holds this instance's lock although its current op does not need it. An example is
+ * a scheduled backup while it prunes old backups.
  */
 export function holdsForOtherOps(
   opcodes: Opcodes,
@@ -79,7 +88,10 @@ export function holdsForOtherOps(
   }
 }
 
-/** Every other op that has ended leaves the guest as the configuration wants it. */
+/**
+ * Only a shutdown with `no_remember` keeps a guest stopped against its configured state. Every other finished
+ * op leaves the guest in the configured state.
+ */
 const keepsStopped = ({ input }: JobOp): boolean =>
   input.OP_ID === 'OP_INSTANCE_SHUTDOWN' && Boolean(input['no_remember']);
 

@@ -25,7 +25,7 @@ import { EngineStopped } from './op-result.ts';
 import type { RunningJobs, SchedulerParts } from './running-jobs.ts';
 import { messageOf } from './session.ts';
 
-/** What is needed here of a job that waits. */
+/** The fields of a waiting job that this module needs. */
 interface Waiting {
   readonly job: Job;
   readonly urgent: boolean;
@@ -34,17 +34,17 @@ interface Waiting {
 }
 
 /**
- * A short job ends by itself within this time, and so does one that has lost its node and can tell its own
- * error.
+ * How long a repair waits before it interrupts a job. Within this time a short job ends by itself, and a job
+ * that has lost its node fails with its own error message.
  */
 const patience_ms = 2_000;
-const look_every_ms = 500;
+const check_interval_ms = 500;
 
 const instanceName = (repair: Job): string => String(repair.ops[0]!.input['instance_name']);
 
 /**
- * The locks of an urgent repair. A failover does without a possible target that a job holds which cannot be
- * interrupted.
+ * Returns the locks of an urgent repair. A failover does not wait for a possible target node whose lock is
+ * held by a job that cannot be interrupted.
  */
 export function repairLocks(
   { opcodes, locks }: Pick<SchedulerParts, 'opcodes' | 'locks'>,
@@ -64,7 +64,7 @@ export function repairLocks(
   return wishes.map((wish) => (!needed.has(wish.name) && isTaken(wish) ? { ...wish, if_free: true } : wish));
 }
 
-/** Call the returned function whenever jobs have been scheduled. */
+/** Returns a function that the scheduler must call after each scheduling pass. */
 export function createInterruptions(
   { session, opcodes, locks }: SchedulerParts,
   waiting: ReadonlyMap<number, Waiting>,
@@ -72,10 +72,10 @@ export function createInterruptions(
 ): () => void {
   const { ports } = session;
   const { state } = ports;
-  /** When each repair was first seen to wait. */
+  /** The time at which each repair was first seen waiting. */
   const since_ms = new WeakMap<Waiting, number>();
-  /** Jobs with a proposal under way. */
-  const asked = new Set<number>();
+  /** The jobs for which a cancellation or an unlock has been proposed and is not decided yet. */
+  const interrupting = new Set<number>();
 
   function cancel(holder: Job, repair: Job): Promise<unknown> {
     const time = ports.wall_s();
@@ -88,13 +88,17 @@ export function createInterruptions(
     return session.propose({ type: 'batch', time, commands });
   }
 
-  /** Post hooks are not cut short: their job gives up the lock instead. null: there is nothing more to do. */
+  /**
+   * Cancels the job that holds the lock. If that job is in its post hooks, they continue and the job only
+   * releases the lock. Returns null if there is nothing more to do.
+   */
   function interrupt(holder: Job, repair: Job, lock: string): Promise<unknown> | null {
     const is_last_op = holder.ops.at(-1)!.start_timestamp !== null;
     const level = state.get('cluster', cluster_key)?.feature_level ?? 1;
     if ((is_last_op || holder.cancel_requested) && hookPhase(state, holder) === 'post')
       return levelHasCommand(level, 'job-unlock') ? running.unlock(holder.id, [lock]) : null;
-    // An op that does not need the instance may hang in a step that no cancellation ends.
+    // If the current op does not need the instance, release the lock instead. The op may hang in a step that
+    // a cancellation cannot end.
     const name = instanceName(repair);
     const is_spare = lock === instanceLock(name) && holdsForOtherOps(opcodes, state, holder, name);
     if ((is_last_op || holder.cancel_requested) && is_spare && levelHasCommand(level, 'job-unlock'))
@@ -111,23 +115,23 @@ export function createInterruptions(
     for (const wish of wishes.filter(({ if_free }) => !if_free)) {
       for (const id of locks.holders(wish)) {
         const holder = state.get('jobs', jobKey(id));
-        if (holder === undefined || holder.locks.length === 0 || asked.has(id)) continue;
+        if (holder === undefined || holder.locks.length === 0 || interrupting.has(id)) continue;
         const has_instance = wish.name === instanceLock(name);
         if (!mayInterrupt(effectOf(opcodes, state, holder, name), is_lost && has_instance)) continue;
         const proposal = interrupt(holder, repair, wish.name);
         if (proposal === null) continue;
-        asked.add(id);
+        interrupting.add(id);
         proposal
           .catch((error: unknown) => {
             if (!(error instanceof EngineStopped))
               ports.log('debug', `job ${id} was not interrupted: ${messageOf(error)}`);
           })
-          .finally(() => asked.delete(id));
+          .finally(() => interrupting.delete(id));
       }
     }
   }
 
-  function look(): number | null {
+  function checkRepairs(): number | null {
     if (!session.live) return null;
     const repairs = [...waiting.values()].filter(({ urgent, place }) => urgent && place === 'queue');
     if (repairs.length === 0) return null;
@@ -136,10 +140,10 @@ export function createInterruptions(
       if (!since_ms.has(repair)) since_ms.set(repair, now_ms);
       if (now_ms - since_ms.get(repair)! >= patience_ms) clearWay(repair);
     }
-    return look_every_ms;
+    return check_interval_ms;
   }
 
-  const task = startTask(ports, null, { run: look });
+  const task = startTask(ports, null, { run: checkRepairs });
   return () => {
     if (task.isIdle()) task.wake();
   };

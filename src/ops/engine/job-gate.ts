@@ -1,6 +1,6 @@
 /**
- * What must be true before a job may ask for its locks: its opcodes can be read, and what it depends on has
- * ended as it asked for. Pure.
+ * Pure checks that a job must pass before it requests its locks: its opcodes can be parsed, and the jobs that
+ * it depends on have ended with the required status.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -18,13 +18,14 @@ export type Gate =
   | { readonly type: 'wait'; readonly job: number }
   | { readonly type: 'never'; readonly error: OpError };
 
-/** Whether the jobs that this one depends on have ended, and as it wants. */
+/** Checks whether the jobs that this job depends on have ended with the required status. */
 export function dependencyGate(state: StateView, job: Job): Gate {
   for (const { job: wanted, states } of job.depends) {
     const other = state.get('jobs', jobKey(wanted));
     if (!other) {
       const was_there = wanted < (state.get('meta', meta_key)?.next_job ?? 1);
-      // Ended long ago and forgotten: enough for who only wants it ended.
+      // The dependency has been archived, so it has ended. That is enough if no particular status is
+      // required.
       if (was_there && states.length === 0) continue;
       const what = was_there ? 'has been archived, so its result is unknown' : 'does not exist';
       return never(`job ${job.id} depends on job ${wanted}, which ${what}`);
@@ -44,9 +45,8 @@ function never(message: string): Gate {
 }
 
 /**
- * Reads the opcodes of a submission without doing anything; for whoever accepts jobs, so that bad input is
- * refused before it is queued. Throws an {@link OpError} that names the operation, the parameter, its value
- * and what was expected.
+ * Validates the opcodes of a submission without running them, so that bad input is refused before it is
+ * queued. Throws an {@link OpError} that names the operation, the parameter, its value and what was expected.
  */
 export function checkOps(opcodes: ReadonlyMap<string, Opcode<unknown>>, ops: readonly OpInput[]): void {
   ops.forEach((input, position) => {
@@ -68,7 +68,7 @@ export function checkOps(opcodes: ReadonlyMap<string, Opcode<unknown>>, ops: rea
   });
 }
 
-/** The locks of all ops of a job together: taken at once, kept to its end. */
+/** Returns the merged locks of all ops of a job. The job takes them all at once when it starts. */
 export function jobLocks(
   opcodes: ReadonlyMap<string, Opcode<unknown>>,
   job: Job,
@@ -82,7 +82,10 @@ export function jobLocks(
   );
 }
 
-/** An op may choose another node until it first acts. null: it has not yet, or does not begin with a plan. */
+/**
+ * Returns the op's recorded plan once it is final. An op may plan again and choose another node until it
+ * makes its first change. Returns null before that change, or if the op does not begin with a plan.
+ */
 function finalPlan(state: StateView, job: number, op: number): unknown {
   let plan: unknown = null;
   for (let at = 0; ; at++) {
@@ -93,7 +96,10 @@ function finalPlan(state: StateView, job: number, op: number): unknown {
   }
 }
 
-/** Names of the locks of nodes that a job has and can do without, by what its op that runs has chosen. */
+/**
+ * Returns the names of the node locks that a job holds but no longer needs, given the nodes that its running
+ * op has chosen.
+ */
 export function spareLocks(
   opcodes: ReadonlyMap<string, Opcode<unknown>>,
   job: Job,

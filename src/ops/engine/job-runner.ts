@@ -1,9 +1,10 @@
 /**
- * Runs one job from wherever the log says it is to its end: each op in turn, rolled back when it fails or is
- * canceled before its point of no return. Used for a job that starts now and for one that an earlier leader
- * had begun.
+ * Runs one job to its end, starting from the progress that is recorded in the replicated state. It serves
+ * both new jobs and jobs that an earlier leader began. The ops run in order. An op is rolled back if it fails
+ * or is canceled before its point of no return.
  *
- * Costs two entries for a job whose op records nothing: begin (job and op) and end (op and job).
+ * A job whose op records no steps costs two Raft log entries: one starts the job and the op, and one ends
+ * both.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -36,14 +37,14 @@ import { rollBack, rollbackInLog } from './undo.ts';
 export interface JobRunner {
   /** Resolves when the job has ended, or is no longer there. Rejects with {@link EngineStopped} only. */
   readonly ended: Promise<void>;
-  /** Looks whether the job is to be canceled. */
+  /** Checks whether cancellation was requested, and cancels the current op if so. */
   wake(): void;
 }
 
 export interface JobPlan {
   readonly job: Job;
   readonly locks: readonly LockRequest[];
-  /** The job must not run (bad parameters, unmet dependency): it is ended with this. */
+  /** If set, the job must not run (bad parameters or an unmet dependency) and fails with this error. */
   readonly reject: OpError | null;
 }
 
@@ -127,8 +128,8 @@ export function runJob(
         `${input.OP_ID} cannot resume: it was started by version ${version} of the operation, and this node has version ${opcode.version}`,
       );
     }
-    // Its objects may have changed hands while it waited. An opcode that has recorded a step has passed this
-    // check.
+    // Check the project again, because the objects may have moved to another project while the job waited. An
+    // opcode that has recorded a step has already passed this check.
     const project = run.upcoming() === null ? projectOfJob(run.context) : undefined;
     if (project) confine(opcode, { state: ports.state, project, op: input });
     if (run.upcoming() === null) guardStandby(ports.state, input);
@@ -193,10 +194,10 @@ export function runJob(
     } catch (error) {
       if (error instanceof EngineStopped) throw error;
       const now = job();
-      // Canceled before it began, or the cluster that it belonged to is gone: it has ended already.
+      // The job has already ended: it was canceled before it began, or its cluster no longer exists.
       if (error instanceof CommandRefused && (!now || isFinal(now.status))) return;
-      // A state that refuses a running job's own bookkeeping is a broken invariant; going on would repeat it
-      // for ever.
+      // The state machine must never refuse the bookkeeping of a running job. A retry would fail forever, so
+      // the job is marked as failed.
       ports.log(
         'error',
         `job ${id} cannot continue: ${error instanceof Error ? error.stack : String(error)}`,

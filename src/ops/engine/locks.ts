@@ -1,49 +1,67 @@
 /**
- * The lock table: who holds what, who waits for whom. Pure; the engine of one term owns one.
+ * The lock table, which tracks the locks that jobs hold and wait for. It does no I/O. The job engine of each
+ * term has its own table.
  *
- * Guarantees: all locks of a job are granted together or none, so there is no deadlock; an exclusive lock is
- * held by one job alone; a waiting job's claims bind every job behind it in the queue (priority, then id), so
- * nobody starves among equals; a job that was overtaken {@link max_overtakes} times by more urgent ones goes
- * first, but not before an urgent repair. `cluster` is the big lock: nearly every job takes it shared, so
- * that its exclusive holder is alone.
+ * Guarantees:
+ * - A job gets all of its locks together or none of them, so there is no deadlock.
+ * - Only one job at a time holds an exclusive lock.
+ * - The queue is ordered by priority, then by job ID. A job cannot take a lock that conflicts with the
+ *   request of a job ahead of it, so jobs of equal priority do not starve.
+ * - A job that was overtaken {@link max_overtakes} times by more urgent jobs goes first. Only urgent repairs
+ *   stay ahead of it.
+ *
+ * `cluster` is the global lock. Nearly every job takes it shared, so a job that holds it exclusively runs
+ * alone.
  */
 import type { LockRequest } from '../../config/model.ts';
 
 /**
- * After this many more urgent jobs went first on locks that it waits for, a job is served before all others.
+ * A waiting job moves to the front of the queue after this many more urgent jobs have taken locks that it
+ * waits for.
  */
 export const max_overtakes = 64;
 
 /** The priority of urgent repairs. It is outside of the range that users can give. */
 export const repair_priority = -1_000;
 
-/** A lock as it is asked for. What was granted goes into the log as a plain {@link LockRequest}. */
+/**
+ * A lock that a job requests. The granted locks are recorded in the Raft log as plain {@link LockRequest}s.
+ */
 export interface LockWish extends LockRequest {
-  /** Never waited for: the job goes without it if another holds it, or waits for it and is ahead. */
+  /**
+   * The lock is optional. The job runs without it if another job holds it, or if a job ahead in the queue
+   * waits for it.
+   */
   readonly if_free?: true;
 }
 
 export interface LockTable {
-  /** Takes locks that a running job already has by the log. Throws when they contradict another holder's. */
+  /**
+   * Restores the locks that the Raft log records for a running job. Throws if they conflict with the locks of
+   * another job.
+   */
   retake(job: number, requests: readonly LockRequest[]): void;
-  /** Enters the queue, or changes place and claims there. */
+  /** Adds a job to the queue, or updates its priority and its requested locks if it is already there. */
   request(job: number, priority: number, wishes: readonly LockWish[]): void;
-  /** What a job was granted. */
+  /** Returns the locks that a job holds. */
   heldBy(job: number): readonly LockRequest[];
-  /** Gives up some of what it holds. */
+  /** Releases some of a job's locks. */
   drop(job: number, names: readonly string[]): void;
-  /** Gives up everything, held or waited for. */
+  /** Releases all locks of a job and removes it from the queue. */
   release(job: number): void;
   /**
-   * Grants what can be granted, in queue order, to at most `slots` jobs; answers them in that order. Jobs
-   * that `apart` chooses have slots of their own instead.
+   * Grants locks in queue order to at most `slots` jobs, and returns the IDs of these jobs in that order.
+   * Jobs for which `apart` returns true count against `apart_slots` instead.
    */
   grant(slots: number, apart?: (job: number) => boolean, apart_slots?: number): readonly number[];
-  /** The jobs that stand between a waiting job and its locks, with the lock concerned; [] when none does. */
+  /**
+   * Returns the jobs that block a waiting job, each with the contested lock. The list is empty if nothing
+   * blocks it.
+   */
   blockers(job: number): readonly { readonly job: number; readonly lock: string }[];
-  /** The jobs that hold a lock so that it cannot be granted. */
+  /** Returns the jobs that hold the requested lock in a conflicting mode. */
   holders(request: LockRequest): readonly number[];
-  /** Everything held, for listings. */
+  /** Returns all held locks, for listings. */
   held(): readonly { readonly job: number; readonly lock: string; readonly exclusive: boolean }[];
   readonly waiting: number;
 }
@@ -59,7 +77,10 @@ interface Waiter {
 const rank = ({ priority, overtaken }: Waiter): number =>
   priority === repair_priority ? 0 : overtaken >= max_overtakes ? 1 : 2;
 
-/** One request a lock name; exclusive wins, and so does waiting for it. */
+/**
+ * Merges requests for the same lock into one. The result is exclusive if any request is, and `if_free` only
+ * if all requests are.
+ */
 export function mergeLocks(wishes: readonly LockWish[]): readonly LockWish[] {
   const merged = new Map<string, LockWish>();
   for (const wish of wishes) {
@@ -74,7 +95,7 @@ export function mergeLocks(wishes: readonly LockWish[]): readonly LockWish[] {
 }
 
 export function createLockTable(): LockTable {
-  /** lock -> holder -> exclusive */
+  /** Maps a lock name to its holders, and each holder's job ID to whether it holds the lock exclusively. */
   const holders = new Map<string, Map<number, boolean>>();
   const owned = new Map<number, readonly LockRequest[]>();
   const queue = new Map<number, Waiter>();
@@ -82,7 +103,10 @@ export function createLockTable(): LockTable {
   const order = (among: Iterable<Waiter> = queue.values()): Waiter[] =>
     [...among].sort((a, b) => rank(a) - rank(b) || a.priority - b.priority || a.job - b.job);
 
-  /** Each failover shares the locks of all nodes, so a search through their holders would be slow. */
+  /**
+   * A lock with several holders must be shared. This shortcut avoids a slow scan of the holders, because each
+   * failover takes the locks of all nodes in shared mode.
+   */
   const isShared = (name: string): boolean => (holders.get(name)?.size ?? 0) > 1;
 
   function conflict(
@@ -159,7 +183,8 @@ export function createLockTable(): LockTable {
       const left = { ordinary: slots, apart: apart_slots };
       if ((slots <= 0 && apart_slots <= 0) || queue.size === 0) return granted;
       const claims: typeof holders = new Map();
-      // Without a slot it could not use its locks anyway: it must not keep them from those apart.
+      // When no ordinary slot is free, ordinary jobs are skipped. They cannot start anyway, and their
+      // requests must not block the `apart` jobs.
       const candidates = slots > 0 ? queue.values() : queue.values().filter(({ job }) => apart(job));
       const ordered = order(candidates);
       const kindOf = ({ job }: Waiter) => (apart(job) ? 'apart' : 'ordinary');
@@ -168,7 +193,8 @@ export function createLockTable(): LockTable {
         apart: ordered.findLastIndex((waiter) => kindOf(waiter) === 'apart'),
       };
       for (const [at, waiter] of ordered.entries()) {
-        // Claims bind only those behind, so they are of no use once none of those can get a slot.
+        // A waiting job's request only blocks the jobs behind it, so stop as soon as none of the remaining
+        // jobs can get a slot.
         if ((left.ordinary <= 0 || at > last.ordinary) && (left.apart <= 0 || at > last.apart)) break;
         const kind = kindOf(waiter);
         if (kind === 'ordinary' && left.ordinary <= 0) continue;
@@ -221,7 +247,10 @@ export function createLockTable(): LockTable {
   };
 }
 
-/** A waiter is overtaken when a younger job got a lock that the waiter's claims contradict. */
+/**
+ * Counts an overtake for a waiting job whenever a newer job was granted a lock that conflicts with its
+ * request.
+ */
 function countOvertakes(
   granted: readonly number[],
   queue: ReadonlyMap<number, Waiter>,

@@ -1,7 +1,7 @@
 /**
- * What `name_check` gives an instance: its full name, and its address for `ip=auto`. They are put into the
- * opcodes before a job is taken in, because the name is what it locks. Whatever is wrong with a name is for
- * the job to say (opcodes/name-check.ts).
+ * Applies the DNS lookup of `name_check` to submitted opcodes. It fills in an instance's full name, and its
+ * address for `ip=auto`. This happens before the job is queued, because the job locks the instance by name.
+ * Problems with a name are reported later by the job itself (opcodes/name-check.ts).
  */
 
 import { hasLimitedSubmitter } from '../../config/jobs/reason-trail.ts';
@@ -14,7 +14,10 @@ import type { SubmittedJob } from './submission.ts';
 type Dict = Readonly<Record<string, unknown>>;
 type LookUp = (name: string) => Promise<{ readonly full_name: string; readonly address: string } | null>;
 
-/** One name after the other. Later opcodes among these jobs may go on using the short one. */
+/**
+ * Looks the names up one at a time. Later opcodes of the same submission may still use the short name, which
+ * is replaced there too.
+ */
 export async function withLookedUpNames(
   jobs: readonly SubmittedJob[],
   lookUp: LookUp,
@@ -56,7 +59,8 @@ export async function withLookedUpNames(
 
   const done: SubmittedJob[] = [];
   for (const job of jobs) {
-    // The rights of a token or a user were judged by the name as it was given.
+    // The name must not change if the submitter has limited rights, because they were checked against the
+    // name as it was typed.
     const keeps_name = hasLimitedSubmitter(job.reason);
     const ops: OpInput[] = [];
     for (const op of job.ops) ops.push(await opOf(op, keeps_name));

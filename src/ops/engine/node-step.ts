@@ -18,8 +18,8 @@ import { refusable, type StepBegin, type StepJournal } from './step-journal.ts';
 import { stepWait, tellWait } from './waiting.ts';
 
 /**
- * A call that a node refuses (no lease yet, another term) is repeated this often: 250 ms doubling, 16 s in
- * all.
+ * How often a call is retried when the node refuses it because it has no lease yet or is in another term. The
+ * delay starts at 250 ms and doubles, which makes 16 s in total.
  */
 const refused_retries = 6;
 
@@ -45,10 +45,11 @@ async function call(
   const notify = (progress: Progress) => session.progress({ job, op, step: step.name, progress });
   const wait = stepWait(step.name, nodeName(ports.state, step.node), verb, step.args);
   for (let attempt = 0; ; attempt++) {
-    const hush = tellWait(ports, wait, notify);
-    // What the node tells of its work says more.
+    const stopNotice = tellWait(ports, wait, notify);
+    // Progress from the node is more informative than the generic "waiting for" notice, so it stops that
+    // notice.
     const relay = (progress: Progress) => {
-      hush();
+      stopNotice();
       notify(progress);
     };
     try {
@@ -59,7 +60,7 @@ async function call(
       const pause_ms = backoffDelay(250, Infinity, attempt);
       await session.pause(pause_ms, signal === session.signal ? undefined : journal.canceled);
     } finally {
-      hush();
+      stopNotice();
     }
   }
 }
@@ -88,8 +89,8 @@ export async function runNodeStep<V extends VerbName>(
     if (error instanceof EngineStopped) throw error;
     const lost = error instanceof NodeCallError && error.code === 'node-lost';
     const failed = failedResult(ports.state, error);
-    // In the same turn as the evidence: with a lease from before this entry the node would go on with the
-    // step.
+    // Bar the node's lease in the same event loop turn in which the evidence of its loss arrived. If the node
+    // got a lease before this entry is applied, it would continue the step.
     const release = lost ? session.barLease(asked.node) : undefined;
     await journal.end(asked, false, lost ? 'node-lost' : 'failed', failed, []).finally(release);
     if (error instanceof NodeCallError && error.code === 'canceled') journal.checkCanceled();

@@ -1,11 +1,16 @@
 /**
- * The context of one running op: turns what an opcode asks for into recorded steps.
+ * The context of one running op. It turns the requests of an opcode into recorded steps.
  *
- * Guarantees: a step that the log calls finished is never acted on again; an open one is called again under
- * the same key; a step other than the recorded one stops the op. Steps are numbered when they are asked for,
- * so an opcode may ask for several at once as long as it asks in the same order each time. After the point of
- * no return every step carries the undo `keep`, which tells a leader that never saw this run that nothing of
- * this op is to be undone.
+ * Guarantees:
+ * - A step that the Raft log records as finished is never executed again.
+ * - An open step is called again with the same key.
+ * - The op fails if a replay requests a different step than the recorded one.
+ *
+ * Steps are numbered in the order in which they are requested. An opcode may therefore run several steps at
+ * once, as long as it requests them in the same order each time.
+ *
+ * After the point of no return, every step carries the undo action `keep`. It tells a later leader that
+ * nothing of this op may be undone.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -24,42 +29,53 @@ import { consensusOutcome, messageOf, type Session } from './session.ts';
 import { createStepJournal, refusable, type StepJournal } from './step-journal.ts';
 import { tellWait } from './waiting.ts';
 
-/** What {@link OpContext} needs beyond the shared contract. */
+/** The {@link OpContext} of the shared contract, with the additional methods that opcodes need. */
 export interface RunContext extends OpContext {
   /**
-   * A configuration change whose commands are made at the last moment, from facts of this leader and this
-   * moment (evidence!), without an await in between. null from `make`: not now; nothing is recorded and null
-   * is returned. A replay returns what was recorded and does not call `make`.
+   * Commits a configuration change whose commands `make` builds at the last moment, with no await before the
+   * proposal. Use it for commands that depend on the current knowledge of this leader, such as fencing
+   * evidence. If `make` returns null, nothing is recorded and the result is null. A replay returns the
+   * recorded result and does not call `make`.
    */
   commitNow(name: string, make: () => readonly Command[] | null): Promise<readonly unknown[] | null>;
   /** The name of the recorded step that a replay asks for next; null if nothing is recorded from here on. */
   upcoming(): string | null;
-  /** Tells hooks, before the first act, what the opcode has decided that its parameters do not say. */
-  foretell(told: Foretold): void;
+  /**
+   * Passes decisions of the opcode that are not in its parameters on to the hooks. Call it before the first
+   * change.
+   */
+  foretell(logged: Foretold): void;
   readonly promised: Session['promised'];
-  /** What a dry run answers in place of null; plain data. */
+  /** Sets the result that a dry run returns instead of null. It must be plain data. */
   answerIfDry(result: unknown): void;
   /** Gives an opcode that succeeds a reason beside its result, for problems that it has found. */
   reportProblems(info: ErrorInfo): void;
-  /** Not recorded: waits, or throws when cancellation was requested. */
+  /** Waits without recording a step. Throws if cancellation was requested. */
   pause(delay_ms: number): Promise<void>;
   /**
-   * Not recorded: waits until something holds of the state, of the nodes' reports or of evidence; it is asked
-   * whenever one of these has changed. false: the time is up. Throws as `pause` does.
-   * @param timeout_ms none where it waits for jobs, which have their own, or for people
-   * @param what follows "waiting for", which watchers are told after some seconds; every wait that may last
-   * so long has it
+   * Waits until `holds` returns true, without recording a step. The condition is evaluated whenever the
+   * state, the reports of the nodes or the fencing evidence change. Resolves with false on timeout. Throws if
+   * cancellation was requested.
+   * @param timeout_ms Omit it when waiting for a person, or for jobs, which have their own timeouts.
+   * @param what Completes the message "waiting for …", which watchers of the job see after a few seconds.
+   * Every wait that may last so long must give it.
    */
   until(holds: () => boolean, timeout_ms?: number, what?: string): Promise<boolean>;
-  /** Not recorded: the report of a node. It needs feature level 3. @throws NodeCallError */
+  /**
+   * Fetches the verification report of a node, without recording a step. It needs feature level 3.
+   * @throws NodeCallError
+   */
   verifyNode(node_uuid: string): Promise<NodeVerifyReport>;
   /**
-   * Not recorded: guards the next step by waiting until the node answers (true) or is lost (false). Every
-   * leader asks again until that step is recorded, and from then on the result is true. Throws as `pause`
-   * does.
+   * Guards the next step by waiting until the node answers (true) or is lost (false). The probe itself is not
+   * recorded, so every new leader repeats it until the next step is recorded. From then on the result is
+   * true. Throws if cancellation was requested.
    */
   probe(node_uuid: string): Promise<boolean>;
-  /** Not recorded: waits a few seconds for a node to apply the present filters, and says why it has not. */
+  /**
+   * Waits a few seconds for a node to apply the current network filters, and returns the reasons why it has
+   * not. No step is recorded.
+   */
   filterProblems(node_uuid: string): Promise<readonly string[]>;
   /** This leader's own clock, for time limits; not recorded. */
   now_ms(): number;
@@ -67,7 +83,10 @@ export interface RunContext extends OpContext {
    * Wall clock in seconds for the `time` of commands; not recorded, and no part of what a replay compares.
    */
   wall(): number;
-  /** Chance, for use inside `learn` only: what is drawn must be recorded. */
+  /**
+   * Sources of randomness. Use them only inside `learn`, because random values must be recorded for the
+   * replay.
+   */
   readonly draw: { uuid(): string; random(): number };
   readonly ports: OpContext['ports'];
 }
@@ -83,9 +102,9 @@ export interface OpRun {
   cancel(): void;
   /** Resolves when no step is under way any more. */
   settle(): Promise<void>;
-  /** Name of the recorded step that is to be asked for next; null: nothing is recorded from here on. */
+  /** Returns the name of the next recorded step to replay, or null if no recorded step is left. */
   upcoming(): string | null;
-  /** Whether every recorded step was asked for again. */
+  /** Returns whether the replay has reached every recorded step. */
   replayedAll(): boolean;
 }
 
@@ -93,8 +112,8 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
   const { ports } = session;
   const journal = createStepJournal(session, job, op, recorded);
   const { begin, record, checkCanceled } = journal;
-  /** Lines of an earlier leader: each is told once. */
-  const told = [...(ports.state.get('jobs', jobKey(job))?.ops[op]?.log ?? [])];
+  /** The job log lines that an earlier leader has already written. A replay must not write them again. */
+  const logged = [...(ports.state.get('jobs', jobKey(job))?.ops[op]?.log ?? [])];
   const under_way = new Set<Promise<boolean>>();
   let problems: ErrorInfo | undefined;
 
@@ -121,11 +140,11 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     return learnt!.result as T;
   }
 
-  async function tell(kind: string, text: unknown): Promise<void> {
-    const had = told.findIndex(
+  async function logOnce(kind: string, text: unknown): Promise<void> {
+    const had = logged.findIndex(
       ([, , had_kind, had_text]) => had_kind === kind && isDeepStrictEqual(had_text, text),
     );
-    if (had >= 0) told.splice(had, 1);
+    if (had >= 0) logged.splice(had, 1);
     if (had >= 0 || journal.upcoming()) return;
     await refusable(session.propose({ type: 'op-log', time: ports.wall_s(), job, op, kind, text }));
   }
@@ -157,12 +176,12 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     pointOfNoReturn: journal.pointOfNoReturn,
     time: () => context.learn('time', () => ports.wall_s()),
     uuid: (name) => context.learn(name, () => ports.uuid()),
-    log: (text, kind = 'message') => tell(kind, memberText(ports.state, job, text)),
-    logImport: (offer) => tell('remote-import', offer),
+    log: (text, kind = 'message') => logOnce(kind, memberText(ports.state, job, text)),
+    logImport: (offer) => logOnce('remote-import', offer),
     progress: (progress) => session.progress({ job, op, step: '', progress }),
     sleep: async (name, ms) => {
       const until = await context.learn(name, () => ports.wall_s() + ms / 1000);
-      // Never longer than asked for, whatever became of the wall clock between two leaders.
+      // Never sleep longer than requested, even if the wall clocks of two leaders differ.
       const rest_ms = Math.min(ms, Math.max(0, (until - ports.wall_s()) * 1000));
       if (rest_ms > 0 && !journal.upcoming()) await context.pause(rest_ms);
     },
@@ -209,7 +228,8 @@ function sessionPorts(session: Session): OpContext['ports'] {
       forget: (id) => ports.placement.forget(id),
       report: (ask, supposed) => session.wait(ports.placement.report(ask, supposed)),
     },
-    // The others are called only inside `learn`, which ends with the session.
+    // The other methods of `sites` need no wrapper. They are only called inside `learn`, whose wait ends with
+    // the session.
     sites: ports.sites && {
       ...ports.sites,
       checkHere: (questions) => session.wait(ports.sites!.checkHere(questions)),
@@ -240,7 +260,7 @@ function cancelableWaits(
     probe: async (node) => {
       if (journal.upcoming()) return true;
       const what = `${nodeName(ports.state, node)} to answer`;
-      const hush = tellWait(ports, { what, timeout_ms: Number.POSITIVE_INFINITY }, notify);
+      const stopNotice = tellWait(ports, { what, timeout_ms: Number.POSITIVE_INFINITY }, notify);
       const signal = journal.past_no_return
         ? session.signal
         : AbortSignal.any([session.signal, journal.canceled]);
@@ -253,7 +273,7 @@ function cancelableWaits(
         if (error.code === 'node-lost') return false;
         throw new OpError('OpExecError', `waiting for ${what} failed: ${error.message}`, 'environment_error');
       } finally {
-        hush();
+        stopNotice();
       }
     },
     pause: async (delay_ms) => {
@@ -262,22 +282,25 @@ function cancelableWaits(
       checkCanceled();
     },
     until: async (holds, timeout_ms = Number.POSITIVE_INFINITY, what) => {
-      const hush = what === undefined ? undefined : tellWait(ports, { what, timeout_ms }, notify);
+      const stopNotice = what === undefined ? undefined : tellWait(ports, { what, timeout_ms }, notify);
       try {
         return await session.until(() => {
           if (holds()) return true;
-          // A cancellation is a change, too.
+          // A cancellation request changes the state, so it also triggers this callback.
           checkCanceled();
           return false;
         }, timeout_ms);
       } finally {
-        hush?.();
+        stopNotice?.();
       }
     },
   };
 }
 
-/** Commands as a replay compares them: their time is the proposer's and differs. */
+/**
+ * Clears the time of a command, so that a replay can compare it with the recorded command. The time differs
+ * on each run.
+ */
 function timeless(command: Command): unknown {
   return { ...command, time: 0 };
 }

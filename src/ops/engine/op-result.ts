@@ -1,6 +1,6 @@
 /**
- * How an opcode's failure is told and kept: Ganeti's wire form `[class, [message, ecode]]`, and the signals
- * that travel through an opcode's stack without being failures of it.
+ * Converts an opcode's failure to Ganeti's wire format, `[class, [message, ecode]]`. Also defines the
+ * exceptions that the engine throws through an opcode's stack, which are not failures of the opcode itself.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -9,10 +9,13 @@ import { levelHas } from '../../config/levels.ts';
 import { because, type ErrorInfo, fieldsOf, hasReason, infoOf, withInfo } from '../../errors/error-info.ts';
 import { OpError } from '../types.ts';
 
-/** Without a code where Ganeti has none. */
+/** The error code is omitted for the errors that have none in Ganeti. */
 export type ErrorResult = readonly [string, readonly [string] | readonly [string, string]];
 
-/** The engine of this term is over: unwind, propose nothing, decide nothing. Never caught by an opcode. */
+/**
+ * The job engine of this term has stopped. The stack must unwind without any further proposal or decision. An
+ * opcode must never catch this error.
+ */
 export class EngineStopped extends Error {
   constructor() {
     super('the job engine of this term has stopped');
@@ -39,7 +42,7 @@ export class CommandRefused extends Error {
   }
 }
 
-/** A replay that asks for another step than the log has. */
+/** A replay requested a different step than the one that the Raft log records. */
 export class ReplayMismatch extends Error {
   constructor(message: string) {
     super(message);
@@ -97,7 +100,7 @@ const ecode_of_refusal: Readonly<Record<string, OpError['ecode']>> = {
   'no-cluster': 'wrong_state',
 };
 
-/** A refused configuration change, as the operator sees it. */
+/** Converts a refused configuration change to the error that the operator sees. */
 export function opErrorOfRefusal(refused: Pick<CommandRefused, 'code' | 'message'>): OpError {
   const ecode = ecode_of_refusal[refused.code] ?? 'internal_error';
   return new OpError('OpPrereqError', refused.message, ecode, infoOf(refused));

@@ -3,10 +3,13 @@
 import type { Command } from '../../config/commands.ts';
 import type { RunContext } from './op-context.ts';
 
-/** False while a replay passes a place where the earlier leader recorded no step of this name. */
+/**
+ * Returns false during a replay if the earlier leader recorded a step with another name at this position,
+ * which means that it skipped this step.
+ */
 export const mayTakeStep = (ctx: RunContext, name: string): boolean => (ctx.upcoming() ?? name) === name;
 
-/** Commits what `make` returns at the last moment, unless that is nothing. */
+/** Commits the commands that `make` builds at the last moment. If there are none, no step is recorded. */
 export async function commitIfAny(
   ctx: RunContext,
   name: string,

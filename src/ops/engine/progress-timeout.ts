@@ -1,17 +1,20 @@
-/** A long wait that is given up early where it gets nowhere. */
+/** The options of a long wait that ends early if there is no progress. */
 import type { RunContext } from './op-context.ts';
 
 export interface Patience {
   readonly timeout_ms: number;
-  /** Follows "waiting for". */
+  /** Completes the message "waiting for …". */
   readonly what?: string;
-  /** Nothing can be expected just now. */
+  /** Returns true while no progress can be expected. */
   isStuck(): boolean;
-  /** For how long that is borne, each time anew. */
+  /** How long `isStuck` may stay true without interruption before the wait is given up. */
   readonly stuck_ms: number;
 }
 
-/** Not recorded: waits until something holds, and says how the wait ended. Throws as `until` does. */
+/**
+ * Waits until `holds` returns true, and returns how the wait ended. No step is recorded. Throws if
+ * cancellation was requested.
+ */
 export async function untilOrStuck(
   ctx: Pick<RunContext, 'until' | 'now_ms'>,
   holds: () => boolean,

@@ -1,11 +1,12 @@
 /**
- * What stands between a waiting job and its locks beside other jobs: the rules that operators made for the
- * queue, and limits that reasons carry (`rate-limit:N:LABEL`: so many jobs with that label at a time). Kept
- * by the engine of one term; all of it can be told anew from the state.
+ * Applies job filters and rate limits to waiting jobs before they request their locks. Operators define the
+ * filters. A rate limit comes from a job's reason: `rate-limit:N:LABEL` allows N jobs with that reason at a
+ * time. The job engine of each term has its own bookkeeping, which can be rebuilt from the state.
  *
- * Repairs pass: to keep the guests of lost hosts where they are is not the queue's affair
- * (docs/internals/fencing.md, "Disarming"). Nor are jobs limited that wait for jobs of their own, which might
- * be counted with them.
+ * Two kinds of jobs are exempt:
+ * - Repairs, because failovers are suspended by disarming HA and not through the queue
+ *   (docs/internals/fencing.md, "Disarming").
+ * - Jobs that wait for child jobs, because they might use up the limit that their children need.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -20,13 +21,17 @@ export type Passage =
 
 export interface QueueRules {
   /**
-   * Takes note of changed rules.
-   * @returns whether there were any: jobs that passed and wait for locks are to pass anew
+   * Reloads the job filters if they have changed.
+   * @returns True if they have changed. Jobs that have passed and are waiting for locks must then be checked
+   * again.
    */
   renew(): boolean;
-  /** Whether a job may ask for its locks. From then on it is counted, until it leaves. */
+  /**
+   * Checks whether a job may request its locks. A job that passes counts against its limits until `leave` is
+   * called.
+   */
   pass(job: Job): Passage;
-  /** One that has begun is counted whatever the limits say. */
+  /** Counts a job that has already started, even if that exceeds its limits. */
   count(job: Job): void;
   leave(id: number): void;
 }
@@ -46,25 +51,26 @@ const rate_limit = /^rate-limit:(\d{1,9}):/;
 const all_projects = 'all projects';
 const passes: Passage = { type: 'passes' };
 /**
- * In one turn of the event loop: the sizes of the filters, times the opcodes and reasons that they are tried
- * on.
+ * Limits the filter matching in one turn of the event loop. Matching a filter against a job costs the size of
+ * the filter times the number of the job's opcodes and reasons.
  */
 const work_per_turn = 20_000;
 
-/** In the order in which rules are looked at. */
+/** Sorts job filters in the order in which they are evaluated. */
 export function byPriority(a: JobFilter, b: JobFilter): number {
   return a.priority - b.priority || a.watermark - b.watermark || (a.uuid < b.uuid ? -1 : 1);
 }
 
 /**
- * A project gets a quarter of the job slots. Its reasons count for nothing, or it could fill the limits of
- * others.
+ * A project gets a quarter of the job slots. Rate limits in the reasons of its jobs are ignored, because it
+ * could otherwise use up the limits of other users.
  */
 function ownLimits(state: StateView, { project, reason }: Job): readonly Limit[] {
   if (project !== undefined) {
     const slots = state.get('cluster', cluster_key)?.max_running_jobs ?? 1;
     const share = { bucket: project, most: Math.ceil(slots / 4), what: 'its project' };
-    // Four projects could otherwise leave no slot for a transfer or a promotion.
+    // All projects together are also limited. Four projects could otherwise leave no slot for a transfer
+    // between sites or for a promotion.
     const together = { bucket: all_projects, most: Math.max(1, slots - share.most), what: all_projects };
     return state.count('sites') > 0 ? [share, together] : [share];
   }
@@ -76,8 +82,8 @@ function ownLimits(state: StateView, { project, reason }: Job): readonly Limit[]
 }
 
 /**
- * @param isFree whom neither rules nor limits hold up
- * @param later calls the function in a later turn of the event loop, and then has the held jobs pass again
+ * @param isFree Returns true for the jobs that are exempt from filters and limits.
+ * @param later Calls its argument in a later turn of the event loop, and then checks the held jobs again.
  */
 export function createQueueRules(
   state: StateView,
@@ -89,15 +95,15 @@ export function createQueueRules(
   const limits_of = new Map<number, readonly Limit[]>();
   const buckets = new Map<string, Set<number>>();
 
-  /** By job, because one that is held is looked at again after every entry. */
+  /** Caches the matching filter by job ID, because a held job is checked again after every Raft log entry. */
   const found = new Map<number, JobFilter>();
   const next_rule = new Map<number, number>();
   let work = 0;
   let is_resting = false;
 
   /**
-   * The first that says something, unless it is to go on. It is `later` if the search must continue in
-   * another turn.
+   * Returns the first filter that matches the job and whose action is not `CONTINUE`. Returns `later` if the
+   * search must continue in another turn of the event loop.
    */
   function ruleFor(job: Job, may_rest: boolean): JobFilter | 'later' | undefined {
     if (rules.length === 0) return undefined;

@@ -1,10 +1,10 @@
 /**
- * The session in which failovers and restarts run. After the loss of a host there are many of them, and they
- * all take the same steps, so they advance together and share their log entries. Each remains a job of its
- * own.
+ * The session in which failovers and restarts run. The loss of a host causes many such jobs, and they all
+ * take the same steps. This session therefore batches their commands into shared Raft log entries. Each
+ * repair remains a separate job.
  *
- * A command that waits here is no different from one that the log is slow to accept: a lease that was barred
- * for it stays barred until it is applied or refused.
+ * A command that waits for its batch is as safe as a command that is slow to commit: a lease that was barred
+ * for it stays barred until the command is applied or refused.
  */
 import type { Command } from '../../config/commands.ts';
 import { cluster_key } from '../../config/keys.ts';
@@ -12,17 +12,21 @@ import type { OpsPorts } from '../types.ts';
 import type { Applied, Session } from './session.ts';
 import { createSharedEntries } from './shared-entries.ts';
 
-/** Fewer repairs than this cost too little to make them wait for each other. */
-const least_sharing_repairs = 4;
 /**
- * How long a command waits for those of slower repairs. The cost of an entry grows with the number of nodes.
+ * The number of running repairs from which commands are batched. With fewer, the saving is not worth the
+ * wait.
+ */
+const min_repairs_to_batch = 4;
+/**
+ * How long a command waits for the commands of slower repairs, for each node of the cluster. The cost of an
+ * entry grows with the number of nodes.
  */
 const wait_per_node_ms = 2;
 const longest_wait_ms = 400;
 const longest_rest_in_leases = 0.3;
 /**
- * Placement may choose one empty node for many guests, whose starts would then slow each other into their
- * timeouts.
+ * Limits the concurrent guest starts on one node. Placement may choose one empty node for many guests, whose
+ * starts would then slow each other down until they time out.
  */
 export const most_starts_on_node = 8;
 
@@ -35,7 +39,7 @@ function withLimitedStarts(session: Session): OpsPorts {
     return count < most_starts_on_node;
   }
   const start: OpsPorts['call'] = async (node, ...rest) => {
-    // The starts that it waits for have their own timeouts.
+    // This wait needs no timeout, because the running starts have their own.
     if (!takeTurn(node)) await session.until(() => takeTurn(node), Number.POSITIVE_INFINITY);
     try {
       return await ports.call(node, ...rest);
@@ -52,7 +56,7 @@ function withLimitedStarts(session: Session): OpsPorts {
   };
 }
 
-/** @param running the number of jobs that use the returned session */
+/** @param running Returns the number of jobs that use the returned session. */
 export function createRepairSession(session: Session, running: () => number): Session {
   const { ports } = session;
   const entries = createSharedEntries(session.propose, () => ports.state.count('nodes'));
@@ -76,7 +80,7 @@ export function createRepairSession(session: Session, running: () => number): Se
   }
 
   function propose(command: Command): Promise<Applied> {
-    if (running() < least_sharing_repairs && entries.waiting === 0) return session.propose(command);
+    if (running() < min_repairs_to_batch && entries.waiting === 0) return session.propose(command);
     if (ports.isOverloaded?.()) resting ??= rest();
     return resting === null ? share(command) : resting.then(() => share(command));
   }

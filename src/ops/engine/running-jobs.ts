@@ -22,15 +22,18 @@ export interface RunningJobs {
   readonly runners: ReadonlyMap<number, JobRunner>;
   /** The last progress message of each job. An entry is removed when its job ends. */
   readonly doing: Map<number, string>;
-  /** @param reject the job must not run, and ends with this error */
+  /**
+   * Starts or resumes a job.
+   * @param reject If not null, the job does not run and fails with this error.
+   */
   run(job: Job, held: readonly LockRequest[], reject: OpError | null): void;
-  /** How many count for `max_running_jobs`. */
+  /** Returns the number of running jobs that count against `max_running_jobs`. */
   ordinary(): number;
   repairs(): number;
   urgentRepairs(): number;
-  /** Has a job give up some of its locks. Rejects as a proposal does. */
+  /** Releases some of a job's locks. Rejects if the proposal fails. */
   unlock(id: number, names: readonly string[]): Promise<void>;
-  /** Has jobs give up the locks that they no longer need. */
+  /** Releases the locks that running jobs no longer need. */
   releaseSpareLocks(): void;
 }
 
@@ -46,9 +49,9 @@ export function createRunningJobs(
   const runners = new Map<number, JobRunner>();
   const repairs = new Set<number>();
   const urgent = new Set<number>();
-  /** Jobs that wait for jobs of their own. */
+  /** The jobs that wait for child jobs. */
   const parents = new Set<number>();
-  /** Jobs that were asked for their spare locks. */
+  /** The jobs for which the release of unneeded locks has already been proposed. */
   const unlocked = new Set<number>();
   const doing = new Map<number, string>();
   const repair_session = createRepairSession(session, () => urgent.size);
@@ -76,14 +79,17 @@ export function createRunningJobs(
       onFreed();
     };
     runner.ended.then(over, (error: unknown) => {
-      // The session's end is the only thing that a runner rejects with; the next session resumes the job.
+      // A runner should only reject because the session has ended. The next session then resumes the job.
       if (error instanceof EngineStopped) return;
       ports.log('error', `job ${job.id}: ${JSON.stringify(failureOf(error).result)}`);
       session.halt(true, `job ${job.id} broke an invariant: ${messageOf(error)}`);
     });
   }
 
-  /** The Raft log records it first, or the next leader would hand a job locks that another one holds. */
+  /**
+   * Records the release in the Raft log before the lock table changes. Otherwise the next leader could
+   * restore a lock to this job that another job already holds.
+   */
   async function unlock(id: number, names: readonly string[]): Promise<void> {
     await session.propose({ type: 'job-unlock', time: ports.wall_s(), job: id, locks: names });
     locks.drop(id, names);
@@ -93,7 +99,8 @@ export function createRunningJobs(
   function releaseSpareLocks(): void {
     for (const id of runners.keys()) {
       const job = unlocked.has(id) ? undefined : ports.state.get('jobs', jobKey(id));
-      // One that is being refused has no locks, and ops that cannot be read.
+      // Skip jobs without locks. A job that is being rejected has none, and its ops may be impossible to
+      // parse.
       const spare = job?.locks.length ? spareLocks(opcodes, job, ports.state) : [];
       if (spare.length === 0) continue;
       unlocked.add(id);

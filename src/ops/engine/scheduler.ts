@@ -12,17 +12,17 @@ import type { Session } from './session.ts';
 import { isRepair } from './urgent-repairs.ts';
 import { createWaitingJobs, type Waiting } from './waiting-jobs.ts';
 
-/** Ganeti's default, where the cluster says nothing. */
+/** Ganeti's default. It applies if the cluster has no `max_running_jobs`. */
 const default_max_running = 20;
 /**
- * Repairs run beside the limit: work that waits for a lost node must not keep that node's guests from being
- * saved.
+ * Repairs have their own slots outside of `max_running_jobs`. Jobs that wait for a lost node must not delay
+ * the failover of that node's guests.
  */
 export const repair_slots = 8;
 
 /**
- * After costly job filters. A write to the Raft log needs several turns of the event loop, which must be
- * short ones.
+ * The pause after a costly round of filter matching. It lets writes to the Raft log proceed, which need
+ * several short turns of the event loop.
  */
 const filter_pause_ms = 50;
 
@@ -37,16 +37,19 @@ export interface Scheduler {
   resume(): void;
   /** Catches up with the state: new jobs, cancellations, freed locks. */
   update(): void;
-  /** What a job waits for, in words; null if it does not wait. */
+  /** Describes what a job is waiting for. Returns null if it is not waiting. */
   why(id: number): string | null;
   wait(id: number): JobWait;
 }
 
-/** A job that waits to have a node alone holds up every job of that node's instances. */
+/**
+ * Returns whether a job waits for an exclusive node lock. Such a job blocks every job of that node's
+ * instances.
+ */
 const wantsNode = ({ place, locks }: Waiting): boolean =>
   place === 'queue' && locks.some(({ name, exclusive }) => exclusive && name.startsWith('node/'));
 
-/** @param wake asks for an `update` in a later turn */
+/** @param wake Schedules a call of `update` in a later turn of the event loop. */
 export function createScheduler(
   session: Session,
   opcodes: ReadonlyMap<string, Opcode<unknown>>,
@@ -66,7 +69,7 @@ export function createScheduler(
   const running = createRunningJobs({ session, opcodes, locks, rules }, wake);
   const waiting = createWaitingJobs({ session, opcodes, locks, rules }, running, wake);
   const interrupt = createInterruptions({ session, opcodes, locks, rules }, waiting.jobs, running);
-  /** Jobs below this id are known. */
+  /** Jobs with a lower ID have already been seen. */
   let next_job = 1;
 
   function schedule(): void {
@@ -78,8 +81,8 @@ export function createScheduler(
     const isUrgent = (id: number): boolean => waiting.jobs.get(id)!.urgent;
     for (let again = true; again; ) {
       again = false;
-      // Resyncs and migrations of repair take long, so they must not use up the slots of guests that are
-      // down.
+      // Urgent repairs are counted separately. Repairs such as resyncs and migrations take long, and must not
+      // use up the slots for guests that are down.
       for (const id of locks.grant(0, isUrgent, most_repairs - running.urgentRepairs()))
         if (!waiting.start(id)) again = true;
       for (const id of locks.grant(limit - running.ordinary(), apart, most_repairs - running.repairs()))
@@ -125,7 +128,7 @@ export function createScheduler(
       const job = waiting.jobs.get(id);
       if (!job) return null;
       if (job.place === 'gate') return job.why;
-      // The locks and the other jobs may be those of another project.
+      // Give no details to a project, because the locks and the blocking jobs may belong to another project.
       if (job.job.project !== undefined) return 'waits for other jobs to end';
       const blockers = locks.blockers(id);
       if (blockers.length === 0)
@@ -137,7 +140,7 @@ export function createScheduler(
   };
 }
 
-/** Nodes, groups and networks are locked by their UUIDs; people know their names. */
+/** Replaces the UUID in the lock name of a node, group or network with the object's name, for messages. */
 function lockInWords(state: StateView, lock: string): string {
   const [level = '', uuid = ''] = lock.split('/');
   const table =

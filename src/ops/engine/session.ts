@@ -1,9 +1,10 @@
 /**
- * One term's right to act. Everything that the engine proposes or waits for goes through here, and ends with
- * {@link EngineStopped} once the term is over: after that nothing leaves, whatever was under way.
+ * A session is the job engine's permission to act during one leader term. Every proposal and every wait of
+ * the engine goes through it. Once the term is over, they all throw {@link EngineStopped}, so that work in
+ * progress sends nothing more.
  *
- * A proposal of unknown outcome ends the session too, because neither doing it again nor going on without it
- * would be safe; what comes after reads the outcome from the state.
+ * A proposal with an unknown outcome also ends the session, because it is neither safe to repeat it nor to
+ * continue without it. The next session reads the outcome from the state.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -12,7 +13,10 @@ import { backoffDelay } from '../../runtime/backoff.ts';
 import type { JobProgress, OpsPorts } from '../types.ts';
 import { CommandRefused, EngineStopped } from './op-result.ts';
 
-/** Proposals answered `busy` are repeated this often: 20 ms doubling to 2 s, about 15 s in all. */
+/**
+ * How often a proposal is retried while the Raft log answers `busy`. The delay doubles from 20 ms up to 2 s,
+ * which makes about 15 s in total.
+ */
 const busy_retries = 12;
 const refusal_codes: ReadonlySet<string> = new Set([
   'not-found',
@@ -26,8 +30,8 @@ const refusal_codes: ReadonlySet<string> = new Set([
   'no-cluster',
 ]);
 
-/** Timers cannot be endless. */
-const longest_pause_ms = 3_600_000;
+/** A timer needs a finite delay, so longer waits are split into pauses of this length. */
+const max_pause_ms = 3_600_000;
 
 export interface Applied {
   readonly index: number;
@@ -36,7 +40,10 @@ export interface Applied {
 
 export interface Session {
   readonly ports: OpsPorts;
-  /** Addresses that hooks were told of, and the job that each is for (hooks/early-addresses.ts). */
+  /**
+   * The IP addresses that were reserved early for hooks, each with the ID of the job that reserved it
+   * (hooks/early-addresses.ts).
+   */
   readonly promised: Map<string, number>;
   readonly live: boolean;
   /** Aborted when the session ends. */
@@ -46,23 +53,31 @@ export interface Session {
    * {@link EngineStopped}.
    */
   propose(command: Command): Promise<Applied>;
-  /** Awaits something foreign; afterwards the session is still live, or {@link EngineStopped} is thrown. */
+  /**
+   * Awaits a promise that does not belong to the session. Throws {@link EngineStopped} if the session has
+   * ended when the promise settles.
+   */
   wait<T>(promise: Promise<T>): Promise<T>;
-  /** Sleeps; `signal` or the session's end cut it short (the former resolves with false). */
+  /**
+   * Sleeps and resolves with true. Resolves with false if `signal` aborts first. Throws {@link EngineStopped}
+   * if the session ends.
+   */
   pause(delay_ms: number, signal?: AbortSignal): Promise<boolean>;
   /**
-   * Waits until something holds, which is asked anew at each {@link Session.changed}. false: the time is up.
-   * @param holds may throw, which ends the wait
+   * Waits until `holds` returns true. It is evaluated again at each {@link Session.changed}. Resolves with
+   * false on timeout.
+   * @param holds May throw, which ends the wait.
    */
   until(holds: () => boolean, timeout_ms: number): Promise<boolean>;
-  /** The state has changed, or what the leader knows of its nodes. */
+  /** Wakes all `until` waits. Call it when the state or the leader's knowledge of the nodes has changed. */
   changed(): void;
   /**
-   * Bars leases until the returned function is called *and* no proposal of unknown outcome may still commit.
+   * Prevents the node from getting a lease. The bar is lifted once the returned function has been called and
+   * no proposal of unknown outcome can still commit.
    */
   barLease(node_uuid: string): () => void;
   progress(progress: JobProgress): void;
-  /** Ends the session. `outcome_unknown`: bars stay until `releaseBars`. */
+  /** Ends the session. If `outcome_unknown` is true, leases stay barred until `releaseBars` is called. */
   halt(outcome_unknown: boolean, reason: string): void;
   releaseBars(): void;
 }
@@ -77,14 +92,14 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
   let keep_bars = false;
   const abort = new AbortController();
   const bars = new Set<() => void>();
-  /** null: nobody waits for a change. */
+  /** Aborted at the next change. Null while no `until` is waiting. */
   let change: AbortController | null = null;
 
   const check = (): void => {
     if (!live) throw new EngineStopped();
   };
 
-  /** null: the Raft log was busy. */
+  /** Resolves with null if the Raft log was busy. */
   async function proposeOnce(command: Command): Promise<Applied | null> {
     try {
       const { index, value } = await ports.propose(command);
@@ -98,7 +113,7 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
       const { code, outcome } = describe(error);
       if (isRefusal(error)) throw new CommandRefused(code, messageOf(error), infoOf(error));
       if (code === 'busy' && outcome !== 'unknown') return null;
-      // Anything else says nothing certain about the log, unless it says that it was not proposed.
+      // After any other error the command may still commit, unless the error says that it was never proposed.
       session.halt(outcome !== 'not-proposed', `${command.type}: ${messageOf(error)}`);
       throw new EngineStopped();
     }
@@ -154,7 +169,7 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
         const left_ms = Math.ceil(end_ms - ports.now_ms());
         if (left_ms <= 0) return false;
         change ??= new AbortController();
-        await session.pause(Math.min(left_ms, longest_pause_ms), change.signal);
+        await session.pause(Math.min(left_ms, max_pause_ms), change.signal);
       }
       return true;
     },
@@ -190,7 +205,10 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
   return session;
 }
 
-/** Proposals may answer with the apply result itself or with its value. */
+/**
+ * Returns the refusal in a proposal's answer, if there is one. The answer may be a whole apply result
+ * (`{ ok, … }`) or only its value.
+ */
 function refusalIn(value: unknown): CommandRefused | null {
   if (typeof value !== 'object' || value === null || !('ok' in value) || value.ok !== false) return null;
   const error = 'error' in value ? value.error : null;
@@ -219,7 +237,10 @@ export function isRefusal(error: unknown): boolean {
   return outcome === '' && refusal_codes.has(code);
 }
 
-/** An error of the consensus layer: what it says of the proposal's fate. */
+/**
+ * Returns what an error of the consensus layer says about the proposal's outcome. Returns null for any other
+ * error.
+ */
 export function consensusOutcome(error: unknown): 'not-proposed' | 'unknown' | null {
   const { outcome } = describe(error);
   return outcome === 'not-proposed' || outcome === 'unknown' ? outcome : null;

@@ -7,12 +7,18 @@ import type { Command } from '../../config/commands.ts';
 import { encodeCommand } from '../../config/store/codec.ts';
 import { type Applied, isRefusal } from './session.ts';
 
-/** A node applies an entry in one turn of its event loop, and renews no lease meanwhile. */
+/**
+ * Limits the commands in one entry. A node applies an entry in one turn of its event loop, and cannot renew
+ * its lease during that turn.
+ */
 export const most_shared_commands = 64;
-/** Entries are shorter in a large cluster, where all nodes spend that turn at the same moment. */
-const most_commands_on_all_nodes = 3_200;
-const least_full_entry = 16;
-const most_shared_bytes = 256 * 1024;
+/**
+ * Limits the commands in one entry times the number of nodes. Entries must be shorter in a large cluster,
+ * where all nodes are busy applying them at the same moment.
+ */
+const max_commands_on_all_nodes = 3_200;
+const min_commands_per_full_entry = 16;
+const max_shared_bytes = 256 * 1024;
 
 interface Waiting extends PromiseWithResolvers<Applied> {
   readonly command: Command;
@@ -65,11 +71,11 @@ export function createSharedEntries(
   return {
     async add(command) {
       const size = encodeCommand(command).length;
-      if (bytes + size > most_shared_bytes) flush();
+      if (bytes + size > max_shared_bytes) flush();
       const added = { command, ...Promise.withResolvers<Applied>() };
       waiting.push(added);
       bytes += size;
-      const affordable = Math.max(least_full_entry, most_commands_on_all_nodes / nodes());
+      const affordable = Math.max(min_commands_per_full_entry, max_commands_on_all_nodes / nodes());
       if (waiting.length >= Math.min(most_shared_commands, affordable)) flush();
       return added.promise;
     },

@@ -10,7 +10,7 @@ export interface StepJournal {
   /** Everything recorded so far, by step number. */
   readonly records: ReadonlyMap<number, Step>;
   readonly past_no_return: boolean;
-  /** Aborted when cancellation was requested, even past the point of no return. */
+  /** Aborted when cancellation is requested, even past the point of no return. */
   readonly canceled: AbortSignal;
   cancel(): void;
   /** @throws EngineStopped, or OpCanceled before the point of no return */
@@ -18,11 +18,17 @@ export interface StepJournal {
   pointOfNoReturn(): void;
   /** Takes the next step number. Nothing is recorded yet. */
   begin(name: string, node: string, verb: string, args: unknown, undo: Step['undo']): StepBegin;
-  /** The recorded step of this number. @throws ReplayMismatch if it is not the one that is asked for now */
+  /**
+   * Returns the recorded step with the same number, if there is one.
+   * @throws ReplayMismatch if it differs from the requested step.
+   */
   recall(asked: StepBegin): Step | undefined;
   /** Notes that the step's `step-begin` entry was applied. */
   opened(step: StepBegin): void;
-  /** Records the end of a step, with `whole` also its beginning. Resolves with what the commands returned. */
+  /**
+   * Records the end of a step. If `whole` is true, the same entry also records its beginning. Resolves with
+   * the results of the commands.
+   */
   end(
     step: StepBegin,
     whole: boolean,
@@ -31,13 +37,13 @@ export interface StepJournal {
     commands: readonly Command[],
   ): Promise<unknown>;
   /**
-   * A step that begins and ends in one entry. If `make` gives null there is nothing to do, and the number is
-   * given back.
+   * Records a step that begins and ends in one entry. If `make` returns null, nothing is recorded and the
+   * next step reuses the number.
    */
   record(asked: StepBegin, make: () => Promise<StepOutput | null>): Promise<Recorded | null>;
-  /** The recorded step that is to be asked for next; undefined once the replay has caught up. */
+  /** Returns the next recorded step to replay, or undefined once the replay has caught up. */
   upcoming(): Step | undefined;
-  /** Whether every recorded step was asked for again. */
+  /** Returns whether the replay has reached every recorded step. */
   replayedAll(): boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Jobs as they are handed in. Ganeti's clients put dependencies, priority and reason into the opcodes; here
- * they are the job's, so they are gathered from wherever they are.
+ * Normalizes submitted jobs. Ganeti's clients put dependencies, priority and reason into the opcodes. In
+ * Skein they belong to the job, so this module collects them from both places.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -14,13 +14,16 @@ type ReasonLine = SubmittedJob['reason'][number];
 
 const final: ReadonlySet<unknown> = new Set<OpStatus>(['success', 'error', 'canceled']);
 
-/** @throws OpError naming what is wrong */
+/**
+ * Returns the job with the priority, dependencies and reasons of its opcodes merged into its own.
+ * @throws OpError that names the invalid parameter.
+ */
 export function gatherJob(job: SubmittedJob): SubmittedJob {
   const priorities = job.ops.flatMap((op) => (typeof op.priority === 'number' ? op.priority : []));
   return {
     ops: job.ops,
     ...(job.project !== undefined && { project: job.project }),
-    // As Ganeti: the most urgent of its ops says how urgent a job is.
+    // As in Ganeti, a job has the priority of its most urgent op.
     priority: job.priority === 0 && priorities.length > 0 ? Math.min(...priorities) : job.priority,
     depends: [...job.depends, ...job.ops.flatMap(dependsOf)],
     reason: [...job.reason, ...(job.ops[0] === undefined ? [] : reasonOf(job.ops[0]))],

@@ -1,6 +1,6 @@
 /**
- * One call that takes something back, repeated until it succeeds, its node is lost, or it has failed too
- * often: a job must end. Which step it is for, and what is recorded of it, is the caller's.
+ * Sends one undo call to a node. The call is retried until it succeeds, the node is lost, or it has failed
+ * too often, because every job must end. The caller chooses the step and records the outcome.
  */
 
 import { backoffDelay } from '../../runtime/backoff.ts';
@@ -9,7 +9,10 @@ import type { VerbName } from '../verbs/node-verbs.ts';
 import { EngineStopped } from './op-result.ts';
 import { messageOf, type Session } from './session.ts';
 
-/** Tries of one undo call before it is given up with a warning: 250 ms doubling, 4 s in all. */
+/**
+ * How many attempts an undo call gets before it is given up with a warning. The delay starts at 250 ms and
+ * doubles, which makes 4 s in total.
+ */
 const undo_tries = 5;
 
 export type UndoOutcome =

@@ -1,11 +1,13 @@
 /**
- * Taking back what an op has done, from the log alone: the undo of each recorded step, newest first.
- * Resumable at any point by any leader, because each one taken back is recorded (`undone`) and each undo is
- * idempotent.
+ * Rolls back an op by running the undo action of each recorded step, newest first. Only the replicated
+ * records are needed. Any leader can resume a rollback at any point, because each undone step is recorded
+ * (`undone`) and each undo action is idempotent.
  *
- * Why it came to that is recorded first (step `rollback`), so that a new leader goes on undoing and does not
- * run the op again. What cannot be undone (its node is lost and no other can do it, or it fails again and
- * again) is skipped with a warning in the op's log: a job must end.
+ * The cause of the rollback is recorded first, as the step `rollback`, so that a new leader continues the
+ * rollback instead of running the op again.
+ *
+ * Every job must end. A step that cannot be undone is therefore skipped with a warning in the op's log. This
+ * happens if its undo keeps failing, or if its node is lost and no other node can do it.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -19,13 +21,13 @@ import { CommandRefused, type Failure, storedEnding } from './op-result.ts';
 import type { Session } from './session.ts';
 import { callUndo } from './undo-call.ts';
 
-/** The failure that an earlier leader had begun to roll back; null when none had. */
+/** Returns the failure for which an earlier leader began a rollback, or null if no rollback has begun. */
 export function rollbackInLog(records: ReadonlyMap<number, Step>): Failure | null {
   const marker = [...records.values()].find((step) => step.verb === 'rollback');
   return marker ? (marker.result as Failure) : null;
 }
 
-/** The steps that are to be taken back, newest first. */
+/** Returns the steps that must be undone, newest first. */
 export function stepsToUndo(records: ReadonlyMap<number, Step>): readonly Step[] {
   const steps = [...records.values()];
   if (steps.some((step) => step.undo?.verb === 'keep')) return [];
@@ -97,7 +99,10 @@ async function recordRollback(
   ]);
 }
 
-/** null: undone and recorded. Otherwise why not. */
+/**
+ * Returns null if the step needs no undo or has been undone and recorded. Otherwise returns why the undo
+ * failed.
+ */
 async function undoCommit(session: Session, step: Step): Promise<string | null> {
   const { commands } = step.undo!.args as { commands: readonly Command[] };
   // A commit that was never recorded as done changed nothing.
@@ -119,7 +124,9 @@ async function undoCommit(session: Session, step: Step): Promise<string | null> 
   }
 }
 
-/** null: its end is recorded. Otherwise why it was not undone. */
+/**
+ * Returns null if the outcome of the undo has been recorded. Otherwise returns why the step was not undone.
+ */
 async function undoCall(session: Session, step: Step): Promise<string | null> {
   const { verb, args } = step.undo!;
   const key = { job: step.job, op: step.op, step: step.step, undo: true };
@@ -133,13 +140,14 @@ async function undoCall(session: Session, step: Step): Promise<string | null> {
   if (outcome.status === 'failed') return `${verb} failed on ${where}: ${outcome.why}`;
   const text = `${where} is lost; ${verb} did not run there`;
   if (!canUndoElsewhere(step)) {
-    // In the same turn as the evidence: with a lease from before this entry the node would take a late call,
-    // and start a guest.
+    // Bar the node's lease in the same event loop turn in which the evidence of its loss arrived. If the node
+    // got a lease before this entry is applied, it could accept a delayed call and start a guest.
     const release = session.barLease(step.node);
     await giveUp(session, step, text).finally(release);
     return null;
   }
-  // No bar while others are waited for: a removal needs no lease, and a late one finds nothing.
+  // The lost node's lease is not barred while another node does the removal. A removal needs no lease, and a
+  // delayed call on the lost node finds nothing to remove.
   const problem = await removeElsewhere(session, step);
   if (problem !== null) return `${text} or on another node: ${problem}`;
   await proposeAll(session, [undoneCommand(session, step, null, [])]);
@@ -160,7 +168,10 @@ function undoneCommand(session: Session, step: Step, result: unknown, commands: 
   };
 }
 
-/** One entry; a refusal here means that the job is not ours any more, so the caller must not go on. */
+/**
+ * Proposes the commands as one entry. A refusal means that the job is no longer running here, and is only
+ * logged.
+ */
 async function proposeAll(session: Session, commands: readonly Command[]): Promise<void> {
   const time = session.ports.wall_s();
   try {

@@ -1,11 +1,11 @@
 /**
- * The jobs that repair submits, and which of them go ahead of all other work (docs/reference/repair.md).
- * Pure.
+ * Pure functions that identify the jobs of automatic repair, and the urgent ones among them that go ahead of
+ * all other work (docs/reference/repair.md).
  */
 import type { StateView } from '../../config/api.ts';
 import type { Instance, Job } from '../../config/model.ts';
 
-/** Submitted by the repair decider. */
+/** Returns whether automatic repair submitted the job. */
 export const isRepair = (job: Job): boolean => job.ops[0]?.input['skein_repair'] === true;
 
 const starts_guest: ReadonlySet<string> = new Set([
@@ -14,7 +14,10 @@ const starts_guest: ReadonlySet<string> = new Set([
   'OP_INSTANCE_STARTUP',
 ]);
 
-/** A repair of a guest that is down. The other repairs, such as the replacement of a replica, can wait. */
+/**
+ * Returns whether the job repairs a guest that is down. Other repairs, such as the replacement of a replica,
+ * can wait.
+ */
 export const isUrgentRepair = (job: Job): boolean =>
   isRepair(job) && starts_guest.has(job.ops[0]!.input.OP_ID);
 

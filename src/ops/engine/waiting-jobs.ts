@@ -17,33 +17,42 @@ export interface Waiting {
   readonly repair: boolean;
   readonly urgent: boolean;
   /**
-   * As it was when it was looked at last: whoever is in the queue and has not changed needs no other look.
+   * The job as it was last examined. A job in the lock queue is only examined again when this record changes.
    */
   job: Job;
-  /** `gate`: it may not ask for its locks yet. `queue`: in the lock table's queue. */
+  /**
+   * `gate` means that the job may not request its locks yet. `queue` means that it waits in the lock table's
+   * queue.
+   */
   place: 'gate' | 'queue';
-  /** What it waits for at the gate, in words; null: nothing, or nobody has looked yet. */
+  /**
+   * Describes what the job waits for at the gate. Null if nothing holds it there, or if it has not been
+   * examined yet.
+   */
   why: string | null;
   /** Whether a rate limit was what held it at the gate. */
   is_rate_limited?: boolean;
   priority: number;
   locks: readonly LockWish[];
-  /** Whether the log has, or was asked to have, its status as `waiting`. */
+  /** Whether the status `waiting` has been recorded or proposed for the job. */
   shown: boolean;
   /**
-   * The job that it was last seen to wait for. Its other dependencies need no look until that one has ended.
+   * The unfinished dependency that was found last. The other dependencies need not be checked until it has
+   * ended.
    */
   awaited?: number;
   /**
-   * Its dependencies have ended and its opcodes are readable, so only the rules of the queue can still hold
-   * it.
+   * True if the job's dependencies have ended and its opcodes are valid. Only job filters and rate limits can
+   * still hold it at the gate.
    */
   is_cleared?: boolean;
 }
 
-/** The opcodes that are read in one turn of the event loop, which also renews the lease. */
+/**
+ * Limits the opcodes that are parsed in one turn of the event loop, so that the lease renewal is not delayed.
+ */
 const ops_per_turn = 1_000;
-/** Reading this many dependencies takes as long as reading one opcode. */
+/** Checking this many dependencies takes as long as parsing one opcode. */
 const depends_per_op = 20;
 const rest_ms = 10;
 
@@ -51,9 +60,12 @@ export interface WaitingJobs {
   readonly jobs: ReadonlyMap<number, Waiting>;
   /** Adds a job at the gate, unless it is known already or has ended. */
   admit(id: number): void;
-  /** Moves every job as far as it gets without a lock. */
+  /** Moves the jobs that may request their locks from the gate to the lock queue. */
   advance(): void;
-  /** Starts a job that was granted its locks. false: it needs other locks by now, and has asked for those. */
+  /**
+   * Starts a job that was granted its locks. Returns false if the job now needs different locks, in which
+   * case it is queued for those.
+   */
   start(id: number): boolean;
   /** Records which jobs are `waiting` and which are `queued`. */
   recordStatus(has_slot: boolean): void;
@@ -83,8 +95,8 @@ export function createWaitingJobs(
   }
 
   /**
-   * The jobs at the gate, the most urgent first. Those that have ended meanwhile are forgotten, priorities
-   * are those of now.
+   * Returns the jobs at the gate, the most urgent first. Also drops the jobs that have ended, and updates the
+   * priorities of the others.
    */
   function atGate(): readonly { readonly waiting: Waiting; readonly job: Job }[] {
     const found: { readonly waiting: Waiting; readonly job: Job }[] = [];
@@ -110,7 +122,10 @@ export function createWaitingJobs(
     return found.sort((a, b) => a.waiting.priority - b.waiting.priority || a.job.id - b.job.id);
   }
 
-  /** Other rules: who waits for locks by the old ones goes back, and who runs is counted by the new ones. */
+  /**
+   * If the job filters have changed, sends the jobs in the lock queue back to the gate and counts the running
+   * jobs against the new limits.
+   */
   function takeNewRules(): void {
     if (!rules.renew()) return;
     for (const waiting of jobs.values()) {
@@ -125,7 +140,9 @@ export function createWaitingJobs(
     }
   }
 
-  /** Returns whether the job's dependencies and opcodes allow it to go on. If they never will, it ends. */
+  /**
+   * Returns whether the job's dependencies and opcodes allow it to proceed. Fails the job if they never will.
+   */
   function clear(waiting: Waiting, job: Job): boolean {
     const awaited =
       waiting.awaited === undefined ? undefined : ports.state.get('jobs', jobKey(waiting.awaited));
@@ -142,7 +159,7 @@ export function createWaitingJobs(
     return waiting.is_cleared;
   }
 
-  /** A job that cannot be read ends. */
+  /** Returns whether the job's opcodes can be parsed. Fails the job if they cannot. */
   function isReadable(waiting: Waiting, job: Job): boolean {
     ops_read += job.ops.length;
     const error = unreadable(ports, opcodes, job);
@@ -152,7 +169,7 @@ export function createWaitingJobs(
 
   function fail({ id }: Waiting, job: Job, error: OpError): void {
     jobs.delete(id);
-    // It may have passed the rules of the queue, which count it from then on.
+    // The job may have passed the queue rules, and would then still count against their limits.
     rules.leave(id);
     running.run(job, [], error);
   }
@@ -168,7 +185,7 @@ export function createWaitingJobs(
     return true;
   }
 
-  /** Moves a job at the gate on as far as it gets without a lock. */
+  /** Checks a job at the gate, and queues it for its locks if nothing holds it back. */
   function review(waiting: Waiting, job: Job): void {
     const was_cleared = waiting.is_cleared === true;
     if (!was_cleared && !clear(waiting, job)) return;
@@ -184,7 +201,8 @@ export function createWaitingJobs(
       waiting.why = passage.why;
       return;
     }
-    // The state has changed since the job was read, and its locks depend on the state.
+    // Validate the job again. Its locks depend on the state, which may have changed since the last
+    // validation.
     if (was_cleared && !isReadable(waiting, job)) return;
     waiting.why = null;
     waiting.place = 'queue';
@@ -195,7 +213,7 @@ export function createWaitingJobs(
   function reject(job: number, why: string): void {
     const command = { type: 'job-cancel', time: ports.wall_s(), job, or_ended: true, why } as const;
     session.propose(command).catch((error: unknown) => {
-      // The next session looks at it again.
+      // If the session has ended, the next session examines the job again.
       if (!(error instanceof EngineStopped))
         ports.log('warn', `cannot reject job ${job}: ${messageOf(error)}`);
     });
@@ -204,7 +222,7 @@ export function createWaitingJobs(
   function start(id: number): boolean {
     const waiting = jobs.get(id)!;
     const job = ports.state.get('jobs', jobKey(id))!;
-    // What the locks were computed from may have changed while it waited.
+    // The state from which the locks were computed may have changed while the job waited.
     const needed = locksOf(waiting, job);
     if (JSON.stringify(needed) !== JSON.stringify(waiting.locks)) {
       locks.release(id);
@@ -219,7 +237,8 @@ export function createWaitingJobs(
 
   function advance(): void {
     takeNewRules();
-    // During a rest only repairs go on, so the other jobs keep their order.
+    // Once the parsing budget of this turn is used up, only repairs proceed. All other jobs wait, so they
+    // keep their order.
     for (const { waiting, job } of atGate()) if (waiting.repair || !mustRest()) review(waiting, job);
   }
 
@@ -233,8 +252,9 @@ export function createWaitingJobs(
 }
 
 /**
- * Ganeti has two states before a job runs: `waiting` for locks, `queued` for all else. A job that is still in
- * the lock table's queue although a slot is free lacks only locks. Repairs spend no entry on this.
+ * Records Ganeti's two statuses for jobs that have not started: `waiting` if a job only waits for locks,
+ * otherwise `queued`. A job only waits for locks if it is still in the lock queue although a slot is free.
+ * Repairs are skipped to save Raft log entries.
  */
 function recordStatus(session: Session, all: Iterable<Waiting>, has_slot: boolean): void {
   const { ports } = session;
@@ -271,7 +291,7 @@ function unreadable(ports: OpsPorts, opcodes: SchedulerParts['opcodes'], job: Jo
   }
 }
 
-/** Ganeti's rule: the most urgent of its ops that have not ended. */
+/** As in Ganeti, a job has the priority of its most urgent unfinished op. */
 function priorityOf(job: Job): number {
   if (isUrgentRepair(job)) return repair_priority;
   const open = job.ops.filter((op) => !isFinal(op.status)).map((op) => op.priority);

@@ -1,19 +1,19 @@
 /**
- * Tells those who watch a job what it waits for, once the wait has lasted some seconds. Nothing of it is
- * recorded.
+ * Sends "waiting for …" progress messages to the watchers of a job once a wait has lasted a few seconds. The
+ * messages are not recorded.
  */
 
 import { startTask } from '../../runtime/task.ts';
 import type { OpsPorts, Progress } from '../types.ts';
 import type { NodeVerbs, VerbName } from '../verbs/node-verbs.ts';
 
-/** Repeated, because a watcher may come at any time. */
+/** The message is repeated at this interval, because a watcher may connect at any time. */
 export const tell_wait_every_ms = 5_000;
 
 export interface Wait {
-  /** Follows "waiting for". */
+  /** Completes the message "waiting for …". */
   readonly what: string;
-  /** Infinite: it ends with something that has a limit of its own, or with a person's decision. */
+  /** Infinity if the awaited work has its own timeout, or if the wait is for a person's decision. */
   readonly timeout_ms: number;
 }
 
@@ -26,21 +26,24 @@ export function waitProgress({ what, timeout_ms }: Wait, waited_ms = 0): Progres
   return { text, done: null, total: null, unit: '', eta_s };
 }
 
-/** Tells of the wait until the returned function is called. */
+/** Sends progress messages about the wait until the returned function is called. */
 export function tellWait(
   ports: Pick<OpsPorts, 'after'>,
   wait: Wait,
-  tell: (progress: Progress) => void,
+  notify: (progress: Progress) => void,
 ): () => void {
   let waited_ms = 0;
   const again = (): void => {
     waited_ms += tell_wait_every_ms;
-    tell(waitProgress(wait, waited_ms));
+    notify(waitProgress(wait, waited_ms));
   };
   return startTask(ports, null, { every_ms: tell_wait_every_ms, run: again }).stop;
 }
 
-/** @param node as in `node n2` */
+/**
+ * Describes the wait for a step that runs on a node.
+ * @param node The node as it appears in the message, such as `node n2`.
+ */
 export function stepWait(step: string, node: string, verb: VerbName, args: unknown): Wait {
   if (verb === 'instance.stop') {
     const { name, timeout_ms } = args as NodeVerbs['instance.stop']['args'];

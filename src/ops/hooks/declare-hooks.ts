@@ -59,11 +59,11 @@ export function targetName({ state, foretold, input }: Scene, key = 'target_node
   return nodeName(state, foretold.target ?? input[key]);
 }
 
-/** The backup that a new instance is imported from. */
+/** Returns the variables that describe the backup from which a new instance is imported. */
 export function backupEnv({ state, input, foretold: { source } }: Scene): Environment {
   if (!source) return {};
   const { dir = input['src_path'], images = [] } = source.files ?? {};
-  // Ganeti's scripts get this one as a list of Python's.
+  // Ganeti's scripts get the images in the syntax of a Python list.
   const list = `[${images.map((path) => `'${path}'`).join(', ')}]`;
   return named('SRC_', { NODE: nodeName(state, source.node), PATH: dir, IMAGES: list });
 }

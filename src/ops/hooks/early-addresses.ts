@@ -1,7 +1,10 @@
 /**
- * Addresses from a pool are drawn when an instance's entry is applied, which is too late for pre hooks. Where
- * there are any, the leader draws them with the plan, and keeps them from its other jobs. That is in its
- * memory only: what lets no two instances have one address is still the entry.
+ * Allocates IP addresses from a pool early, so that pre hooks can see them. Normally they are allocated when
+ * the instance's Raft log entry is applied, which is after the pre hooks.
+ *
+ * If pre hooks exist, the leader picks the addresses while it plans the op, and reserves them against its
+ * other jobs. The reservation is only in its memory. The check when the entry is applied is still what
+ * guarantees that no two instances share an address.
  */
 
 import { jobKey } from '../../config/keys.ts';
@@ -13,7 +16,7 @@ import type { RunContext } from '../engine/op-context.ts';
 type Key = `address ${string}`;
 const keyOf = ({ network }: Nic, address: string): Key => `address ${network} ${address}`;
 
-/** Without those of jobs that are over. */
+/** Returns the reservations, after it has dropped those of jobs that are no longer running. */
 function promisedIn({ state, promised }: RunContext): Map<string, number> {
   for (const [key, job] of promised)
     if (state.get('jobs', jobKey(job))?.status !== 'running') promised.delete(key);
@@ -21,8 +24,8 @@ function promisedIn({ state, promised }: RunContext): Map<string, number> {
 }
 
 /**
- * Keeps what these NICs have from being drawn early while the job runs. A new leader learns of it so, in the
- * replay.
+ * Reserves the addresses of these NICs while the job runs, so that no other job picks them early. This also
+ * rebuilds the reservations when a new leader replays the job.
  */
 export function keepAddresses(ctx: RunContext, nics: readonly Nic[]): void {
   const promised = promisedIn(ctx);
@@ -32,13 +35,15 @@ export function keepAddresses(ctx: RunContext, nics: readonly Nic[]): void {
 }
 
 /**
- * All NICs of an instance, with addresses in the place of wishes if a hook may ask. For use inside `learn`.
- * A wish in a full network stays, for the entry to refuse.
+ * Returns all NICs of an instance. If a pre hook may need their addresses, each request for a pool address is
+ * replaced with a free address. A request in a full network is left unchanged, so that the state machine
+ * refuses it. Call this only inside `learn`.
  */
 export function withEarlyAddresses(ctx: RunContext, instance: string, nics: readonly Nic[]): readonly Nic[] {
   const { state } = ctx;
   if (!nics.flatMap(addressesOf).some(isWish)) return nics;
-  // Both operations or neither: an entry that draws for itself knows of no promise.
+  // A pre hook for either operation enables early allocation for both. An address that is allocated when an
+  // entry is applied would ignore the leader's reservations.
   const asks = (hook: string) => hook === 'instance-add-pre' || hook === 'instance-modify-pre';
   if (!state.list('nodes').some(({ hooks }) => hooks?.some(asks))) return nics;
   keepAddresses(ctx, nics);

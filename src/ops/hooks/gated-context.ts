@@ -1,7 +1,7 @@
 /**
- * An opcode's context with something before its first act. Up to there an opcode learns, decides and asks, as
- * in a dry run; all that it asks for from then on waits until that something has ended, and fails as it does
- * if it fails.
+ * Wraps an opcode's context so that a task, such as the pre hooks, runs just before the opcode's first
+ * change. Until then the opcode reads and plans as in a dry run. Its later requests wait for the task, and
+ * fail with the task's error if it fails.
  */
 import type { RunContext } from '../engine/op-context.ts';
 import type { OpContext } from '../types.ts';
@@ -10,13 +10,16 @@ import { verbTraits } from '../verbs/node-verbs.ts';
 export interface Gate {
   readonly context: RunContext;
   /**
-   * For the end of the opcode: an act or not, resolves when what was before it has ended. Rejects as that
-   * did.
+   * Call this when the opcode has ended. It starts the task if the opcode made no change, and resolves or
+   * rejects as the task does.
    */
   passed(): Promise<void>;
 }
 
-/** @param before null: there is nothing to wait for, and nothing is spent. Called once. */
+/**
+ * @param before Starts the task, and is called once. It returns null if there is nothing to wait for, and
+ * then the gate adds no delay.
+ */
 export function gatedContext(inner: RunContext, before: () => Promise<void> | null): Gate {
   let gate: 'closed' | 'open' | Promise<void> = 'closed';
   let no_return = false;
@@ -30,12 +33,15 @@ export function gatedContext(inner: RunContext, before: () => Promise<void> | nu
       if (no_return) inner.pointOfNoReturn();
       gate = 'open';
     });
-    // Whoever asks for anything else hears of it, and so does whoever asks passed().
+    // The error is not lost: every later request and `passed()` reject with it.
     opened.catch(() => undefined);
     gate = opened;
   }
 
-  /** In the order in which they were asked for, since that gives steps their numbers. */
+  /**
+   * Delays a call until the task has ended. Calls keep their order, because the order determines the step
+   * numbers.
+   */
   const behind = <A extends readonly unknown[], R>(act: (...args: A) => Promise<R>) => {
     return (...args: A): Promise<R> =>
       typeof gate === 'string' ? act(...args) : gate.then(() => act(...args));

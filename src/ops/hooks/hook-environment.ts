@@ -1,6 +1,7 @@
 /**
- * What Ganeti's hook scripts are told of an object, in its names and spellings (those of Python), without the
- * prefix `GANETI_` or `GANETI_POST_`. Pure functions of the configuration.
+ * Builds the environment variables that describe an object to hook scripts. They have Ganeti's names, and the
+ * values are formatted as in Python. The prefix `GANETI_` or `GANETI_POST_` is not included. All functions
+ * are pure functions of the configuration.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -13,14 +14,14 @@ import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.t
 
 export type Environment = Readonly<Record<string, string>>;
 
-/** An instance as it is, or as it is planned. */
+/** An instance that exists or is planned. */
 export type KnownInstance = Omit<
   Instance,
   'serial_no' | 'ctime' | 'mtime' | 'owner' | 'guarded' | 'owner_log'
 >;
 export type KnownDisk = Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>;
 
-/** As Python writes a value. */
+/** Formats a value as Python does (`True`, `False`, `None`). The items of a list are joined with spaces. */
 export function pythonText(value: unknown): string {
   if (value === true) return 'True';
   if (value === false) return 'False';
@@ -28,14 +29,17 @@ export function pythonText(value: unknown): string {
   return Array.isArray(value) ? value.map(pythonText).join(' ') : String(value);
 }
 
-/** Every value as Python writes it, under its name with `prefix`. */
+/**
+ * Turns the values into environment variables. Each name gets `prefix`, and each value is formatted with
+ * {@link pythonText}.
+ */
 export function named(prefix: string, values: Readonly<Record<string, unknown>>): Environment {
   return Object.fromEntries(
     Object.entries(values).map(([name, value]) => [`${prefix}${name}`, pythonText(value)]),
   );
 }
 
-/** uuids of the nodes with a copy of its disks, other than its own. */
+/** Returns the UUIDs of the nodes that have a replica of the instance's disks, without its primary node. */
 export function secondariesOf(instance: KnownInstance, disks: readonly KnownDisk[]): readonly string[] {
   const nodes = disks.flatMap(({ mirror }) => mirror?.nodes ?? []);
   return [...new Set(nodes)].filter((node) => node !== instance.primary_node);
@@ -128,7 +132,7 @@ function diskEnvironment(
   });
 }
 
-/** @param prefix before `NETWORK_…` */
+/** @param prefix Is put before `NETWORK_` in each variable name. */
 export function networkEnvironment(
   network: Pick<Network, 'name' | 'network' | 'gateway' | 'network6' | 'gateway6' | 'mac_prefix' | 'tags'> & {
     readonly uuid?: string;
@@ -152,7 +156,7 @@ export function networkEnvironment(
   });
 }
 
-/** All that hooks of `node-add` are told, which have no operation. */
+/** Returns the complete environment of the `node-add` hooks, which do not run as part of an opcode. */
 export function newNodeEnvironment(
   node: Pick<Node, 'name' | 'primary_ip' | 'secondary_ip' | 'master_capable' | 'vm_capable'>,
   cluster_name: string,

@@ -7,54 +7,66 @@ import type { Nic, OpInput, Params } from '../../config/model.ts';
 import type { InstanceBackup } from '../verbs/export-verbs.ts';
 import type { Environment, KnownDisk, KnownInstance } from './hook-environment.ts';
 
-/** What an opcode has decided by itself before its first act. */
+/** The decisions that an opcode has made before its first change and that are not in its parameters. */
 export interface Foretold {
-  /** uuid of the node where its instance, or the second copy of that, is to be. */
+  /** The UUID of the node that will get the instance or its secondary replica. */
   readonly target?: string;
-  /** An instance that it is about to make. */
+  /** The instance that the opcode is about to create. */
   readonly instance?: KnownInstance;
   readonly disks?: readonly KnownDisk[];
-  /** The backup that it is made of: uuid of its node, and paths there. */
+  /** The backup from which the instance is created: the UUID of the node that has it, and its paths there. */
   readonly source?: { readonly node: string; readonly files?: InstanceBackup['files'] } | null;
-  /** What an instance that is modified is to have. */
+  /** The new settings of an instance that is being modified. */
   readonly changed?: { readonly beparams: Params | undefined; readonly nics: readonly Nic[] | undefined };
 }
 
 export interface Scene {
   readonly state: StateView;
   readonly input: OpInput;
-  /** uuid */
+  /** The UUID of the leader. */
   readonly leader: string;
   readonly foretold: Foretold;
-  /** uuid of the object that it is about, once that was found; its name may change on the way. */
+  /**
+   * The UUID of the operation's target object, or null until it has been found. The name cannot be used,
+   * because the operation may change it.
+   */
   readonly object: string | null;
 }
 
-/** What an operation is about, as it is in this moment. */
+/** The current state of the object that an operation works on. */
 export interface Subject {
   readonly uuid: string;
   readonly name: string;
   readonly env: Environment;
-  /** uuids of the nodes that have to do with it. */
+  /** The UUIDs of the nodes that are involved with the object. */
   readonly nodes: readonly string[];
 }
 
 export type Places = 'nobody' | 'leader' | 'nodes' | 'leader-and-nodes';
 
 export interface HookSpec {
-  /** Of its directories, without `-pre.d` and `-post.d`. */
+  /** The name of the hook's directories, without `-pre.d` and `-post.d`. */
   readonly hook: string;
   readonly type: 'CLUSTER' | 'NODE' | 'GROUP' | 'NETWORK' | 'INSTANCE';
-  /** null: there is none (any more). */
+  /** Finds the object that the operation works on. Returns null if it does not exist, or no longer exists. */
   readonly subject: (scene: Scene) => Subject | null;
   readonly env?: (scene: Scene, subject: Subject) => Environment;
-  /** Where its pre hooks run: with the leader, `nodes` are those of the subject. `nobody`: it has none. */
+  /**
+   * Where the pre hooks run. `nodes` means the nodes of the subject. `nobody` means that the operation has no
+   * pre hooks.
+   */
   readonly pre: Places;
   readonly post: Places;
-  /** The object takes the job with it: post hooks run before. */
+  /**
+   * The operation destroys the cluster, and the job with it. Its post hooks therefore run before the first
+   * change.
+   */
   readonly ends_cluster?: true;
-  /** The node cannot be asked afterwards: its own post hooks run before. */
+  /**
+   * The node cannot be called after the operation. The post hooks on that node therefore run before the first
+   * change.
+   */
   readonly ends_node?: true;
-  /** What becomes of its result when post hooks fail. Absent: it stays. */
+  /** Computes the op's result when post hooks have failed. If undefined, the result is unchanged. */
   readonly failed?: (result: unknown, failures: readonly string[]) => unknown;
 }

@@ -1,4 +1,7 @@
-/** What an operation with hooks is about, found from its parameters: as it is now, or is planned. */
+/**
+ * Finds the subject of an operation's hooks from its parameters. The subject is the existing or planned
+ * object that the operation works on, with its environment variables and its nodes.
+ */
 
 import type { StateView } from '../../config/api.ts';
 import type { OpInput } from '../../config/model.ts';
@@ -35,8 +38,8 @@ export function instance({ state, input, object, foretold }: Scene): Subject | n
 }
 
 /**
- * As Ganeti tells of it: memory, processors and NICs as they are to be, all else (`INSTANCE_BE_*`, too) as it
- * is.
+ * As in Ganeti, the variables for memory, vCPUs and NICs have the new values. All others, including
+ * `INSTANCE_BE_*`, have the current values.
  */
 export function modifiedInstance(scene: Scene): Subject | null {
   const { state, object, foretold } = scene;
@@ -55,7 +58,10 @@ export function node({ state, input, object }: Scene): Subject | null {
   return { uuid: found.uuid, name: found.name, env: { NODE_NAME: found.name }, nodes: [found.uuid] };
 }
 
-/** A group, or all of the cluster, with the tags of all that is looked at. */
+/**
+ * The subject of a verification of one group or of the whole cluster. Its variables have the tags of the
+ * cluster and of the verified nodes.
+ */
 export function verified({ state, input }: Scene): Subject | null {
   const found = state.list('cluster')[0];
   const only = text(input['group_name']);
@@ -67,7 +73,7 @@ export function verified({ state, input }: Scene): Subject | null {
   return { uuid: found.uuid, name: found.cluster_name, env, nodes: nodes.map((each) => each.uuid) };
 }
 
-/** The node itself is on its way out: the others are told. */
+/** The subject of a node removal. The hooks run on all other nodes. */
 export function removedNode(scene: Scene): Subject | null {
   const found = node(scene);
   const others = scene.state.list('nodes').flatMap(({ uuid }) => (uuid === found?.uuid ? [] : [uuid]));
@@ -100,7 +106,10 @@ export function network({ state, input, object }: Scene): Subject | null {
   return { uuid: found?.uuid ?? '', name: network_name, env, nodes: nodes.map(({ uuid }) => uuid) };
 }
 
-/** Run on the nodes of the group, which may have none yet of the network's. */
+/**
+ * The subject when a network is connected to a group or disconnected from it. The hooks run on the nodes of
+ * that group, which may not be connected to the network yet.
+ */
 export function connection(scene: Scene): Subject | null {
   const found = network(scene);
   const there = group({ ...scene, object: null });

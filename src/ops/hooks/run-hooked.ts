@@ -1,10 +1,10 @@
 /**
- * Runs an opcode with its hooks (docs/reference/hooks.md): pre hooks before its first act, where one that
- * fails ends it; post hooks after its end, where failures are only told.
+ * Runs an opcode with its hooks (docs/reference/hooks.md). Pre hooks run before the opcode's first change,
+ * and abort it if one of them fails. Post hooks run after it has ended, and their failures are only reported.
  *
- * Where no node has a script for it, nothing is recorded and nothing waits. A repair waits for no script, nor
- * does what leaves a host that is shut down: they have no pre hooks, and their post hooks are a job of their
- * own.
+ * If no node has a script for the hook, no step is recorded and there is no delay. Repairs never wait for
+ * scripts, and neither do operations on the instances of a host that is shutting down. They skip the pre
+ * hooks, and their post hooks run as a separate job.
  */
 import type { StateView } from '../../config/api.ts';
 import type { OpInput } from '../../config/model.ts';
@@ -19,23 +19,26 @@ import type { Foretold, HookSpec, Scene, Subject } from './hook-spec.ts';
 
 export type Phase = 'pre' | 'post';
 
-/** Recorded before the first act: what is true of the object then. */
+/** The subject of the hooks as it was before the opcode's first change. This is recorded as a step. */
 interface Plan {
   readonly object: string | null;
   readonly nodes: readonly string[];
   readonly env: Environment;
   readonly pre: readonly string[];
-  /** Nodes whose post hooks run before the first act. */
+  /** The nodes whose post hooks run before the first change, because they leave the cluster. */
   readonly leaving?: readonly string[];
-  /** No guest may wait for a script. */
+  /**
+   * If true, the pre hooks are skipped and the post hooks run as a separate job, so that no guest waits for a
+   * script.
+   */
   readonly urgent: boolean;
 }
 
 const recorded_as = 'hooks';
 
 /**
- * @param context what the opcode is given: that of `run`, or one that ends where it would act
- * @returns its result
+ * @param context The context for the opcode: either that of `run`, or a dry-run context.
+ * @returns The result of the opcode.
  */
 export function runHooked(
   spec: HookSpec | undefined,
@@ -44,7 +47,8 @@ export function runHooked(
   input: OpInput,
   opcode: (context: RunContext) => Promise<unknown>,
 ): Promise<unknown> {
-  // Those that an earlier leader began with may be gone since.
+  // An earlier leader may have recorded hook steps for scripts that have since been removed. These steps must
+  // still be replayed.
   const are_recorded = [...run.records.values()].some(({ name }) => name === recorded_as);
   if (spec === undefined || !(are_recorded || hasHooks(run.context.state, spec.hook))) return opcode(context);
   return withHooks(spec, run, context, input, opcode);
@@ -67,7 +71,7 @@ async function withHooks(
 
   function before(): Promise<void> | null {
     const next = run.upcoming();
-    // An earlier leader acted without.
+    // An earlier leader ran this op without hooks, so the replay must skip them too.
     if (next !== null && next !== recorded_as) return null;
     return (async () => {
       plan = await ctx.learn(recorded_as, () => makePlan(spec, scene(null)));
@@ -90,7 +94,7 @@ async function withHooks(
   const gate = gatedContext({ ...context, foretell }, before);
   const result = await opcode(gate.context);
   await gate.passed();
-  // Set by `before`, if there are any.
+  // `before` has set the plan, unless it skipped the hooks.
   const begun = plan as Plan | null;
   if (begun === null || spec.ends_cluster || input['dry_run'] === true) return result;
 
@@ -99,8 +103,8 @@ async function withHooks(
     const now = scene(begun.object);
     const subject = spec.subject(now);
     const nodes = [...begun.nodes, ...(subject === null ? [] : placesOf(spec, 'post', now, subject))];
-    // Without pre hooks the plan only wishes for addresses from a pool, and scripts for DNS read them without
-    // `POST_`.
+    // Without pre hooks, the plan has only placeholders for addresses from a pool. Replace them with the
+    // allocated addresses, because DNS scripts read the variables without `POST_`.
     const drawn = Object.entries(subject?.env ?? {}).filter(
       ([name]) => /_NIC\d+_IPS?$/.test(name) && begun.env[name]?.split(' ').some(isWish),
     );
@@ -120,14 +124,17 @@ async function withHooks(
   return failures.length > 0 && spec.failed ? spec.failed(result, failures) : result;
 }
 
-/** Whether any node has a script for it. */
+/** Returns whether any node has a pre or post script for the hook. */
 function hasHooks(state: StateView, hook: string): boolean {
   return state
     .list('nodes')
     .some(({ hooks = [] }) => hooks.includes(`${hook}-pre`) || hooks.includes(`${hook}-post`));
 }
 
-/** uuids of those that have a script for it and are not marked offline, each once. */
+/**
+ * Returns the UUIDs of the given nodes that have a script for this hook and phase and are not marked offline,
+ * without duplicates.
+ */
 function nodesWith(
   state: StateView,
   { hook }: HookSpec,
@@ -165,17 +172,19 @@ function makePlan(spec: HookSpec, scene: Scene): Plan {
     env: { ...general, ...subject.env, ...spec.env?.(scene, subject) },
     pre: nodesWith(state, spec, 'pre', placesOf(spec, 'pre', scene, subject)),
     ...(spec.ends_node && { leaving: nodesWith(state, spec, 'post', [subject.uuid]) }),
-    urgent: input['skein_repair'] === true || (spec.type === 'INSTANCE' && goesDown(state, subject)),
+    urgent:
+      input['skein_repair'] === true || (spec.type === 'INSTANCE' && isHostShuttingDown(state, subject)),
   };
 }
 
-/** Whether the host of an instance is being shut down, in a time that is limited. */
-function goesDown(state: StateView, { nodes: [primary = ''] }: Subject): boolean {
+/** Returns whether the instance's host is shutting down, which leaves only limited time for its guests. */
+function isHostShuttingDown(state: StateView, { nodes: [primary = ''] }: Subject): boolean {
   return state.get('nodes', primary)?.returns !== undefined;
 }
 
 /**
- * @throws OpError when a script fails anywhere. A node that cannot run them is passed over with a warning.
+ * Runs the pre hooks. A node that cannot run them is skipped with a warning.
+ * @throws OpError if a script fails on any node.
  */
 export async function runPre(
   ctx: RunContext,
@@ -188,7 +197,7 @@ export async function runPre(
   throw new OpError('HooksAbort', `aborted by a pre hook: ${failed.join('; ')}`);
 }
 
-/** Failures are told in the job's log, and answered. */
+/** Runs the post hooks. Writes their failures to the job's log, and returns them. */
 export async function runPost(
   ctx: RunContext,
   hook: string,
@@ -200,7 +209,7 @@ export async function runPost(
   return failures;
 }
 
-/** On all nodes at once. Answers for each script that failed what people should know of it. */
+/** Runs the hooks of one phase on all nodes in parallel. Returns a message for each script that failed. */
 async function runOn(
   ctx: RunContext,
   hook: string,

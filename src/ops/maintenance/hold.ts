@@ -1,6 +1,6 @@
 /**
- * Where a maintenance waits: because somebody wants it to, or because it found something that a person should
- * see.
+ * Puts a maintenance job on hold and waits until it is resumed. A job is held at an operator's request, or
+ * because it found a problem that a person should check.
  */
 import { jobKey } from '../../config/keys.ts';
 import type { RunContext } from '../engine/op-context.ts';
@@ -13,7 +13,10 @@ function isHeld(ctx: RunContext): boolean {
   return ctx.state.get('jobs', jobKey(ctx.job))?.hold !== undefined;
 }
 
-/** Not recorded: a leader that comes to this place again waits if the job is held then. */
+/**
+ * Waits while the job is on hold. No step is recorded, so a new leader that replays this call waits if the
+ * job is on hold at that time.
+ */
 export async function whileHeld(ctx: RunContext): Promise<void> {
   await ctx.until(
     () => !isHeld(ctx) || cancelWanted(ctx),
@@ -22,7 +25,10 @@ export async function whileHeld(ctx: RunContext): Promise<void> {
   );
 }
 
-/** Puts the job on hold until an operator resumes or cancels it. @param name unique within the op */
+/**
+ * Puts the job on hold until an operator resumes or cancels it.
+ * @param name Must be unique within the op.
+ */
 export async function holdJob(ctx: RunContext, name: string, reason: string): Promise<void> {
   const step_name = `hold-${name}`;
   const why = recordedReason(ctx, step_name) ?? reason;

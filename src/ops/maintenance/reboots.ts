@@ -1,6 +1,6 @@
 /**
- * The nodes of a group go down and come back: those that vote one after the other, so that the cluster keeps
- * its majority, the others together.
+ * Reboots the nodes of one maintenance group and waits for them to come back. Voters reboot one at a time, so
+ * that the cluster keeps its quorum. All other nodes reboot together.
  */
 import type { Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
@@ -10,12 +10,15 @@ import { awaitNodeReports } from '../planning/await-node-reports.ts';
 import { OpError } from '../types.ts';
 import { cancelWanted, holdJob } from './hold.ts';
 
-/** program: the operator's, on the node itself. oob: Ganeti's out-of-band program. hand: somebody does it. */
+/**
+ * How a node is rebooted: `program` runs the operator's reboot program on the node itself, `oob` power-cycles
+ * it with Ganeti's out-of-band program, and `hand` waits for a person to reboot it.
+ */
 export type RebootBy = 'program' | 'oob' | 'hand';
 
 export interface RebootRules {
   readonly by: RebootBy;
-  /** How long a node may take to come back before a person is asked. */
+  /** How long a node may take to come back before the job is put on hold for an operator. */
   readonly patience_s: number;
 }
 
@@ -25,13 +28,14 @@ interface Target {
   readonly boot: number;
 }
 
-/** Ganeti's. */
+/** The same timeout as in Ganeti. */
 const cycle_timeout_ms = 60_000;
-const most_named = 5;
+const max_named = 5;
 
 /**
- * Before any node is drained; for use inside `learn`.
- * @throws OpError if one of them could not be rebooted that way
+ * Checks that all nodes can be rebooted with the chosen method. Call it inside `learn`, before any node is
+ * drained.
+ * @throws OpError if a node lacks the necessary program.
  */
 export async function needRebootPrograms(
   ctx: RunContext,
@@ -48,16 +52,19 @@ export async function needRebootPrograms(
     return by === 'oob' && program === '' ? `node ${node.name} has no out-of-band script` : [];
   });
   if (lacking.length === 0) return;
-  const more = lacking.length > most_named ? `, and ${lacking.length - most_named} more` : '';
+  const more = lacking.length > max_named ? `, and ${lacking.length - max_named} more` : '';
   const hint =
     by === 'program'
       ? 'create it with the two lines "#!/bin/sh" and "exec systemctl reboot"'
       : 'set one with skein node modify NODE --node-parameters oob_program=/path';
-  const text = `${lacking.slice(0, most_named).join(', ')}${more}; ${hint}, or use --reboot-by manual`;
+  const text = `${lacking.slice(0, max_named).join(', ')}${more}; ${hint}, or use --reboot-by manual`;
   throw new OpError('OpPrereqError', text, 'environment_error');
 }
 
-/** Voters one by one, at last; before them all others at once. */
+/**
+ * Splits the nodes into batches that reboot together. The first batch has all learners, and then each voter
+ * gets a batch of its own.
+ */
 export function rebootBatches(
   nodes: readonly { readonly uuid: string; readonly member: number }[],
   voters: readonly number[],
@@ -69,10 +76,10 @@ export function rebootBatches(
 }
 
 /**
- * Resolves when all are back and well. Who was told to go down is waited for even if the job is canceled
- * meanwhile, unless it needs a person: then, and while a person's hand is waited for, cancellation ends the
- * wait.
- * @param name unique within the op
+ * Reboots the nodes and resolves when all are healthy again. Once a reboot has been ordered, a cancellation
+ * does not end the wait for the node. It only ends a wait for a person: while the job is on hold, or during a
+ * manual reboot.
+ * @param name Must be unique within the op.
  */
 export async function rebootAll(
   ctx: RunContext,
@@ -101,7 +108,7 @@ export async function rebootAll(
 
 const canceled = 'canceled';
 
-/** null: all were told to go down. Otherwise why not. */
+/** Orders the reboots. Returns null if all were ordered, and otherwise the problems. */
 async function order(
   ctx: RunContext,
   at: string,
@@ -136,12 +143,12 @@ async function order(
 
 type Helper = { readonly node: string; readonly program: string } | { readonly problem: string };
 
-/** For each target: who power cycles it, and with what. */
+/** Chooses, for each target, the node that power-cycles it and the out-of-band program to use. */
 function helpersOf(ctx: RunContext, targets: readonly Target[], by: RebootBy): readonly Helper[] {
   if (by !== 'oob') return targets.map(() => ({ problem: 'not asked for' }));
   const down = new Set(targets.map(({ uuid }) => uuid));
   const cluster = clusterOf(ctx.state);
-  const well = ctx.state
+  const healthy = ctx.state
     .list('nodes')
     .find((node) => node.health === 'member' && !node.offline && !down.has(node.uuid));
   return targets.map(({ uuid, name }): Helper => {
@@ -153,12 +160,13 @@ function helpersOf(ctx: RunContext, targets: readonly Target[], by: RebootBy): r
       return {
         problem: `node ${name} has no out-of-band script; set one: skein node modify ${name} --node-parameters oob_program=/path`,
       };
-    if (well === undefined) return { problem: `no other healthy node is available to power-cycle ${name}` };
-    return { node: well.uuid, program };
+    if (healthy === undefined)
+      return { problem: `no other healthy node is available to power-cycle ${name}` };
+    return { node: healthy.uuid, program };
   });
 }
 
-/** In a later boot, a member again, and heard. */
+/** Returns whether the node has booted again, is healthy, and has sent a heartbeat since that boot. */
 function isBack(ctx: RunContext, { uuid, boot }: Target): boolean {
   const node = ctx.state.get('nodes', uuid);
   if (node === undefined) return true;

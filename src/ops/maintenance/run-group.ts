@@ -1,11 +1,11 @@
 /**
- * One group of a maintenance: what runs on its nodes leaves or is stopped, they are rebooted and looked at,
- * and all is put back. Between any two steps it waits while it is held or anything in the cluster is not
- * well.
+ * Runs a maintenance for one group of nodes. It moves or stops their guests, reboots and verifies the nodes,
+ * and then restores the previous state. Before each move or reboot it waits while the job is on hold or the
+ * cluster is unhealthy.
  *
- * Whatever moves, stops or starts an instance is a job of its own, with that job's locks and checks. A step
- * that fails brakes; let go again, it is tried once more. Canceled before the reboot, it puts back what it
- * had changed.
+ * Each move, stop or start of an instance is a child job with its own locks and checks. A failed step puts
+ * the maintenance on hold, and is retried when an operator resumes it. If the maintenance is canceled before
+ * the reboot, it reverts its changes.
  */
 import type { OpInput } from '../../config/model.ts';
 import type { MaintenanceAction, MaintenanceStep } from '../../placement/maintenance/maintenance-plan.ts';
@@ -19,15 +19,15 @@ import { type RebootRules, rebootAll, rebootBatches } from './reboots.ts';
 import { lastingTrouble } from './trouble.ts';
 
 export interface GroupRules extends RebootRules {
-  /** Given to a guest to shut down. */
+  /** How long a guest may take to shut down. */
   readonly shutdown_timeout_s: number;
-  /** Instances that went elsewhere come back when all is done. */
+  /** Whether moved instances return to their original nodes after the reboot. */
   readonly move_back: boolean;
 }
 
 type Outcome = 'done' | 'canceled';
 
-/** @param nth of the group, from 1: its steps are named after it */
+/** @param nth The number of the group, starting at 1. It is part of the step names. */
 export async function runGroup(
   ctx: RunContext,
   nth: number,
@@ -66,8 +66,9 @@ export async function runGroup(
 }
 
 /**
- * Before each step, while it is held or anything is not well. False: the job was canceled.
- * @param name unique within the op
+ * Waits before a step while the job is on hold or the cluster is unhealthy. Returns false if the job was
+ * canceled.
+ * @param name Must be unique within the op.
  */
 export async function gate(ctx: RunContext, name: string): Promise<boolean> {
   for (let turn = 0; ; turn += 1) {
@@ -86,7 +87,7 @@ class GroupWork {
   readonly #ctx: RunContext;
   readonly #nth: number;
   readonly #rules: GroupRules;
-  /** uuids of nodes and instances that something was done to. */
+  /** The UUIDs of the nodes and instances that this group has changed, or tried to change. */
   readonly #touched = new Set<string>();
   #steps = 0;
 
@@ -96,25 +97,28 @@ class GroupWork {
     this.#rules = rules;
   }
 
-  /** False: the job was canceled, and this was not done. */
+  /** Runs one step before the reboot. Returns false if the job was canceled before the step was done. */
   async forward({ action, why }: MaintenanceStep): Promise<boolean> {
     const name = this.#next();
     if (!(await gate(this.#ctx, name))) return false;
     const op = opOf(action, this.#rules);
     if (op === null) return true;
-    // What was so before stays so.
-    if (await this.#ctx.learn(`is-so-${name}`, () => isSo(this.#ctx, action))) return true;
+    // Skip an action whose result is already in place, so that `putBack` does not revert it.
+    if (await this.#ctx.learn(`is-so-${name}`, () => isAlreadyDone(this.#ctx, action))) return true;
     if (why !== null) await this.#ctx.log(`${described(action)}: ${why}`);
-    // Before it is tried: a job that fails may have done its first half.
+    // Note this before the attempt, because a job that fails may have done half of its work.
     this.#touched.add(subjectOf(action));
-    // The nodes of this group are drained by now, so placement takes none of them if the planned target
-    // refuses.
+    // The nodes of this group are drained by now, so placement chooses none of them if the planned target
+    // refuses the guest.
     return this.#once(name, action, op, isMove(action) ? runPlannedMove : runChild);
   }
 
-  /** All that {@link forward} changed is undone, as far as it can be; what cannot be is said. */
+  /**
+   * Reverts the changes of {@link forward} as far as possible. A step that is given up is logged as a
+   * warning.
+   */
   async putBack(steps: readonly MaintenanceStep[]): Promise<void> {
-    // A node that is drained takes nothing back.
+    // Undrain the nodes first, because no instance can move back to a drained node.
     const last = (step: MaintenanceStep): number => (step.action.kind === 'undrain' ? 0 : 1);
     for (const { action } of steps.toSorted((a, b) => last(a) - last(b))) {
       const name = this.#next();
@@ -126,7 +130,10 @@ class GroupWork {
     }
   }
 
-  /** Nodes that came back are asked what they can do. */
+  /**
+   * Verifies that the enabled hypervisors work on the rebooted nodes. Puts the job on hold while there are
+   * problems.
+   */
   async verifyNodes(nodes: readonly string[], name: string): Promise<void> {
     const ctx = this.#ctx;
     for (let turn = 0; ; turn += 1) {
@@ -162,7 +169,10 @@ class GroupWork {
     }
   }
 
-  /** Tried until it succeeds, a person's word before each new try. False: canceled instead. */
+  /**
+   * Runs an action as a child job until it succeeds. After each failure the maintenance is on hold until an
+   * operator resumes it. Returns false if it is canceled instead.
+   */
   async #once(
     name: string,
     action: MaintenanceAction,
@@ -173,8 +183,8 @@ class GroupWork {
     for (let attempt = 0; ; attempt += 1) {
       const again = await ctx.learn(`op-${name}-${attempt}`, () => whatIsLeft(ctx, action, op));
       if (again === null) return true;
-      // No gate is before what is put back, and a host that was down a moment ago is not up to date yet. What
-      // keeps it from that is told by the move that fails.
+      // Moves back are not preceded by a `gate`, and the replicas on a host that has just rebooted are still
+      // out of sync. If the resync does not finish, the move fails and reports the reason.
       if (isMove(action)) await awaitSecondCopy(ctx, `${name}-${attempt}`, action.instance.uuid);
       const { job, problem } = await run(ctx, `${name}-${attempt}`, again, `maintenance ${ctx.job}`);
       if (problem === null) return true;
@@ -190,12 +200,12 @@ class GroupWork {
   }
 }
 
-/** The uuid of what it is about. */
+/** Returns the UUID of the instance or node that the action changes. */
 function subjectOf(action: MaintenanceAction): string {
   return 'instance' in action ? action.instance.uuid : action.node.uuid;
 }
 
-/** The job that does it; null: nothing is to be done by a job. */
+/** Returns the opcode that performs the action, or null if the action needs no child job. */
 function opOf(action: MaintenanceAction, rules: GroupRules): OpInput | null {
   switch (action.kind) {
     case 'drain':
@@ -207,7 +217,7 @@ function opOf(action: MaintenanceAction, rules: GroupRules): OpInput | null {
         drained: action.kind === 'drain',
       };
     case 'migrate':
-      // A maintenance may restart what it cannot move otherwise.
+      // A maintenance may restart a guest that it cannot move in any other way.
       return moveOp(action.instance, action.to, 'migrates', true);
     case 'failover':
       return {
@@ -227,7 +237,7 @@ function opOf(action: MaintenanceAction, rules: GroupRules): OpInput | null {
         instance_name: action.instance.name,
         instance_uuid: action.instance.uuid,
       };
-    // A node that leads hands over when it goes down; it needs nobody's help.
+    // A leader hands over its leadership by itself when it shuts down, so no job is needed.
     case 'hand-over':
     case 'reboot':
     case 'check':
@@ -251,21 +261,26 @@ function isMove(
 }
 
 /**
- * There is nothing to do, and so nothing to undo: the node is drained already, the instance is not to run.
+ * Returns whether there is nothing to do, and so nothing to revert: the node is already drained, or the
+ * instance is already configured to be down.
  */
-function isSo({ state }: RunContext, action: MaintenanceAction): boolean {
+function isAlreadyDone({ state }: RunContext, action: MaintenanceAction): boolean {
   if (action.kind === 'drain') return state.get('nodes', action.node.uuid)?.drained ?? true;
   return action.kind === 'stop' && state.get('instances', action.instance.uuid)?.admin_state !== 'up';
 }
 
-/** What of an action somebody, or a job that failed half-way, has not done yet; null: nothing. */
+/**
+ * Returns the opcode for the part of an action that is still to be done, or null if nothing is left. An
+ * operator or a job that failed halfway may have done some of it.
+ */
 function whatIsLeft({ state }: RunContext, action: MaintenanceAction, op: OpInput): OpInput | null {
   if (!('instance' in action)) return op;
   const { uuid, name } = action.instance;
   const instance = state.get('instances', uuid);
   if (instance === undefined) return null;
   if (!isMove(action) || instance.owner.node !== action.to.uuid) return op;
-  // The new owner has it already. To start one that runs is no error.
+  // The instance is already on the target node, so at most its start is missing. Starting a running guest is
+  // not an error.
   if (instance.admin_state !== 'up') return null;
   return { OP_ID: 'OP_INSTANCE_STARTUP', instance_name: name, instance_uuid: uuid };
 }

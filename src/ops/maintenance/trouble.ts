@@ -1,4 +1,7 @@
-/** What a maintenance must not go on with: whatever is wrong in the cluster just now. */
+/**
+ * Detects the cluster problems during which a maintenance must not proceed: unhealthy nodes, and replicas
+ * that are out of sync.
+ */
 import type { StateView } from '../../config/api.ts';
 import type { Node } from '../../config/model.ts';
 import type { RunContext } from '../engine/op-context.ts';
@@ -6,32 +9,37 @@ import { untilOrStuck } from '../engine/progress-timeout.ts';
 import type { LiveNode } from '../types.ts';
 import { cancelWanted } from './hold.ts';
 
-/** A node that has not been heard for this long is not well, whatever its record says. */
-const quiet_ms = 10_000;
+/** A node without a heartbeat for this long counts as unreachable, even if its recorded health is good. */
+const unreachable_after_ms = 10_000;
 
-/** Null: all is well. Otherwise a sentence for people. */
+/** Describes the nodes that are unhealthy or unreachable. Returns null if there are none. */
 export function troubleOf(state: StateView, live: (uuid: string) => LiveNode | undefined): string | null {
   const troubles = state.list('nodes').flatMap((node) => {
     if (node.offline) return [];
     if (node.health !== 'member') return [`node ${node.name} is ${node.health}`];
     const seen = live(node.uuid);
-    return seen === undefined || seen.age_ms > quiet_ms ? [`node ${node.name} is unreachable`] : [];
+    return seen === undefined || seen.age_ms > unreachable_after_ms
+      ? [`node ${node.name} is unreachable`]
+      : [];
   });
   if (troubles.length === 0) return null;
   const shown = troubles.slice(0, 5).join(', ');
   return troubles.length > 5 ? `${shown} and ${troubles.length - 5} more` : shown;
 }
 
-/** A new leader has heard nobody yet, and a node that returns is not at once a member again. */
-const patience_ms = 60_000;
+/**
+ * How long nodes may be unhealthy before that counts as a problem. A new leader has not received any
+ * heartbeats yet, and a returning node needs time to become healthy.
+ */
+const grace_period_ms = 60_000;
 
 /**
- * Copies are brought up to date after each reboot, and large disks take their time. It begins anew while they
- * advance.
+ * How long to wait for the resyncs after a reboot, which are slow for large disks. The timeout starts again
+ * as long as they make progress.
  */
-const copies_patience_ms = 2 * 60 * 60 * 1000;
+const resync_timeout_ms = 2 * 60 * 60 * 1000;
 
-/** What the nodes have left to resync. */
+/** Returns how many bytes all nodes still have to resync. */
 function leftBytes({ state, ports }: RunContext): number {
   return state
     .list('nodes')
@@ -40,9 +48,9 @@ function leftBytes({ state, ports }: RunContext): number {
 }
 
 /**
- * A running instance with a second copy that does not count, on a node that is there: it must not lose its
- * own node now. null: there is none.
- * @param instance uuid of the only one that is asked for
+ * Describes a running instance whose secondary replica is out of sync although both of its nodes are up. Its
+ * primary node must not go down now. Returns null if there is no such instance.
+ * @param instance If given, only the instance with this UUID is checked.
  */
 export function copyBehind(state: StateView, instance?: string): string | null {
   const behind = state
@@ -62,19 +70,23 @@ export function copyBehind(state: StateView, instance?: string): string | null {
 const isThere = (node: Node | undefined): boolean =>
   node !== undefined && !node.offline && ['member', 'returning'].includes(node.health);
 
-/** Null: all is well, or is soon. Otherwise what stays wrong, or is when the job is canceled. */
+/**
+ * Waits for the cluster to become healthy, and returns null if it does. Otherwise returns the problem that
+ * remains when the wait times out or the job is canceled.
+ */
 export async function lastingTrouble(ctx: RunContext): Promise<string | null> {
   const trouble = () => troubleOf(ctx.state, ctx.ports.live);
   const found = () => trouble() ?? copyBehind(ctx.state);
   const wait = () =>
     untilOrStuck(ctx, () => found() === null || cancelWanted(ctx), {
-      timeout_ms: copies_patience_ms,
+      timeout_ms: resync_timeout_ms,
       what: 'all nodes to be healthy and all mirrored disks to be in sync',
-      // A host that falls silent for a moment while copies are waited for has as much time as any.
+      // A host that becomes unreachable during the long wait for resyncs gets the same short grace period as
+      // at any other time.
       isStuck: () => trouble() !== null,
-      stuck_ms: patience_ms,
+      stuck_ms: grace_period_ms,
     });
-  // A resync that has not begun reports nothing.
+  // A resync that has not begun reports no remaining bytes.
   let before = leftBytes(ctx) || Infinity;
   while ((await wait()) === 'late' && leftBytes(ctx) > 0 && leftBytes(ctx) < before) before = leftBytes(ctx);
   return found();

@@ -1,6 +1,6 @@
 /**
- * What an administrator has allowed for one instance does not pass to the clones and restored copies that a
- * member makes. Pure.
+ * Pure functions that filter the settings of a clone or restored copy that a project member creates. The copy
+ * does not inherit what an administrator has allowed for the original.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -34,7 +34,10 @@ function onlyAllowed(params: Params, rules: Rules, scope: Scope): Params {
   return Object.fromEntries(allowed);
 }
 
-/** They are refused and not dropped, because the guest may not boot without them, or may be less confined. */
+/**
+ * Refuses hypervisor parameters that only an administrator may set. They are not silently dropped, because
+ * without them the guest may fail to boot or be less confined.
+ */
 function refuseHostParams({ hypervisor, hvparams }: CreateSettings, scope: Scope): void {
   const [found] = [
     ...hostSettings({ hypervisor: hypervisor ?? '', hvparams }, onlyAllowed(hvparams, hv_rules, scope)),
@@ -52,9 +55,10 @@ function copiedNic(nic: NicRequest, scope: Scope): NicRequest {
 }
 
 /**
- * Leaves the settings unchanged unless this is a member's job.
- * @param is_recreation it takes the place of a removed instance, and so stays in its backup schedules and
- * replication rules
+ * Restricts the settings of a copy to those that a project member may use. Returns them unchanged unless this
+ * is a member's job.
+ * @param is_recreation True if the copy replaces a removed instance. It then keeps the tags that select it
+ * for backup schedules and replication rules.
  * @throws OpError
  */
 export function memberCopy(

@@ -17,9 +17,12 @@ const { all, timeout } = settings;
 
 export interface MemberOp {
   readonly role: Role;
-  /** The first one usually names the object. It is checked even if it is absent, and before the others. */
+  /**
+   * The rules for the allowed parameters. The first parameter usually names the object. It is checked first,
+   * and even if it is missing.
+   */
   readonly params: Rules;
-  /** Whether it creates an object, and so gets the parameter `project`. */
+  /** Whether the opcode creates an object, and so gets the parameter `project`. */
   readonly creates?: (op: OpInput) => boolean;
 }
 
@@ -57,8 +60,8 @@ const instance_settings: Rules = {
 const copy_settings: Rules = { disk_template: settings.diskTemplate, ...all(['default_storage']) };
 
 /**
- * The scripts of an OS definition would mount the member's disk on the host. The stored image may be a path,
- * or another's by now.
+ * A reinstall with an OS definition is refused, because its scripts would mount the member's disk on the
+ * host. The stored image is checked too, because it may be a path or may now belong to another project.
  */
 const reinstallable: Rule = (ref, scope, what) => {
   const { uuid, os, osparams } = objects.needOwn(scope, ref);
@@ -210,14 +213,21 @@ function ownProject(name: unknown, { project }: Scope): unknown {
   throw unavailable('access to the project', name);
 }
 
-/** Clients send parameters with their defaults, too. */
+/**
+ * Returns whether a value is empty or the parameter's default. Clients also send parameters that the user has
+ * not set.
+ */
 function isDefault(param: Param<unknown> | undefined, value: unknown): boolean {
   if (param === undefined) return false;
   const is_empty = typeof value === 'object' && Object.keys(value ?? {}).length === 0;
   return is_empty || (param.fallback !== undefined && param.read(value) === param.fallback);
 }
 
-/** Returns the opcode as it is to be submitted. It does not check the member's role. @throws OpError */
+/**
+ * Checks an opcode against the rules for project members, and returns it in the form in which it is
+ * submitted. It does not check the member's role.
+ * @throws OpError
+ */
 export function confine(opcode: Opcode<unknown>, scope: Scope): OpInput {
   const { OP_ID, project, ...given } = scope.op;
   const allowed = member_ops.get(OP_ID);

@@ -1,4 +1,7 @@
-/** Keeps other tenants and the cluster's capacity out of the log and the errors of a member's job. Pure. */
+/**
+ * Pure functions that remove the names of other tenants' objects, and details of the cluster's capacity, from
+ * the log and the errors of a project member's job.
+ */
 
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
@@ -23,8 +26,8 @@ function isForeign(state: StateView, project: Project | undefined, word: string)
 }
 
 /**
- * The text as the job may record it. Words that the member typed stay, or their absence would show what
- * exists.
+ * Returns the text in the form that the job may record, with foreign names hidden. Words that the member
+ * typed are kept, because hiding one would reveal that such an object exists.
  */
 export function memberText(state: StateView, id: number, text: string): string {
   const job = state.get('jobs', jobKey(id));
@@ -33,7 +36,8 @@ export function memberText(state: StateView, id: number, text: string): string {
   const typed = new Set(JSON.stringify(job.ops.map(({ input }) => input)).match(word_pattern));
   return withoutClusterDetails(text).replace(word_pattern, (word: string, at: number) => {
     const before = text.slice(Math.max(0, at - 20), at);
-    // An instance may be named like an ordinary word of the message.
+    // An instance may be named like an ordinary word of the message. Plain words and numbers therefore only
+    // count as names after a word such as "instance".
     const may_be_name = !/^([a-z]+|\d+)$/i.test(word) || introducesName(before);
     const is_echo = typed.has(word) && !introducesUser(before);
     return may_be_name && !is_echo && isForeign(state, project, word) ? '(hidden)' : word;

@@ -1,6 +1,6 @@
 /**
- * The rules for parameters that name an object. Where the opcode takes a UUID, they replace the name with it.
- * Pure.
+ * Pure rules that check whether a project member may use the object that a parameter names. Where the opcode
+ * accepts a UUID, the rule replaces the name with the UUID.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -43,7 +43,8 @@ export function needOwn(scope: Scope, ref: unknown = scope.op['instance_name']):
 export const ownInstance: Rule = (ref, scope) => needOwn(scope, ref ?? null).uuid;
 
 /**
- * Any other name stands for a removed instance. The job then finds only the backups that record the project.
+ * A name that is not one of the project's instances is taken to be that of a removed instance. The job then
+ * finds only the backups that belong to the project.
  */
 export const backedUpInstance: Rule = (ref, scope) => {
   const own = findOwn(scope, ref);
@@ -53,8 +54,8 @@ export const backedUpInstance: Rule = (ref, scope) => {
 };
 
 /**
- * Members resolve short names within their projects, so only an instance of no project can lose one by
- * ambiguity.
+ * Returns whether a new name would make the short name of an existing instance ambiguous. Only instances
+ * without a project are affected, because members resolve short names within their own projects.
  */
 function makesAmbiguous(state: StateView, name: string): boolean {
   return [...name.matchAll(/\./g)].some(({ index }) => {
@@ -71,8 +72,8 @@ const hostName = (name: string): string =>
     .replace(/^-+|-+$/g, '');
 
 /**
- * The name server of a network also answers for the first label of each name, so neighbors must not share
- * one.
+ * Returns the instances in the project's DHCP networks whose names have the same first label as `name`. A
+ * network's name server also answers for the first label alone, so it must be unique.
  */
 function dnsNamesakes({ state, project }: Scope, name: string): readonly Instance[] {
   return project.networks

@@ -1,4 +1,4 @@
-/** What the rules for the members of a project share. Pure. */
+/** Types and pure helpers for the rules that restrict the opcode parameters of project members. */
 
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
@@ -13,14 +13,19 @@ export interface Scope {
   readonly op: OpInput;
 }
 
-/** Returns the value to submit, which the opcode's parser still has to validate. @throws OpError */
+/**
+ * Checks one parameter and returns the value to submit, which the opcode's parser still has to validate.
+ * @throws OpError
+ */
 export type Rule = (value: unknown, scope: Scope, what: string) => unknown;
 export type Rules = Readonly<Record<string, Rule>>;
 
 export const reserved = (what: string): OpError =>
   new OpError('OpPrereqError', `only a cluster administrator can use ${what}`, 'wrong_input');
 
-/** The one refusal for an object that is missing and for one that belongs to somebody else. */
+/**
+ * The error for an object that does not exist or belongs to another project. Both cases get the same message.
+ */
 export const unavailable = (kind: string, ref: unknown): OpError =>
   new OpError(
     'OpPrereqError',
@@ -29,7 +34,10 @@ export const unavailable = (kind: string, ref: unknown): OpError =>
     because('not-found', { kind, ...(typeof ref === 'string' && { name: ref }) }),
   );
 
-/** For a value that names no object and concerns only the member's own guest. */
+/**
+ * A rule that accepts any value. Use it for values that name no object and affect only the member's own
+ * guest.
+ */
 export const harmless: Rule = (value) => value;
 
 export function among(...allowed: readonly unknown[]): Rule {
@@ -39,7 +47,10 @@ export function among(...allowed: readonly unknown[]): Rule {
   };
 }
 
-/** For an object that may have only these fields. `label` precedes the name of a field in a refusal. */
+/**
+ * A rule for an object that may have only the given fields. `label` precedes the name of a field in an error
+ * message.
+ */
 export function fields(label: string, rules: Rules): Rule {
   return (given, scope, what) => {
     if (!isObject(given)) throw malformed(what, 'an object');

@@ -1,5 +1,6 @@
 /**
- * The settings of an instance that members may choose. None of them reaches a host or another guest. Pure.
+ * Pure rules for the instance settings that project members may choose. None of these settings affects a host
+ * or another guest.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -25,7 +26,10 @@ const max_timeout_s = 600;
 export const all = (names: readonly string[], rule: Rule = harmless): Rules =>
   Object.fromEntries(names.map((name) => [name, rule]));
 
-/** A job shares the lock of its node while it waits, and so delays that node's maintenance. */
+/**
+ * Timeouts are limited because a waiting job holds the shared lock of its node, and so delays that node's
+ * maintenance.
+ */
 export const timeout: Rule = (seconds, _scope, what) => {
   if (Number(seconds) > max_timeout_s) throw reserved(`${what} with more than ${max_timeout_s} seconds`);
   return seconds;
@@ -56,7 +60,7 @@ export const tag: Rule = (value, { state }) => {
   return value;
 };
 
-/** The other templates take a device of the host, or run a provider's scripts. */
+/** Members may not use the disk templates that take over a device of the host or run a provider's scripts. */
 export const diskTemplate: Rule = (name) => {
   if (isTemplateName(name) && (usesProviders(name) || templateOf(name).adoption === 'only'))
     throw reserved(`the disk template ${name}`);
@@ -91,7 +95,7 @@ export const os_rules: Rules = {
 };
 export const private_os_rules: Rules = all(user_data_params);
 
-/** Ganeti's clients send null for the fields of a new device that they do not set. */
+/** Removes null fields. Ganeti's clients send null for the fields of a new device that they do not set. */
 const withoutNulls = (device: unknown): unknown =>
   isObject(device)
     ? Object.fromEntries(Object.entries(device).filter(([, value]) => value !== null))
@@ -135,7 +139,8 @@ const isExempt = ({ nicparams }: Nic): boolean =>
 export const nicChanges: Rule = (value, scope, what) => {
   const changes = nic_changes.read(value);
   if (changes === undefined) throw malformed(what, nic_changes.expected);
-  // The exemption would move to a network for which no administrator has granted it.
+  // Changing the network would carry the exemption from source checks to a network for which no administrator
+  // has granted it.
   if (
     changes.some((change) => change.verb === 'modify' && 'network' in change.fields) &&
     needOwn(scope).nics.some(isExempt)

@@ -1,5 +1,6 @@
 /**
- * Keeps members from removing, changing or locking an instance that a promotion or a switch relies on. Pure.
+ * Pure checks that keep project members from removing, changing or locking an instance that a promotion or a
+ * switch between sites relies on.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -7,9 +8,15 @@ import type { Instance, OpInput } from '../../config/model.ts';
 import { OpError } from '../types.ts';
 import type { Scope } from './scope.ts';
 
-/** A snapshot would keep a later point from removing a disk. */
+/**
+ * The opcodes that members may run on a standby. They may remove a snapshot, because it would keep a later
+ * recovery point from removing a disk.
+ */
 const on_standby: readonly string[] = ['OP_SNAPSHOT_REMOVE'];
-/** They save what only its disks have. */
+/**
+ * The opcodes that members may run on a diverged instance. They allow saving the data that exists only on its
+ * disks.
+ */
 const on_diverged: readonly string[] = [
   ...on_standby,
   'OP_SNAPSHOT_CREATE',
@@ -54,7 +61,7 @@ function whyReserved({ state, op }: Scope, instance: Instance): string | null {
     : null;
 }
 
-/** @throws OpError */
+/** @throws OpError if the instance's role in the replication between sites forbids the opcode. */
 export function checkSiteRole(scope: Scope, instance: Instance): void {
   const why = whyReserved(scope, instance);
   if (why !== null) throw new OpError('OpPrereqError', `instance ${instance.name} ${why}`, 'wrong_state');

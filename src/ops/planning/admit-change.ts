@@ -1,4 +1,7 @@
-/** Admission for a changed setting, which may raise what many guests need at once. */
+/**
+ * Checks that a changed setting does not break N+1 redundancy. One setting may raise the needs of many guests
+ * at once.
+ */
 
 import type { StateView } from '../../config/api.ts';
 import type { Params, TableName, Tables } from '../../config/model.ts';
@@ -31,12 +34,16 @@ export function stateWithChanged<T extends Changeable>(
   };
 }
 
-/** Without automatic ballooning, every guest needs its `maxmem`. */
+/**
+ * Returns whether the parameters set `auto_balloon`. That needs admission, because without automatic
+ * ballooning every guest needs its `maxmem`.
+ */
 export const namesBallooning = (ndparams: Params | null): boolean => ndparams?.['auto_balloon'] !== undefined;
 
 /**
- * For use inside `learn`. It does nothing unless the cluster has `--admission refuse`.
- * @throws OpError if a group that has redundancy would lose it
+ * Checks a change against N+1 redundancy. It does nothing unless the cluster has `--admission refuse`. Call
+ * it inside `learn`.
+ * @throws OpError if a group that has redundancy would lose it.
  */
 export async function admitChange<T extends Changeable>(
   ctx: RunContext,

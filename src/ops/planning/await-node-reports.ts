@@ -1,25 +1,29 @@
 /**
- * A leader that has just begun, or has just let a node in, knows nothing yet of what the nodes have and can.
+ * Waits for the first reports of nodes. A new leader does not know the capacity and capabilities of any node
+ * yet, and no leader knows those of a node that has just joined.
  */
 import type { Node } from '../../config/model.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { OpError } from '../types.ts';
 
-/** Several times what lies between two renewals of a lease. */
-const patience_ms = 5_000;
+/** Several times the interval between two lease renewals. */
+const timeout_ms = 5_000;
 
 /**
- * Waits until every node of `nodes` (uuids, asked each time) has been heard by this leader, or should have
- * been by now.
+ * Waits a few seconds at most until this leader has a report from every node.
+ * @param nodes Returns the UUIDs of the nodes. It is called for each check.
  */
 export async function awaitNodeReports(
   ctx: Pick<RunContext, 'until' | 'ports'>,
   nodes: () => readonly string[],
 ): Promise<void> {
-  await ctx.until(() => nodes().every((uuid) => ctx.ports.live(uuid) !== undefined), patience_ms);
+  await ctx.until(() => nodes().every((uuid) => ctx.ports.live(uuid) !== undefined), timeout_ms);
 }
 
-/** A guest goes only where it is known to have room. @throws OpError */
+/**
+ * Requires a report from the node, because a guest may only go to a node whose free capacity is known.
+ * @throws OpError
+ */
 export async function needHeard(
   ctx: Pick<RunContext, 'until' | 'ports'>,
   { uuid, name }: Pick<Node, 'uuid' | 'name'>,

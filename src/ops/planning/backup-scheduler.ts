@@ -1,4 +1,7 @@
-/** The leader's clock for the schedules of backups. Without schedules it sets no timer. */
+/**
+ * Starts the runs of backup schedules when they are due. It runs on the leader, and sets no timer if there
+ * are no active schedules.
+ */
 
 import type { BackupSchedule } from '../../config/backups/backup-schedule.ts';
 import { isFinal } from '../../config/jobs/job-status.ts';
@@ -10,17 +13,21 @@ import type { OpsPorts } from '../types.ts';
 export type SchedulerDeps = Pick<OpsPorts, 'state' | 'propose' | 'wall_s' | 'after' | 'log' | 'tasks'>;
 
 export interface BackupScheduler {
-  /** A schedule has changed. */
+  /** Call this when a schedule has changed. */
   wake(): void;
   stop(): void;
 }
 
-/** The wall clock may jump, and a run that was late waits for its predecessor. */
-const longest_sleep_s = 30;
+/**
+ * The scheduler checks at least this often, because the wall clock may jump, and an overdue run may be
+ * waiting for the previous run to end.
+ */
+const max_sleep_s = 30;
 
 /**
- * Runs that were missed, while no host led or an earlier run lasted, are made up for by one run.
- * @returns the next due time, and whether to start a run now; null: nothing changes
+ * Decides whether a schedule is due. Runs that were missed, because there was no leader or an earlier run was
+ * still active, are replaced by a single run.
+ * @returns The next due time and whether to start a run now, or null if nothing changes.
  */
 export function decideRun(
   schedule: BackupSchedule,
@@ -30,14 +37,15 @@ export function decideRun(
   if (schedule.paused) return null;
   const due = nextRun(schedule, now_s);
   if (schedule.due <= now_s) return is_running ? null : { due, run: true };
-  // A former leader's clock was far ahead. A small difference must not repeat the run that it has started.
+  // Reset the due time if a former leader's clock was far ahead. A small difference is ignored, because a
+  // reset would repeat the run which that leader has already started.
   return schedule.due > nextRun(schedule, due) ? { due, run: false } : null;
 }
 
 export function createBackupScheduler(deps: SchedulerDeps): BackupScheduler {
   const { state } = deps;
 
-  async function look(signal: AbortSignal): Promise<void> {
+  async function startDueRuns(signal: AbortSignal): Promise<void> {
     for (const schedule of state.list('backup_schedules')) {
       const { name, due: if_due, last_run } = schedule;
       const last = last_run && state.get('jobs', jobKey(last_run.job));
@@ -53,7 +61,7 @@ export function createBackupScheduler(deps: SchedulerDeps): BackupScheduler {
   function pauseMs(): number | null {
     const active = state.list('backup_schedules').filter(({ paused }) => !paused);
     if (active.length === 0) return null;
-    const left_s = Math.min(longest_sleep_s, ...active.map(({ due }) => due - deps.wall_s()));
+    const left_s = Math.min(max_sleep_s, ...active.map(({ due }) => due - deps.wall_s()));
     return left_s > 0 ? left_s * 1000 + 10 : 5_000;
   }
 
@@ -61,7 +69,7 @@ export function createBackupScheduler(deps: SchedulerDeps): BackupScheduler {
     every_ms: pauseMs,
     on_failure: ['warn', 'cannot start a scheduled backup'],
     no_problem: 'A schedule that is late is reported as work-stalled.',
-    run: look,
+    run: startDueRuns,
   });
   return { wake: task.reschedule, stop: task.stop };
 }

@@ -1,13 +1,14 @@
 /**
- * A cluster that balances itself: the leader looks now and then, and has one move made at a time, each by a
- * job that looks again (opcodes/balance-run.ts). Off unless the cluster's parameter `balancing` is set.
+ * Automatic balancing. The leader periodically computes a balancing plan, and submits a job for one move at a
+ * time. That job plans again before it moves anything (opcodes/balance-run.ts). The feature is off unless the
+ * cluster parameter `balancing` is set.
  *
- * - Never more than so many moves an hour, whoever leads: time (the leader's wall clock) is cut into slots,
- *   the job's request id names its slot, and the state takes a request id once.
- * - It begins when all moves together would gain `start_gain`, and goes on as long as one gains `min_gain`:
- *   what is nearly balanced is left alone.
- * - It waits while anything is not well, while somebody else moves instances, and longer after each of its
- *   jobs that failed.
+ * - The limit on moves per hour holds across changes of leader. The leader's wall-clock time is divided into
+ *   slots, a job's request ID names its slot, and the state machine accepts each request ID only once.
+ * - Balancing begins when all moves together would gain `start_gain`, and continues as long as one move gains
+ *   `min_gain`. A nearly balanced cluster is therefore left alone.
+ * - It waits while a node is unhealthy or another job moves instances. After each of its own jobs that
+ *   failed, it waits longer.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -27,20 +28,20 @@ export type BalancerDeps = Pick<
 >;
 
 export interface Balancer {
-  /** The cluster's parameters changed. */
+  /** Call this when the cluster's parameters have changed. */
   wake(): void;
   stop(): void;
 }
 
 export const request_prefix = 'balancing-';
-const looks_per_slot = 4;
-const most_between_looks_ms = 60_000;
-/** Enough to know what is to be gained; only the first is made. */
-const moves_looked_at = 20;
+const checks_per_slot = 4;
+const max_check_interval_ms = 60_000;
+/** The number of moves to plan, which is enough to estimate the total gain. Only the first move is made. */
+const planned_moves = 20;
 const most_skipped_slots = 64;
 
 export function createBalancer(deps: BalancerDeps): Balancer {
-  async function look(signal: AbortSignal): Promise<void> {
+  async function checkBalance(signal: AbortSignal): Promise<void> {
     const settings = settingsOf(deps.state);
     if (settings === null) return;
     const slot_s = slotSeconds(settings);
@@ -50,10 +51,11 @@ export function createBalancer(deps: BalancerDeps): Balancer {
     const plan = await deps.placement.report({
       type: 'balance',
       group: null,
-      max_moves: moves_looked_at,
+      max_moves: planned_moves,
       ...limits,
     });
-    // It may have taken long: another leader, other parameters, or a job of an operator.
+    // Planning may take long, so check again. Meanwhile the leader or the parameters may have changed, or an
+    // operator may have submitted a job.
     if (signal.aborted || settingsOf(deps.state) !== settings) return;
     const begun = mayMove(deps, settings, slot);
     if (begun === null) return;
@@ -73,10 +75,10 @@ export function createBalancer(deps: BalancerDeps): Balancer {
   const task = startTask(deps, 'balancing', {
     every_ms() {
       const settings = settingsOf(deps.state);
-      return settings && Math.min((slotSeconds(settings) * 1000) / looks_per_slot, most_between_looks_ms);
+      return settings && Math.min((slotSeconds(settings) * 1000) / checks_per_slot, max_check_interval_ms);
     },
     on_failure: ['info', 'could not compute a balancing plan'],
-    run: look,
+    run: checkBalance,
   });
   return { wake: task.reschedule, stop: task.stop };
 }
@@ -89,7 +91,10 @@ function gainOf({ groups }: BalancePlan): number {
   return groups.reduce((sum, { before, after }) => sum + before - after, 0);
 }
 
-/** @returns null: not in this slot, or not now. Otherwise whether its last move was a moment ago. */
+/**
+ * Returns null if no move is allowed now. Otherwise `going_on` says whether the balancer made a move within
+ * the last two slots.
+ */
 function mayMove(
   { state, live }: Pick<BalancerDeps, 'state' | 'live'>,
   settings: Balancing,
@@ -102,7 +107,7 @@ function mayMove(
   const own = jobs.filter((job) => job.request_id.startsWith(request_prefix)).toSorted((a, b) => b.id - a.id);
   const last = own[0];
   if (last === undefined) return { going_on: false };
-  // A former leader's clock may have been ahead, by anything.
+  // The absolute value is needed because a former leader's clock may have been ahead by any amount.
   const slots_since = Math.abs(slot - Math.floor(last.received_timestamp / slot_s));
   const good = own.findIndex(({ status }) => status === 'success');
   const failures = good < 0 ? own.length : good;
@@ -110,7 +115,10 @@ function mayMove(
   return { going_on: slots_since <= 2 && moved(last) };
 }
 
-/** Jobs of one instance keep it to themselves by its lock; these go through many. */
+/**
+ * Returns whether an unfinished job moves instances or empties nodes. Other jobs are no reason to wait,
+ * because their instance locks protect them.
+ */
 function movesInstances(job: Job): boolean {
   return !isFinal(job.status) && job.ops.some(({ input }) => many_instances.has(input.OP_ID));
 }

@@ -1,13 +1,14 @@
 /**
- * Placement knows one size for each instance, but a new instance needs less memory in groups that balloon.
+ * Adapts allocation requests to automatic ballooning. A placement request has a single memory size, but a new
+ * instance needs less memory on nodes that balloon.
  */
 import type { StateView } from '../../config/api.ts';
 import type { AllocateAsk, PlacementAnswer } from '../../placement/placement-ask.ts';
 import { leastMemory, type SizedInstance } from './ballooning.ts';
 
 /**
- * If only some nodes balloon, the search is made with `maxmem` on all nodes first, and then with `minmem` on
- * those.
+ * Returns the requests to try in order. If only some nodes balloon, the first asks for `maxmem` on all nodes,
+ * and the second for `minmem` on the nodes that balloon.
  */
 export function asksByBallooning(
   state: StateView,
@@ -27,7 +28,7 @@ export function asksByBallooning(
   return others.length === 0 ? [least] : [ask, least];
 }
 
-/** The first answer that names nodes, or else the last one. */
+/** Tries the requests in order. Returns the first answer that has nodes, or else the last answer. */
 export async function firstAnswer(
   asks: readonly AllocateAsk[],
   answer: (ask: AllocateAsk) => Promise<PlacementAnswer>,

@@ -1,6 +1,6 @@
 /**
- * What automatic ballooning may do on a node and to an instance. Placement, jobs and the nodes all decide it
- * here.
+ * The rules for what automatic ballooning may do on a node and to an instance. Placement, jobs and the nodes
+ * all use them.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -22,7 +22,7 @@ export interface BalloonPolicy {
   readonly reserve_mib: number;
 }
 
-/** null if automatic ballooning is off on the node. */
+/** Returns null if automatic ballooning is off on the node. */
 export function balloonPolicy(state: State, node_uuid: string): BalloonPolicy | null {
   const cluster = state.get('cluster', cluster_key);
   const node = state.get('nodes', node_uuid);
@@ -35,7 +35,10 @@ export function balloonPolicy(state: State, node_uuid: string): BalloonPolicy | 
   return auto_balloon ? { reserve_mib: Math.ceil(balloon_reserve) } : null;
 }
 
-/** Its memory comes from a file system, usually of huge pages, which a balloon cannot return to the host. */
+/**
+ * Returns whether the guest's memory is backed by a file system, usually of huge pages. A balloon cannot
+ * return such memory to the host.
+ */
 function hasMemoryPath(state: State, instance: SizedInstance): boolean {
   const cluster = state.get('cluster', cluster_key) ?? { hvparams: {}, os_hvp: {} };
   return Boolean(fillHvParams(cluster, { os: '', hvparams: {}, ...instance })['mem_path']);

@@ -4,8 +4,8 @@ import type { Cluster, Instance } from '../../config/model.ts';
 import { fillBeParams } from '../../config/params.ts';
 
 /**
- * Whether a guest goes to another node while it runs (docs/internals/fencing.md). One with Ganeti's
- * `always_failover` is not to.
+ * Returns whether the instance can be live-migrated (docs/internals/fencing.md). An instance with Ganeti's
+ * `always_failover` is never migrated.
  */
 export function canMigrate(
   cluster: Pick<Cluster, 'beparams'>,

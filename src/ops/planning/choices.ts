@@ -1,20 +1,20 @@
 /**
- * Nodes that were chosen and are not owned yet. Between the choice of a node and the owner's entry in the
- * state lie a few moments, in which another job must not take the same room; and an instance that is being
- * made takes its memory only when it is started, an hour later perhaps. The recorded plans of running jobs
- * say both, to a new leader as well.
+ * Finds the capacity that running jobs have chosen but do not use yet, so that no other job takes it. There
+ * are two such gaps. A few moments pass between the choice of a node and the entry that makes it the
+ * instance's owner. And an instance that is being created only uses its memory when it starts, which may be
+ * an hour later. Both are read from the recorded plans of running jobs, so a new leader sees them too.
  */
 import type { StateView } from '../../config/api.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
 import type { Disk, Instance, JobOp, Step } from '../../config/model.ts';
 import type { Choice, ChosenInstance } from '../placement-types.ts';
 
-/** The step in which opcodes record what they chose. */
+/** The name of the step in which opcodes record the nodes that they chose. */
 export const plan_step = 'plan';
 
 /**
- * The steps in which they record another choice, after `nth` nodes were passed over. Of several the last
- * counts.
+ * The name of the step that records a new choice after `nth` nodes were rejected. If an op has several plans,
+ * the last one counts.
  */
 export const replanStep = (nth: number): string => `plan-target-${nth}`;
 
@@ -23,7 +23,7 @@ export const isPlan = ({ name, verb }: Step): boolean =>
 
 const steps_of_a_plan = 1_000;
 
-/** Of the jobs that run, as far as their steps are in the state. */
+/** Returns the choices in the recorded plans of all running jobs. */
 export function recordedChoices(state: StateView): readonly Choice[] {
   const choices: Choice[] = [];
   const plans = state.list('steps').filter((step) => isPlan(step) && step.status === 'done');
@@ -37,8 +37,8 @@ export function recordedChoices(state: StateView): readonly Choice[] {
 }
 
 /**
- * What an opcode's plan says, as far as this file reads it: it comes from the log, perhaps from an older
- * version.
+ * The fields of an opcode's plan that this file reads. The plan comes from the Raft log, and an older release
+ * may have written it.
  */
 interface RecordedPlan {
   readonly instance?: ChosenInstance & { readonly primary_node: string };
@@ -67,7 +67,7 @@ function choicesOf(state: StateView, step: Step, { input }: JobOp): readonly Cho
         const second = disks?.[0]?.mirror?.nodes[1];
         return [{ ...made, disks: disks ?? [], ...(second === undefined ? {} : { second }) }];
       }
-      const disk_mib = unmadeDisks(state, step, disks ?? []);
+      const disk_mib = uncreatedDiskMib(state, step, disks ?? []);
       return [{ kind: 'making', job, op, instance: instance.uuid, starts, disk_mib }];
     }
     case 'OP_INSTANCE_SET_PARAMS':
@@ -84,7 +84,7 @@ function choicesOf(state: StateView, step: Step, { input }: JobOp): readonly Cho
     }
     case 'OP_NODE_EVACUATE': {
       const { node, moves = [] } = plan;
-      // Until its turn has come.
+      // A planned move counts as long as the instance is still on the evacuated node.
       return moves.flatMap(({ instance: { uuid }, to }): readonly Choice[] => {
         const waits = state.get('instances', uuid)?.owner.node === node?.uuid;
         return waits ? [{ kind: 'move', job, op, node: to.uuid, instance: uuid }] : [];
@@ -95,8 +95,8 @@ function choicesOf(state: StateView, step: Step, { input }: JobOp): readonly Cho
   }
 }
 
-/** MiB of the disks whose making has not ended. */
-function unmadeDisks(state: StateView, plan: Step, disks: readonly Pick<Disk, 'size'>[]): number {
+/** Returns the total size in MiB of the disks that have not been created yet. */
+function uncreatedDiskMib(state: StateView, plan: Step, disks: readonly Pick<Disk, 'size'>[]): number {
   const made = new Set<string>();
   for (let at = plan.step + 1; at < plan.step + steps_of_a_plan; at++) {
     const step = state.get('steps', stepKey(plan.job, plan.op, at));

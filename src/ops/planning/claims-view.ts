@@ -20,7 +20,10 @@ export function claimsOf(
   return given.length === 0 ? [] : hostClaims(Object.fromEntries(given));
 }
 
-/** The field of an instance's row; empty if its start depends on no claim. */
+/**
+ * Returns the `claims` field for an instance's placement row, or an empty object if the instance needs no
+ * claim to start.
+ */
 export function claimsField(
   cluster: Cluster,
   instance: ChosenInstance,

@@ -19,7 +19,7 @@ export interface CutOff {
    * timeout.
    */
   readonly is_urgent: boolean;
-  /** The guest is of no use where it is, so a restart is no further outage. */
+  /** The guest is unreachable where it is, so restarting it elsewhere causes no additional outage. */
   readonly justifies_restart: boolean;
 }
 
@@ -36,7 +36,7 @@ function linksOn(state: StateView, { nics }: Instance, node: Node) {
     .filter(({ link }) => link !== communication_link);
 }
 
-/** Whether any guest may be cut off on the node. It is cheap. */
+/** A cheap check of whether any guest may be cut off on the node. */
 export function hasLostNetwork(report: LiveNode | undefined): boolean {
   const { guest_networks: faults, problems = [] } = report?.probes ?? {};
   if (faults !== undefined && (faults.lost.length > 0 || faults.working_without_primary)) return true;
@@ -55,7 +55,8 @@ export function cutOffOn(
   const lost = faults && lostLinks(state, instance, node, faults);
   if (lost) return lost;
   const reason = otherFault(state, instance, report);
-  // These checks read settings, or test only a part of the guest's traffic.
+  // These faults are neither urgent nor justify a restart, because their checks only read settings or test a
+  // part of the guest's traffic.
   return reason === undefined ? null : { reason, is_urgent: false, justifies_restart: false };
 }
 
@@ -95,8 +96,9 @@ function lostLinks(
 }
 
 /**
- * Returns a function that lists the nodes on which an instance would be no better off than on its own: pairs
- * of a UUID and the reason, which follows the node's name.
+ * Returns a function that lists the nodes to which moving an instance would not help, because it would be cut
+ * off or could not start there. Each item is a node's UUID and a reason, which is worded to follow the node's
+ * name.
  */
 export function noRefugeFinder(
   state: StateView,

@@ -1,6 +1,6 @@
 /**
- * What an evacuation of a node would do, for the job and for whoever asks before: which instances leave, to
- * where, and what keeps it from beginning. Placement alone chooses the nodes.
+ * Plans the evacuation of a node, both for the job and for previews: which instances move, where they go, and
+ * what prevents the evacuation. The choice of nodes is left to placement.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -30,24 +30,24 @@ export interface LocalStep {
 }
 
 export interface EvacuationAsk {
-  /** Name or uuid, as the next. */
+  /** The name or UUID of the node to evacuate. */
   readonly node: string;
-  /** null: placement chooses. */
+  /** The name or UUID of the target node, or null to let placement choose. */
   readonly to: string | null;
   readonly mode: EvacuationMode;
-  /** These instances go to these nodes or nowhere. Placement chooses for the others. */
+  /** Fixed targets for some instances, which may not go anywhere else. Placement chooses for the others. */
   readonly moves?: readonly GivenMove[];
-  /** What is done with instances whose disks are local. Absent: they keep the evacuation from beginning. */
+  /** What to do with instances that have local disks. If undefined, such instances prevent the evacuation. */
   readonly local_disks?: LocalAction | undefined;
 }
 
 export interface NodeEvacuation extends EvacuationPlan {
   readonly node: Pick<Node, 'name' | 'uuid'>;
-  /** With `local_disks`. */
+  /** What happens to each instance with local disks. Only present if `local_disks` was given. */
   readonly local?: readonly LocalStep[];
 }
 
-/** @throws OpError for nodes that are not there, or will not do */
+/** @throws OpError if a named node does not exist or is not a valid target. */
 export async function planEvacuation(
   state: StateView,
   report: PlacementQueue['report'],
@@ -77,7 +77,7 @@ export async function planEvacuation(
     node,
     moves: moves
       .filter(({ instance }) => !stays.has(instance.uuid))
-      // Nobody is there who could send it.
+      // A guest on a lost node cannot be migrated, so it is restarted.
       .map((move) => (is_lost && move.how === 'migrates' ? { ...move, how: 'restarts' } : move)),
     copies: copies.filter(({ instance }) => !stays.has(instance.uuid)),
     ...sortOutLocal(state, [...stuck, ...fixed], ask.local_disks),
@@ -121,7 +121,10 @@ function targetOf(state: StateView, from: string, ref: string): Node {
   return needUsableNode(node);
 }
 
-/** What placement does not know of: whether the data of now is where the instance would go. null: it is. */
+/**
+ * Checks what placement does not know: whether the instance's current data is available on the target node.
+ * Returns null if it is, and otherwise the reason.
+ */
 function whyItStays(state: StateView, { instance: { uuid }, to }: EvacuationMove): string | null {
   const instance = state.get('instances', uuid);
   if (instance === undefined) return null;
@@ -131,9 +134,9 @@ function whyItStays(state: StateView, { instance: { uuid }, to }: EvacuationMove
   return null;
 }
 
-const most_named = 10;
+const max_named = 10;
 
-/** Why nothing is to begin; null: it may. */
+/** Returns the error that prevents the evacuation, or null if it may begin. */
 export function evacuationRefusal({ moves, stuck }: EvacuationPlan, allow_restart: boolean): OpError | null {
   if (stuck.length > 0) {
     const list = listed(stuck.map(({ instance, reason }) => `${instance.name} (${reason})`));
@@ -144,7 +147,7 @@ export function evacuationRefusal({ moves, stuck }: EvacuationPlan, allow_restar
   return restartRefusal(restarted.map(({ instance }) => instance.name));
 }
 
-/** @param names of instances that run and cannot be migrated */
+/** @param names The running instances that cannot be migrated. */
 export function restartRefusal(names: readonly string[]): OpError {
   return new OpError(
     'OpPrereqError',
@@ -154,6 +157,6 @@ export function restartRefusal(names: readonly string[]): OpError {
 }
 
 function listed(texts: readonly string[]): string {
-  const shown = texts.slice(0, most_named).join(', ');
-  return texts.length > most_named ? `${shown} and ${texts.length - most_named} more` : shown;
+  const shown = texts.slice(0, max_named).join(', ');
+  return texts.length > max_named ? `${shown} and ${texts.length - max_named} more` : shown;
 }

@@ -7,9 +7,9 @@ import type { Shortfall } from '../../placement/redundancy/stranded.ts';
 export interface FailureForecast {
   /** The name of the node. */
   readonly node: string;
-  /** `reason` says why it is lost, if this node alone would not cause that. */
+  /** Whether the quorum survives. If this node's failure alone would not explain its loss, `reason` does. */
   readonly quorum: { readonly survives: boolean; readonly reason: string | null };
-  /** The guests that would not work for want of capacity or of a suitable node. */
+  /** The guests that could not run for lack of capacity or of a suitable node. */
   readonly shortfalls: readonly Shortfall[];
   /**
    * The guests that repair would not try to move, or for which no capacity is kept. Each text names its
@@ -18,7 +18,7 @@ export interface FailureForecast {
   readonly unprotected: readonly {
     readonly name: string;
     readonly text: string;
-    /** Repair would try, but `auto_balance` is off and there is no place. */
+    /** True if repair would try to move the guest, but its `auto_balance` is off and no node can take it. */
     readonly is_waived?: boolean;
   }[];
 }

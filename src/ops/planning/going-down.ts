@@ -1,12 +1,16 @@
 /**
- * Hosts that are about to be shut down: whoever else moves instances there, or from there, gives way. Pure.
+ * Pure functions that detect hosts which are about to shut down. Other jobs that move instances to or from
+ * such a host must yield to the shutdown.
  */
 import type { StateView } from '../../config/api.ts';
 import type { Job, Node } from '../../config/model.ts';
 
 export const go_down_id = 'OP_NODE_GO_DOWN';
 
-/** The job that empties the node for that, be it that it waits for its turn; undefined: there is none. */
+/**
+ * Returns the unfinished job, running or still waiting, that empties the node for its shutdown. Returns
+ * undefined if there is none.
+ */
 export function goDownJob(
   jobs: readonly Job[],
   { uuid, name }: Pick<Node, 'uuid' | 'name'>,
@@ -22,6 +26,9 @@ export function goesDown(state: StateView, node: Pick<Node, 'uuid' | 'name'>): b
   return goDownJob(state.find('jobs', 'open'), node) !== undefined;
 }
 
-/** @param so_far what was done, for people */
+/**
+ * Returns the message of a job that was interrupted by a node's shutdown.
+ * @param so_far Describes for the user what the job has done so far.
+ */
 export const gaveWay = (node: string, so_far: string): string =>
   `interrupted because node ${node} is shutting down, and its shutdown policy now applies: ${so_far}`;

@@ -1,6 +1,6 @@
 /**
- * Instances that are away from where they belong, because their node was drained: what is recorded of them,
- * and the job that drains a node or ends that. Shared by whatever empties a node and fills it again.
+ * Records the `home` node of instances that were moved away because that node was drained, and submits the
+ * job that drains or undrains a node. All operations that empty a node and refill it use these functions.
  */
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
@@ -10,7 +10,8 @@ import type { RunContext } from '../engine/op-context.ts';
 import { OpError } from '../types.ts';
 
 /**
- * None for an instance that is gone, or that is away from another drained node already: it goes back there.
+ * Returns the commands that record an instance's home node. Returns none if the instance no longer exists, or
+ * if its home is another drained node, to which it should still return.
  */
 export function rememberHome(state: StateView, uuid: string, home: string, time: number): readonly Command[] {
   const instance = state.get('instances', uuid);
@@ -19,14 +20,20 @@ export function rememberHome(state: StateView, uuid: string, home: string, time:
   return other?.drained ? [] : [{ type: 'instance-set', time, uuid, if_epoch: null, changes: { home } }];
 }
 
-/** Instances of these uuids, as far as they are there, belong where they are. */
+/**
+ * Returns the commands that clear the home node of these instances, so that they stay where they are.
+ * Instances that no longer exist are skipped.
+ */
 export function forgetHome(state: StateView, uuids: readonly string[], time: number): readonly Command[] {
   return uuids
     .filter((uuid) => state.get('instances', uuid)?.home !== undefined)
     .map((uuid) => ({ type: 'instance-set', time, uuid, if_epoch: null, changes: { home: null } }));
 }
 
-/** By a job of its own, unless it is so already. @throws OpError when that fails */
+/**
+ * Drains or undrains a node with a child job, unless the node is already in that state.
+ * @throws OpError if the child job fails.
+ */
 export async function setDrained(ctx: RunContext, node: Named, drained: boolean): Promise<void> {
   const is_so = await ctx.learn('is-drained', () => {
     const found = ctx.state.get('nodes', node.uuid);

@@ -6,7 +6,7 @@ const kinds: readonly string[] = [...rule_kinds, 'no-bridge-check', 'priority', 
 
 function expectation(tag: string): string | null {
   const [prefix = '', kind, ...rest] = tag.split(':');
-  // A drain sets the last one itself.
+  // `skein:stopped-by-drain` is valid, because a drain sets that tag itself.
   if (prefix.toLowerCase() !== 'skein' || kind === undefined || kind === 'stopped-by-drain') return null;
   if (prefix !== 'skein') return 'skein: in lowercase';
   if (!kinds.includes(kind)) return `skein: to be followed by one of ${kinds.join(', ')}`;
@@ -16,7 +16,7 @@ function expectation(tag: string): string | null {
   return kind === 'priority' && !is_number ? 'skein:priority:NUMBER' : null;
 }
 
-/** One warning for each. */
+/** Returns a warning for each tag that has no effect. */
 export function ignoredTags(tags: readonly string[]): readonly string[] {
   const own = tags.flatMap((tag) => {
     const expected = expectation(tag);

@@ -1,4 +1,7 @@
-/** What loss somebody asks about, by the names that people use. */
+/**
+ * Parses the failure scenario that a user asks about: a number of nodes, a failure domain level, or named
+ * nodes and domains.
+ */
 import type { StateView } from '../../config/api.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { most_lost_nodes, readLoss } from '../../placement/redundancy/loss.ts';
@@ -16,7 +19,10 @@ function domainsOf(state: StateView) {
   return { levels: levels.slice(1), of, names, nodes };
 }
 
-/** `2` or `rack`. @throws OpError naming what was expected */
+/**
+ * Parses a number of failed nodes, such as `2`, or a failure domain level, such as `rack`.
+ * @throws OpError that says what was expected.
+ */
 export function needLoss(state: StateView, text: string): Loss {
   const loss = readLoss(text);
   const { levels } = domainsOf(state);
@@ -34,8 +40,8 @@ function expectedLoss(levels: readonly string[]): string {
 }
 
 /**
- * Also what is lost itself: `n3`, `n3,n4`, `rack:r7`.
- * @throws OpError naming what was expected
+ * Like {@link needLoss}, but also accepts specific nodes or a specific domain: `n3`, `n3,n4`, `rack:r7`.
+ * @throws OpError that says what was expected.
  */
 export function readLost(state: StateView, text: string): { readonly lost: readonly string[] } | Loss {
   const { levels, of, names, nodes } = domainsOf(state);

@@ -1,6 +1,6 @@
 /**
- * The job that takes an instance to another node, for whatever moves many: what runs is migrated where that
- * is possible, what is down fails over.
+ * Builds and runs the child jobs that move one instance, for the operations that move many. A running guest
+ * is migrated if possible, and otherwise the instance fails over.
  */
 import { isLocal } from '../../config/disk-templates.ts';
 import type { Cluster, Instance, OpInput } from '../../config/model.ts';
@@ -10,13 +10,16 @@ import { awaitChild, type ChildEnd, runChild, submitChildren } from '../engine/c
 import type { RunContext } from '../engine/op-context.ts';
 import { canMigrate } from './can-migrate.ts';
 
-/** What a move does to an instance as the configuration has it now. */
+/** Returns how the instance would be moved, according to its current configuration. */
 export function howItMoves(cluster: Cluster, instance: Instance): HowItMoves {
   if (instance.admin_state !== 'up') return 'stays-down';
   return canMigrate(cluster, instance) ? 'migrates' : 'restarts';
 }
 
-/** @param may_restart false: fails rather than stop it, whatever became of it meanwhile */
+/**
+ * @param may_restart If false, the job fails instead of stopping the guest, even if the instance has changed
+ * since it was planned.
+ */
 export function moveOp(instance: Named, to: Named, how: HowItMoves, may_restart: boolean): OpInput {
   const named = {
     instance_name: instance.name,
@@ -61,7 +64,10 @@ export async function runPlannedMove(
   return finish(isEnough, enough_ms);
 }
 
-/** Submits the job of {@link runPlannedMove}, and resolves with a function that does the rest. */
+/**
+ * Submits the job of {@link runPlannedMove}. Resolves with a function that waits for the job, and tries
+ * another node if the target refuses.
+ */
 export async function beginPlannedMove(
   ctx: RunContext,
   name: string,

@@ -5,7 +5,10 @@ import type { PlacementNuma } from '../../placement/model/cluster.ts';
 import type { ChosenInstance } from '../placement-types.ts';
 import type { LiveNode } from '../types.ts';
 
-/** The field of an instance's row that tells where its memory comes from; empty for ordinary memory. */
+/**
+ * Returns the `mem_path` field for an instance's placement row, or an empty object if the instance uses
+ * ordinary memory.
+ */
 export function memoryPath(
   cluster: Cluster,
   { hypervisor, os = '', hvparams = {} }: ChosenInstance,

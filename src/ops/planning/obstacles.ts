@@ -15,7 +15,10 @@ export interface Unmet {
   readonly reason: string;
 }
 
-/** A broken path to a node that is down says nothing about its other end. */
+/**
+ * Returns the problems in a node's report, except for broken paths to nodes that are down. Those say nothing
+ * about the reporting node.
+ */
 export function currentProblems(state: StateView, report: LiveNode | undefined): readonly HostProblem[] {
   return (report?.probes?.problems ?? []).filter(
     ({ peer }) => peer === undefined || state.get('nodes', peer)?.health === 'member',

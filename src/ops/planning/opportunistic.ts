@@ -1,6 +1,6 @@
 /**
- * Parameter `opportunistic_locking`: a job that chooses nodes waits for none, and chooses among those that it
- * got.
+ * Implements the parameter `opportunistic_locking`. A job that uses it does not wait for node locks, and
+ * chooses among the nodes whose locks it got.
  */
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
@@ -8,7 +8,7 @@ import type { LockWish } from '../engine/locks.ts';
 import { nodeLock } from '../opcodes/common/lookup.ts';
 import { wrongInput } from '../params.ts';
 
-/** Of all nodes that might be chosen. */
+/** Returns shared locks on all nodes that might be chosen. */
 export function candidateLocks(state: StateView, opportunistic: boolean): readonly LockWish[] {
   return state
     .list('nodes')
@@ -17,8 +17,8 @@ export function candidateLocks(state: StateView, opportunistic: boolean): readon
 }
 
 /**
- * uuids of the nodes that a running job has gone without. Its locks are in the log, so every leader finds the
- * same.
+ * Returns the UUIDs of the nodes whose locks a running job did not get. Its locks are in the Raft log, so
+ * every leader computes the same result.
  */
 export function nodesNotHeld(state: StateView, job: number): readonly string[] {
   const held = new Set(state.get('jobs', jobKey(job))?.locks.map(({ name }) => name));
@@ -28,14 +28,14 @@ export function nodesNotHeld(state: StateView, job: number): readonly string[] {
     .map(({ uuid }) => uuid);
 }
 
-/** The UUIDs of the nodes that some job has locked for itself alone. */
+/** Returns the UUIDs of the nodes that some job has locked exclusively. */
 export function nodesTaken(state: StateView): readonly string[] {
   const locks = state.find('jobs', 'open').flatMap((job) => job.locks.filter(({ exclusive }) => exclusive));
   const taken = new Set(locks.map(({ name }) => name));
   return state.list('nodes').flatMap(({ uuid }) => (taken.has(nodeLock(uuid, true).name) ? uuid : []));
 }
 
-/** @throws OpError where there is nothing to choose */
+/** @throws OpError if opportunistic locking is combined with an explicit node. */
 export function checkOpportunistic(opportunistic: boolean, pnode: string | null): void {
   if (opportunistic && pnode !== null)
     throw wrongInput(`opportunistic locking cannot be combined with an explicit node (${pnode})`);

@@ -1,6 +1,6 @@
 /**
- * The opcodes' one door to placement: a node for a new instance, a target for a failover, and whether an
- * instance may be where somebody wants it.
+ * The interface between opcodes and placement. It chooses nodes for new instances and targets for moves, and
+ * checks whether an instance fits on a node that the user has named.
  */
 
 import { clusterParameter } from '../../config/cluster/cluster-parameters.ts';
@@ -35,14 +35,14 @@ import type { SizedDisk } from './pool-space.ts';
 import { unlikeSectors } from './sector-sizes.ts';
 import { keepStandbyMemory, nodesKeptForStandbys } from './standby-memory.ts';
 
-/** A node, and what the job's log has to say of it; '' if nothing. */
+/** A chosen node, and a warning for the job's log. The warning is '' if there is none. */
 export interface Picked {
   readonly node: Node;
   readonly warning: string;
 }
 
 export interface PickedNew extends Picked {
-  /** Where the second copy of mirrored disks goes; null: they have none. */
+  /** The node for the secondary replica, or null if the disks are not mirrored. */
   readonly second: Node | null;
 }
 
@@ -52,25 +52,27 @@ export interface NewInstance {
   readonly starts: boolean;
 }
 
-/** Parameter `iallocator`: there is one that chooses nodes, and it is built in. */
+/** The parameter `iallocator`. It accepts only the built-in allocator. */
 export const built_in_allocator: Param<string> = {
-  // Ganeti's `.` is the cluster's default.
+  // In Ganeti, `.` means the cluster's default allocator.
   ...oneOf('hail', '.'),
   expected: 'hail, the built-in allocator (external allocators are not supported)',
 };
 
-/** What the cluster wants to be asked of N+1. */
+/** Returns the cluster's settings for the N+1 admission check. */
 export const admissionOf = (cluster: Cluster) => ({
   admission: clusterParameter(cluster, 'admission'),
   loss: readLoss(clusterParameter(cluster, 'admission_loss')),
 });
 
 /**
- * Throws `insufficient_resources` saying of every node why it will not do.
- * @param group uuid of the only one that will do
- * @param subject what has to keep to the policy of its group; null: nothing has
- * @param locked uuids of nodes that other jobs have: where it would do only with them,
- * `temp_insufficient_resources` is thrown
+ * Chooses the nodes for a new instance. If there are none, it throws `insufficient_resources` with the reason
+ * for each node.
+ * @param group If not null, the UUID of the only group to choose from.
+ * @param subject The instance's figures to check against each group's instance policy, or null to skip that
+ * check.
+ * @param locked The UUIDs of nodes that other jobs have locked. If the instance fits only with them,
+ * `temp_insufficient_resources` is thrown.
  */
 export async function pickNode(
   ctx: RunContext,
@@ -95,7 +97,7 @@ export async function pickNode(
     group,
     exclude: [...against_policy, ...passed, ...kept],
     ...admissionOf(cluster),
-    // Done above, in words that say by how much.
+    // The policy was checked above, with messages that say by how much it is violated.
     check_policy: false,
   };
   const asks = asksByBallooning(ctx.state, ask, wanted.instance);
@@ -107,14 +109,14 @@ export async function pickNode(
       ),
     );
   let answer = await choose();
-  const unheard = answer.refused.filter(({ code }) => code === 'no-live-data').map(({ node }) => node);
-  if (answer.nodes === null && unheard.length > 0) {
-    await awaitNodeReports(ctx, () => unheard);
+  const unreported = answer.refused.filter(({ code }) => code === 'no-live-data').map(({ node }) => node);
+  if (answer.nodes === null && unreported.length > 0) {
+    await awaitNodeReports(ctx, () => unreported);
     answer = await choose();
   }
   if (answer.nodes === null && locked.length > 0) {
     const unlocked = await firstAnswer(asks, (one) => ctx.ports.placement.choose(one, () => null));
-    // Throws where waiting would not help either.
+    // This throws if the instance would not fit on the locked nodes either.
     picked(ctx, unlocked, excluded_for);
     throw new OpError(
       'OpPrereqError',
@@ -123,7 +125,8 @@ export async function pickNode(
     );
   }
   const [first] = answer.nodes ?? [];
-  // Another job may have chosen the same node meanwhile.
+  // Check the memory that is kept for standbys again, because another job may have chosen the same node
+  // meanwhile.
   if (first && wanted.starts)
     await keepStandbyMemory(
       ctx,
@@ -138,8 +141,9 @@ export async function pickNode(
 }
 
 /**
- * A new instance on a node that somebody named. Throws if the node may not own it or has not the memory.
- * @param second_name where the second copy of its disks is to be; null: they have none
+ * Checks a new instance against the nodes that the user has named. Throws if a node may not take instances or
+ * lacks the capacity.
+ * @param second_name The node for the secondary replica, or null if the disks are not mirrored.
  */
 export async function pickNamed(
   ctx: RunContext,
@@ -168,13 +172,14 @@ export async function pickNamed(
 }
 
 /**
- * An instance is to take more memory where it is. Answers what there is to say of it, '' if nothing; throws
- * where the cluster's parameter `admission` says so.
+ * Checks an instance that is to get more memory on its current node. Returns a warning, or '' if there is
+ * none. Throws if the growth breaks N+1 and the cluster parameter `admission` refuses that.
  */
 export async function admitGrowth(ctx: RunContext, grown: Instance): Promise<string> {
   const choice = { kind: 'grow', job: ctx.job, op: ctx.op, instance: grown } as const;
   const answer = await admitWhereItIs(ctx, grown, admissionOf(clusterOf(ctx.state)), choice);
-  // Its node has not got that much: that is for its next start to fail on, or to be mended before.
+  // If the node itself lacks the memory, that is only a warning. The next start will fail unless memory is
+  // freed before.
   if (answer.refused.length > 0) return explainRefusals(answer.refused);
   return warningOf(ctx, answer);
 }
@@ -189,11 +194,11 @@ export async function refusalOfResize(ctx: RunContext, resized: Instance): Promi
 }
 
 /**
- * An instance that is down is to run where it is. Throws when its node lacks the memory, beside all that is
- * to run there and all that is on its way there: a job that chose the node before may still wait for another
- * host.
- * @param is_new_load whether `--admission refuse` applies; it does not to a guest that the cluster brings
- * back
+ * Checks that a stopped instance can start on its current node, and throws if the node lacks the memory. The
+ * check counts all guests that should run there and all that are on their way there, because a job that chose
+ * the node earlier may still be waiting for another host.
+ * @param is_new_load Whether `--admission refuse` applies. It does not apply to a guest that the cluster
+ * restarts by itself.
  */
 export async function admitStart(ctx: RunContext, instance: Instance, is_new_load = false): Promise<void> {
   const { uuid } = instance;
@@ -206,7 +211,8 @@ export async function admitStart(ctx: RunContext, instance: Instance, is_new_loa
     disk_mib: 0,
   } as const;
   const rule = admissionOf(clusterOf(ctx.state));
-  // N+1 is a search of the whole group, which a mere warning is not worth at every start.
+  // The N+1 check searches the whole group. That is too expensive at every start if it could only produce a
+  // warning.
   const judges = is_new_load && rule.admission === 'refuse';
   const answer = await admitWhereItIs(ctx, instance, judges ? rule : { admission: 'off' }, choice);
   if (answer.unsafe !== null) throw admissionRefusal(rule.loss, answer.unsafe);
@@ -216,8 +222,8 @@ export async function admitStart(ctx: RunContext, instance: Instance, is_new_loa
 }
 
 /**
- * A forthcoming instance is to be made and started: N+1 has not counted it so far. Answers and throws as
- * {@link admitGrowth}, and throws for want of memory.
+ * Checks a forthcoming instance that is about to be created and started. N+1 has not counted it so far.
+ * Returns and throws like {@link admitGrowth}, but also throws if the node lacks the memory.
  */
 export async function admitReserved(
   ctx: RunContext,
@@ -229,8 +235,8 @@ export async function admitReserved(
 }
 
 /**
- * A forthcoming instance as it is to be, on these nodes.
- * @throws OpError unless they have that much unreserved room
+ * Checks that a forthcoming instance with these settings fits on its nodes.
+ * @throws OpError if they lack that much unreserved capacity.
  */
 export async function admitReservation(
   ctx: RunContext,
@@ -248,8 +254,8 @@ export async function admitReservation(
 }
 
 /**
- * To a new leader that has no reports yet, every group would seem to lack redundancy, and so would refuse
- * nothing.
+ * Waits for the reports of all usable nodes. Without them, a new leader would think that every group already
+ * lacks redundancy, and so would refuse nothing.
  */
 export function awaitCapacity(ctx: RunContext): Promise<void> {
   return awaitNodeReports(ctx, () =>
@@ -257,7 +263,7 @@ export function awaitCapacity(ctx: RunContext): Promise<void> {
   );
 }
 
-/** Whether an instance may run where it is. */
+/** Asks placement whether an instance may run on its current node. */
 async function admitWhereItIs(
   ctx: RunContext,
   instance: Instance,
@@ -276,7 +282,9 @@ async function admitWhereItIs(
   return answer;
 }
 
-/** Nodes of the groups whose policy an instance would break, and how. */
+/**
+ * Returns the nodes of the groups whose instance policy the instance would violate, each with the violations.
+ */
 function againstPolicy(
   { state }: RunContext,
   cluster: Cluster,
@@ -294,8 +302,8 @@ function againstPolicy(
 }
 
 /**
- * An existing instance that is to run in its group, with the memory that the group's ballooning policy counts
- * for it.
+ * Returns the placement row of an existing instance as if it were running, with the memory that the
+ * ballooning policy counts for it on its node.
  */
 export function runningRow(
   { state, ports }: RunContext,
@@ -308,7 +316,10 @@ export function runningRow(
   return { ...wantedInstance(clusterOf(state), instance, disks, 'running'), memory_mib };
 }
 
-/** A reservation goes where the instance could run now. */
+/**
+ * Returns the placement row of a new instance. A forthcoming instance counts as running, so that it is placed
+ * where it could run now.
+ */
 function rowOf(cluster: Cluster, { instance: { forthcoming, ...instance }, disks, starts }: NewInstance) {
   return wantedInstance(cluster, instance, disks, starts || forthcoming ? 'running' : 'ADMIN_down');
 }
@@ -340,7 +351,10 @@ function picked(
   throw noNodeFits('no suitable node', refused);
 }
 
-/** @throws OpError where what the answer warns of is not to be */
+/**
+ * Returns the N+1 warning of an answer, or '' if there is none.
+ * @throws OpError if admission has refused the request because of N+1.
+ */
 export function warningOf(ctx: RunContext, { nodes, unsafe }: PlacementAnswer): string {
   if (unsafe === null) return '';
   const { loss } = admissionOf(clusterOf(ctx.state));
@@ -356,7 +370,10 @@ export function admissionRefusal(loss: Loss, unsafe: string): OpError {
   );
 }
 
-/** A node that may own an instance; throws naming what is against it. `drained` nodes take nothing new. */
+/**
+ * Returns the node if it may take an instance, and otherwise throws an error with the reasons. A drained node
+ * takes no new instances.
+ */
 export function needUsableNode(node: Node): Node {
   const against = whyUnusable(node);
   if (against.length === 0) return node;
@@ -364,8 +381,8 @@ export function needUsableNode(node: Node): Node {
 }
 
 /**
- * Where an instance goes whose disks are its node's own, and are copied: to any node of its group that has
- * room for all of it.
+ * Chooses the target for an instance whose local disks are copied. Any node of its group with enough capacity
+ * for the guest and its disks is a candidate.
  */
 export async function pickTargetWithDisks(
   ctx: RunContext,
@@ -403,11 +420,12 @@ export async function pickTargetWithDisks(
   );
   const { node } = picked(ctx, answer);
   if (instance.burnin) await keepReserve(ctx, instance, node.uuid);
-  // Asked apart: the search has counted it twice, where it is and where it goes.
+  // N+1 is checked separately, because the search counted the instance twice: on its current node and on the
+  // target.
   return { node, warning: await placeWarning(ctx, instance, { node: node.uuid }) };
 }
 
-/** What becomes of N+1 with an instance on these nodes in place of its own; '' if it is no worse. */
+/** Returns a warning if moving the instance to these nodes would make N+1 worse, and otherwise ''. */
 export async function placeWarning(
   ctx: RunContext,
   instance: Instance,
@@ -430,7 +448,10 @@ function tryPlace(
   );
 }
 
-/** Where a failover goes whose disks are mirrored: where the other copy is, if that is in sync. */
+/**
+ * Chooses the failover target for an instance with mirrored disks. That is the node of the other replica,
+ * provided that the replica is in sync.
+ */
 export async function pickCopy(
   ctx: RunContext,
   instance: Instance,
@@ -461,8 +482,8 @@ export async function pickCopy(
 }
 
 /**
- * Whether the node of its other replica has room for the instance. It does not ask whether that node is
- * drained.
+ * Checks that the node of the other replica has enough capacity for the instance. It does not check whether
+ * that node is drained.
  */
 export async function admitOnReplica(
   ctx: RunContext,
@@ -483,12 +504,18 @@ export async function admitOnReplica(
   return picked(ctx, answer);
 }
 
-/** N+1 is no reason to refuse what is in the cluster already. Of one that is down nothing is asked. */
+/**
+ * Admission settings for an existing instance, for which N+1 is only a warning. The check is skipped if the
+ * instance is down.
+ */
 function warningOnly({ state }: RunContext, { admin_state }: Instance): Pick<AdmitAsk, 'admission' | 'loss'> {
   return { ...admissionOf(clusterOf(state)), admission: admin_state === 'up' ? 'warn' : 'off' };
 }
 
-/** What becomes of N+1 with the second copy of an instance on that node; '' if it is no worse. */
+/**
+ * Returns a warning if putting the instance's secondary replica on that node would make N+1 worse, and
+ * otherwise ''.
+ */
 export async function secondWarning(ctx: RunContext, instance: Instance, second: Node): Promise<string> {
   const answer = await tryPlace(ctx, instance, { node: instance.owner.node, second: second.uuid });
   if (!answer.refused.some(({ node }) => node === second.uuid)) return warningOf(ctx, answer);
@@ -496,9 +523,9 @@ export async function secondWarning(ctx: RunContext, instance: Instance, second:
 }
 
 /**
- * A node for the second copy of mirrored disks, in the group of the first: one that has room for the
- * instance, too.
- * @param taken the uuids of the nodes that have replicas, the primary node first
+ * Chooses a node for the secondary replica of mirrored disks. It is in the group of the primary node, and has
+ * enough capacity to run the instance too.
+ * @param taken The UUIDs of the nodes that have replicas, the primary node first.
  */
 export async function pickSecond(
   ctx: RunContext,
@@ -526,7 +553,11 @@ export async function pickSecond(
   return picked(ctx, { ...answer, unsafe: null }).node;
 }
 
-/** Where a failover goes. `may_stay`: its own node will do too, because that has restarted since. */
+/**
+ * Chooses the target of a failover.
+ * @param may_stay Whether the instance's own node is a valid target too, because it has restarted in the
+ * meantime.
+ */
 export async function pickTarget(
   ctx: RunContext,
   instance: Instance,
@@ -553,7 +584,7 @@ export async function pickTarget(
     { type: 'relocate', instance: instance.uuid, may_stay, to: named?.uuid ?? null, exclude: passed },
     (node) => moveChoice(ctx, instance, node, passed),
   );
-  // Said, but no reason to stay: it is in the cluster already.
+  // An N+1 problem is only a warning here, because the instance is already in the cluster.
   const { node, warning } = picked(ctx, answer);
   if (instance.burnin) await keepReserve(ctx, instance, node.uuid);
   const forced = answer.forced ? `node ${node.name} will exceed its soft limits` : '';

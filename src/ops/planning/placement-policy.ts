@@ -1,4 +1,4 @@
-/** The instance policy of a group as the engine has it. */
+/** Converts the instance policy of a group to the format of the placement engine. */
 import { fillIPolicy } from '../../config/cluster/ipolicy.ts';
 import type { Cluster, InstanceSpec, NodeGroup } from '../../config/model.ts';
 import type { DiskTemplate, InstancePolicy, Spec } from '../../placement/model/cluster.ts';
@@ -14,7 +14,7 @@ function specOf(spec: InstanceSpec): Spec {
   };
 }
 
-/** @param group null: the cluster's own. */
+/** @param group The node group, or null for the cluster's policy. */
 export function instancePolicy(cluster: Cluster, group: NodeGroup | null): InstancePolicy {
   const policy = fillIPolicy(cluster, group);
   return {

@@ -1,10 +1,10 @@
 /**
- * The one queue at which a leader's jobs are given nodes. One request at a time, each on a view that has
- * every choice made before it: those that the state records, and those of this leader that are still on their
- * way there.
+ * The queue through which all jobs on the leader get their nodes. It serves one request at a time. Each
+ * request sees all earlier choices: those that are recorded in the state, and those that this leader has not
+ * recorded yet.
  *
- * Where the search itself runs is the {@link PlacementEngine}'s affair: at once in tests and simulations, on
- * a worker thread in an agent. Whether one node has the memory is no search, and is answered here.
+ * The {@link PlacementEngine} decides where the search runs: directly in tests and simulations, and on a
+ * worker thread in an agent. Whether a single node has enough memory needs no search, and is answered here.
  */
 import type { StateView } from '../../config/api.ts';
 import { usesNodeSpace } from '../../config/disk-templates.ts';
@@ -22,15 +22,15 @@ import { createPlacementViewer } from './placement-view.ts';
 import { mainLocalTemplate, reportsFor, reportsForInstance } from './pool-space.ts';
 import { withoutFullPools } from './shared-pools.ts';
 
-/** Searches; changes nothing. */
+/** Runs placement searches. It changes no state. */
 export interface PlacementEngine {
-  /** Rejects when there is no answer, with what the matter is. */
+  /** Rejects with the cause if it cannot compute an answer. */
   answer(view: ViewInParts, ask: PlacementAsk): Promise<PlacementAnswer>;
-  /** Takes as long as it takes, and holds up no choice meanwhile. */
+  /** Computes a report. It may take long, and does not block `answer` meanwhile. */
   report<R extends Report>(view: PlacementView, ask: R): Promise<ReportOf<R>>;
 }
 
-/** On the spot: for tests and simulations. */
+/** An engine that computes on the calling thread, for tests and simulations. */
 export const direct_placement: PlacementEngine = {
   answer: (view, ask) => {
     try {
@@ -48,19 +48,22 @@ export interface PlacementQueueDeps {
   live(node_uuid: string): LiveNode | undefined;
 }
 
-/** More would wait for longer than a job should. */
+/** Limits the length of the queue. Further requests are refused, because they would wait too long. */
 export const most_waiting = 200;
 
 export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps): PlacementQueue {
   const viewer = createPlacementViewer(state);
   const scopeOf = createScope(state);
-  /** By job: it runs one op at a time. New instances add up; any other choice replaces the one before. */
-  const on_their_way = new Map<number, readonly [Choice, ...Choice[]]>();
+  /**
+   * The choices that are not recorded yet, by job ID. That key is enough because a job runs one op at a time.
+   * Choices for new instances accumulate, and any other choice replaces the previous one.
+   */
+  const pending_choices = new Map<number, readonly [Choice, ...Choice[]]>();
   const queue = createQueue();
 
   function choices(): readonly Choice[] {
-    for (const [job, [choice]] of on_their_way) if (!isOnItsWay(state, choice)) on_their_way.delete(job);
-    return [...recordedChoices(state), ...[...on_their_way.values()].flat()];
+    for (const [job, [choice]] of pending_choices) if (!isPending(state, choice)) pending_choices.delete(job);
+    return [...recordedChoices(state), ...[...pending_choices.values()].flat()];
   }
 
   async function serve(ask: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer> {
@@ -73,7 +76,8 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
         ...(ask.type === 'relocate' ? { uuid: ask.instance } : ask.instance),
         template: templateOfAsk(state, ask),
       });
-      // A viewer of its own: the other one and the engine keep their rows of the whole cluster.
+      // Use a temporary viewer, so that the shared viewer and the engine keep their cached rows of the whole
+      // cluster.
       if (only) answer = answerAsk(createPlacementViewer(state).view(reports, others, only), ask);
       else answer = await engine.answer(viewer.parts(reports, others, scopeOf(ask, others)), ask);
     } catch (error) {
@@ -82,13 +86,13 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
     const [chosen, second] = answer.nodes ?? [];
     const choice = chosen === undefined ? null : choiceOf(chosen.node, second?.node);
     if (choice === null) return answer;
-    const before = on_their_way.get(choice.job);
-    on_their_way.set(choice.job, before && choice.kind === 'new' ? [...before, choice] : [choice]);
+    const before = pending_choices.get(choice.job);
+    pending_choices.set(choice.job, before && choice.kind === 'new' ? [...before, choice] : [choice]);
     return answer;
   }
 
   return {
-    forget: (job) => void on_their_way.delete(job),
+    forget: (job) => void pending_choices.delete(job),
     async report(ask, supposed = state) {
       try {
         const reports = reportsFor(live, mainLocalTemplate(state.get('cluster', 'cluster')));
@@ -108,7 +112,7 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
   };
 }
 
-/** The template whose pool the answer depends on. */
+/** Returns the disk template whose storage pool the answer depends on. */
 function templateOfAsk(state: StateView, ask: PlacementAsk): string {
   const template =
     ask.type === 'relocate' ? state.get('instances', ask.instance)?.disk_template : ask.instance.template;
@@ -118,8 +122,9 @@ function templateOfAsk(state: StateView, ask: PlacementAsk): string {
 }
 
 /**
- * uuids of the only nodes that the answer depends on; null: any may count. Without N+1 and a second copy, all
- * that is asked for an instance that exists is the memory of one node; on its owner it is seen to exist.
+ * Returns the UUIDs of the only nodes that the answer depends on, or null if any node may matter. Without an
+ * N+1 check or a secondary replica, admitting an existing instance depends only on the memory of one node.
+ * Its owner is included so that the view contains the instance.
  */
 function decidingNodes(state: StateView, ask: PlacementAsk): ReadonlySet<string> | null {
   if (ask.type !== 'admit' || ask.admission !== 'off' || ask.second !== undefined) return null;
@@ -127,7 +132,10 @@ function decidingNodes(state: StateView, ask: PlacementAsk): ReadonlySet<string>
   return instance ? new Set([ask.node, instance.owner.node]) : null;
 }
 
-/** The instance that is asked about is where it is, wherever another job has it go later. */
+/**
+ * Returns the UUID of the instance that a request is about. Pending moves of that instance are ignored, so
+ * that the request sees it on its current node.
+ */
 function subjectOf(ask: PlacementAsk): string | null {
   switch (ask.type) {
     case 'allocate':
@@ -146,8 +154,12 @@ function noAnswer(error: unknown): OpError {
   return new OpError('OpExecError', `placement failed: ${why}`, 'temp_insufficient_resources');
 }
 
-/** Its op runs, and has not recorded its plan: the first thing that ops which choose do. */
-function isOnItsWay(state: StateView, choice: Choice): boolean {
+/**
+ * Returns whether a choice must still be kept in memory. That is the case while its op runs and has not
+ * recorded its plan, which is the op's first step. A replacement target is kept until the instance has moved
+ * there.
+ */
+function isPending(state: StateView, choice: Choice): boolean {
   const { job, op } = choice;
   const status = state.get('jobs', jobKey(job))?.ops[op]?.status;
   if (status !== 'running' && status !== 'canceling') return false;

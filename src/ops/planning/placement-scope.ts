@@ -1,7 +1,7 @@
 /**
- * Whose instances a question to placement depends on: those of the groups that it names. Every group is
- * judged by itself, and only three things reach across its border: a mirror with a copy on each side, a move,
- * and rules between instances, which go by labels. Where one of them may, the whole cluster counts.
+ * Limits a placement request to the instances of the node groups that it names. Each group is evaluated
+ * separately, and only three things cross its border: a mirror with a replica in each group, a move, and the
+ * label-based rules between instances. If any of these may apply, the whole cluster is considered.
  */
 import type { StateView } from '../../config/api.ts';
 import { type Kept, keep } from '../../config/memoize.ts';
@@ -10,13 +10,13 @@ import type { PlacementAsk } from '../../placement/placement-ask.ts';
 import { hasLabel } from '../../placement/rules/rule-tags.ts';
 import type { Choice } from '../placement-types.ts';
 
-/** uuids of nodes; undefined: all. */
+/** Returns the UUIDs of the nodes whose instances matter, or undefined if all do. */
 export type ScopeOf = (ask: PlacementAsk, choices: readonly Choice[]) => ReadonlySet<string> | undefined;
 
 interface Ties {
   /** Some instance of the node has a label. */
   readonly labelled: boolean;
-  /** uuids of the nodes that it has mirrors with. */
+  /** The UUIDs of the nodes that have a replica of one of this node's mirrored disks. */
   readonly partners: ReadonlySet<string>;
 }
 
@@ -47,7 +47,7 @@ export function createScope(state: StateView): ScopeOf {
   };
 }
 
-/** uuids; none: any will do. */
+/** Returns the UUIDs of the groups that a request names. The list is empty if any group is allowed. */
 function namedGroups(state: StateView, ask: PlacementAsk): readonly string[] {
   if (ask.type === 'allocate') return ask.group === null ? [] : [ask.group];
   const nodes =

@@ -1,15 +1,14 @@
 /**
- * The cluster as placement sees it: the replicated configuration, what the nodes said of themselves in their
- * last lease renewals, and what was chosen and is not owned yet ({@link Choice}). Pure: the same inputs give
- * the same view.
+ * Builds the view of the cluster that placement works on. It combines the replicated configuration, the
+ * reports in the nodes' last lease renewals, and the pending choices of jobs ({@link Choice}). The same
+ * inputs always give the same view.
  *
- * Memory is reckoned as Ganeti does: what a node reports as free counts its running guests; of instances that
- * are to run there and do not yet, what they will take is taken off. Without that a burst of placements would
- * all see the same free memory and choose the same node.
+ * Memory is counted as in Ganeti. The free memory that a node reports already accounts for its running
+ * guests. The memory of instances that should run there but do not yet is subtracted as well. Otherwise a
+ * burst of placements would all see the same free memory and choose the same node.
  *
- * A viewer keeps what it made, the instances node by node: as long as what that is made of has not changed it
- * is not read again, and the next view has the same object, so that whoever holds a copy need only be sent
- * the others.
+ * A viewer caches the instance rows of each node, and rebuilds them only when their inputs change. Unchanged
+ * rows are the same object in the next view, so a holder of a copy only needs to be sent the changed ones.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -43,25 +42,32 @@ import { reportedSizeOf, type SizedDisk, spindlesOf, storageOf } from './pool-sp
 type Live = (node_uuid: string) => LiveNode | undefined;
 
 export interface PlacementViewer {
-  /** @param only uuids: as if there were no other nodes, and without a look at the instances of others */
+  /**
+   * @param only Restricts the view to the nodes with these UUIDs. The instances of other nodes are not read.
+   */
   view(live: Live, choices: readonly Choice[], only?: ReadonlySet<string>): PlacementView;
-  /** @param scope uuids of the only nodes whose instances are looked at; absent: all */
+  /**
+   * @param scope The UUIDs of the only nodes whose instances are read. If undefined, all instances are read.
+   */
   parts(live: Live, choices: readonly Choice[], scope?: ReadonlySet<string>): ViewInParts;
 }
 
-/** What all rows depend on. */
+/** The inputs that all rows depend on. */
 interface Frame {
   readonly cluster: Cluster;
-  /** Places in the view, by uuid. */
+  /** Maps a node's UUID to its index in the view. */
   readonly node_at: ReadonlyMap<string, number>;
   readonly obstaclesOf: ObstacleFinder;
 }
 
-/** An instance on its nodes, and what it will take there beyond what they report. */
+/**
+ * An instance's row, and the resources that it will need on its nodes in addition to what they report as
+ * used.
+ */
 interface Placed {
   readonly row: PlacementInstance;
   readonly promised_mib: number;
-  /** On each of its nodes. */
+  /** This amount is needed on each of its nodes. */
   readonly promised_disk_mib: number;
 }
 
@@ -70,11 +76,11 @@ interface Load {
   readonly rows: readonly PlacementInstance[];
   readonly guests_mib: number;
   readonly promised_mib: number;
-  /** Those with disks that are still to be made. */
+  /** The instances whose disks still have to be created. */
   readonly unmade: readonly Placed[];
 }
 
-/** Of an instance that is in the state. */
+/** A choice for an instance that already exists in the state. */
 type OwnedChoice = Exclude<Choice, NewChoice>;
 
 export function createPlacementViewer(state: StateView): PlacementViewer {
@@ -93,7 +99,8 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
       ownedBy(node.uuid),
       state.get('groups', node.group),
       frame.obstaclesOf,
-      // Choices are other objects each time; one that comes here is among the instances of its owner.
+      // Choices are compared as JSON, because they are new objects each time. An instance that moves here may
+      // change too, which shows in the instance list of its current owner.
       ...chosen.flatMap(({ choice, instance }) => [JSON.stringify(choice), ownedBy(instance.owner.node)]),
     ];
     const load = keep(loads.get(node), made_of, () =>
@@ -121,7 +128,8 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
     );
 
     const all_nodes = state.list('nodes').filter((node) => group_at.has(node.group));
-    // Of nodes that are equally good the last wins: the first by name, then.
+    // Placement prefers the last of several equally good nodes. Sorting in descending order makes that the
+    // first by name.
     const node_list = all_nodes
       .filter(({ uuid }) => only?.has(uuid) ?? true)
       .sort((a, b) => (a.name < b.name ? 1 : -1));
@@ -188,12 +196,13 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
 
 interface Chosen {
   readonly choice: OwnedChoice;
-  /** As it is in the state. */
+  /** The instance as it is stored in the state. */
   readonly instance: Instance;
 }
 
 /**
- * By uuid: all choices of the instances that a node owns, or that go there by one of them; in their order.
+ * Maps a node's UUID to all choices for the instances that it owns or that are moving to it. The choices of
+ * an instance keep their order.
  */
 function choicesByNode(state: StateView, choices: readonly Choice[]): ReadonlyMap<string, readonly Chosen[]> {
   const all = choices.flatMap((choice) => {
@@ -211,8 +220,8 @@ function choicesByNode(state: StateView, choices: readonly Choice[]): ReadonlyMa
 }
 
 /**
- * Those that a node owns and that stay, and those on their way there. Of several choices of a kind the last
- * counts.
+ * Returns the load of a node: the instances that it owns and that stay, and those that are moving to it. If
+ * an instance has several choices of one kind, the last one counts.
  */
 function loadOf(
   state: StateView,
@@ -236,7 +245,8 @@ function loadOf(
   for (const instance of new Set([...owned, ...chosen.map((one) => one.instance)])) {
     const { uuid, owner } = instance;
     if ((moves.get(uuid) ?? owner.node) !== node) {
-      // Until it is gone from here it may stay after all, or come to its end in both places.
+      // An instance that is moving away keeps its memory here until it has left. The move may still fail, and
+      // the guest may need its memory on both nodes until the move ends.
       if (owner.node === node && instance.admin_state === 'up')
         kept_mib += promisedTo(running.get(uuid), countedMemory(state, instance, node, running.get(uuid)));
       continue;
@@ -274,22 +284,22 @@ function loadOf(
 
 interface Where extends Pick<NewChoice, 'instance' | 'disks' | 'node' | 'starts'> {
   readonly second?: string | undefined;
-  /** Absent if the instance is still being created. */
+  /** Undefined if the instance is not in the state yet. */
   readonly stored?: Instance;
 }
 
 type Guest = LiveNode['guests'][number];
 
 /**
- * What an instance needs beyond what its guest has. It is negative if ballooning can take memory from the
- * guest.
+ * Returns the memory that an instance needs in addition to what its guest has. It is negative if ballooning
+ * can take memory from the guest.
  */
 function promisedTo(guest: Guest | undefined, counted_mib: number): number {
   const more_mib = counted_mib - (guest?.memory_mib ?? 0);
   return guest?.balloon ? more_mib : Math.max(0, more_mib);
 }
 
-/** @param guest its guest on that node; undefined: there is none */
+/** @param guest The instance's guest on that node, or undefined if it has none there. */
 function placed(
   state: StateView,
   { cluster, node_at, obstaclesOf }: Frame,
@@ -314,7 +324,8 @@ function placed(
   return {
     row,
     promised_mib: status === 'running' || guest?.balloon ? promisedTo(guest, row.memory_mib) : 0,
-    // Placement takes off what is reserved by itself.
+    // The disks of a forthcoming instance are not counted here, because placement subtracts reservations
+    // itself.
     promised_disk_mib: instance.forthcoming || !usesNodeSpace(instance.disk_template) ? 0 : unmade_mib,
   };
 }
@@ -325,7 +336,10 @@ function usesHostCpu(state: StateView, cluster: Cluster, { uuid }: ChosenInstanc
   return instance !== undefined && wantsHostCpu(fillHvParams(cluster, instance));
 }
 
-/** The first of the two if all their fields are the same. */
+/**
+ * Returns `before` if all its fields equal those of `now`, so that an unchanged row keeps its identity.
+ * Otherwise returns `now`.
+ */
 function same<T extends object>(before: T | undefined, now: T): T {
   const keys = Object.keys({ ...before, ...now }) as (keyof T)[];
   return before !== undefined && keys.every((key) => before[key] === now[key]) ? before : now;
@@ -343,7 +357,7 @@ function groupRow(cluster: Cluster, group: NodeGroup): PlacementGroup {
   };
 }
 
-/** Why nothing new may be put on a node, whatever its figures are. */
+/** Returns why a node may not take new instances, regardless of its free capacity. Returns null if it may. */
 function standingRefusal(
   node: Node,
   ailing: ReadonlySet<string>,
@@ -352,7 +366,8 @@ function standingRefusal(
 ): Refusal | null {
   if (!node.vm_capable) return { code: 'not-vm-capable', text: 'is not vm_capable' };
   if (node.offline) return { code: 'offline', text: 'is offline' };
-  // A drained node can fail too, and its guests then need every node that is left.
+  // A drained node that has failed gets the code `not-well` (unhealthy) like any other failed node, because
+  // its guests then need every node that is left.
   const code = node.health === 'member' && report !== undefined ? 'drained' : 'not-well';
   if (node.drained) return { code, text: 'is drained' };
   if (node.returns !== undefined) return { code, text: 'is shutting down' };
@@ -369,9 +384,9 @@ interface NodePlace {
   readonly offline: boolean;
   readonly has_problem: boolean;
   readonly guests_mib: number;
-  /** Of instances that are to run there and do not yet. */
+  /** The memory of instances that should run there but do not yet. */
   readonly promised_mib: number;
-  /** Of disks that are to be made there. */
+  /** The size of the disks that are still to be created there. */
   readonly promised_disk_mib: number;
 }
 
@@ -397,7 +412,7 @@ function nodeRow(
     uuid: node.uuid,
     group: place.group,
     total_memory_mib,
-    // What is neither free nor a guest's.
+    // The memory that is neither free nor used by a guest.
     node_memory_mib: Math.max(0, total_memory_mib - reported_mib - place.guests_mib),
     free_memory_mib: reported_mib - place.promised_mib,
     total_disk_mib: report?.total_disk_mib ?? 0,
@@ -433,7 +448,10 @@ function statusOf(instance: ChosenInstance, runs: boolean, starts: boolean): Run
 
 const one_each = { cpu: 1, memory: 1, disk: 1, net: 1 };
 
-/** What an instance takes: its backend parameters filled, its disks, its tags. */
+/**
+ * Returns the resources that an instance needs, from its effective backend parameters, its disks and its
+ * tags.
+ */
 export function wantedInstance(
   cluster: Cluster,
   instance: ChosenInstance,

@@ -1,10 +1,12 @@
 /**
- * Does an instance keep to the instance policy of the group that it is in, or is to come into? Pure: says
- * which limits are broken, and what an opcode makes of that. The two ratios of a policy are no matter of one
- * instance: placement looks at them, node by node.
+ * Pure functions that check an instance against the instance policy of its current or future group. They
+ * report which limits it violates, and turn that into an opcode's error or warning. The ratios of a policy
+ * concern whole nodes, so placement checks them instead.
  *
- * As in Ganeti: of several min-max pairs, none of which fits, the one of which least is broken is told; a
- * diskless instance has no number of disks; the memory that counts is maxmem.
+ * These rules are the same as in Ganeti:
+ * - If none of several min-max pairs fits, the pair with the fewest violations is reported.
+ * - The disk count of a diskless instance is not checked.
+ * - The memory that counts is `maxmem`.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -34,7 +36,7 @@ export const newViolations = (
 ): readonly Violation[] =>
   found.filter(({ text }, at) => ![...known, ...found.slice(0, at)].some((other) => other.text === text));
 
-/** What a policy limits of an instance. */
+/** The properties of an instance that a policy limits. */
 export interface PolicySubject {
   readonly memory_mib: number;
   readonly vcpus: number;
@@ -51,7 +53,7 @@ export function policySubject(
   return { ...rest, memory_mib: be.maxmem, vcpus: be.vcpus, spindle_use: be.spindle_use };
 }
 
-/** An instance as it is in the configuration. */
+/** Returns the limited properties of an instance from its current configuration. */
 export function policySubjectOf(state: StateView, cluster: Cluster, instance: Instance): PolicySubject {
   return policySubject(fillBeParams(cluster, instance), {
     disks_mib: dataDisks(instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? [])).map(
@@ -63,8 +65,8 @@ export function policySubjectOf(state: StateView, cluster: Cluster, instance: In
 }
 
 /**
- * E.g. `memory-size 8192 MiB is above the maximum of 4096 MiB for group default`; empty: it keeps to the
- * policy.
+ * Returns a message for each violation, such as `memory-size 8192 MiB is above the maximum of 4096 MiB for
+ * group default`. The list is empty if the instance complies.
  */
 export function policyViolations(
   subject: PolicySubject,
@@ -111,7 +113,10 @@ function pairViolations(
   return found;
 }
 
-/** What breaks the policy of `group` (null or unknown: the cluster's). */
+/**
+ * Returns the violations of the group's policy. If `group` is null or undefined, the cluster's policy
+ * applies.
+ */
 export function violationsIn(
   cluster: Cluster,
   group: NodeGroup | null | undefined,
@@ -121,7 +126,7 @@ export function violationsIn(
   return policyViolations(subject, fillIPolicy(cluster, group ?? null), whose);
 }
 
-/** The instances that do not keep to the policy of their group, with what is wrong. */
+/** Returns the violations of each instance that breaks its group's policy, by instance name. */
 export function violators(
   state: StateView,
   cluster: Cluster,
@@ -142,8 +147,8 @@ export function violators(
 }
 
 /**
- * Refuses what breaks a policy, unless it was said that policies are to be ignored.
- * @returns what is to be said in the job's log: null or the violations that were ignored
+ * Throws if there are policy violations, unless `ignore` is set.
+ * @returns A message about the ignored violations for the job's log, or null if there are none.
  */
 export function obeyPolicy(name: string, violations: readonly Violation[], ignore: boolean): string | null {
   if (violations.length === 0) return null;
@@ -157,7 +162,10 @@ export function obeyPolicy(name: string, violations: readonly Violation[], ignor
   );
 }
 
-/** For a change of policies: what is to be said of the instances that keep to them no more, or null. */
+/**
+ * Returns a warning that names the instances which violate a policy only after a change, or null if there are
+ * none.
+ */
 export function newViolators(
   before: ReadonlyMap<string, readonly string[]>,
   after: ReadonlyMap<string, readonly string[]>,

@@ -7,7 +7,9 @@ import type { DiskSpace, LiveNode } from '../types.ts';
 
 export type SizedDisk = Pick<Disk, 'size' | 'params' | 'role'>;
 
-/** undefined: the node has not measured the template's pool yet. */
+/**
+ * Returns the space in the template's storage pool, or undefined if the node has not measured that pool yet.
+ */
 export function spaceFor(report: LiveNode, template: string): DiskSpace | undefined {
   const { pool, params = {} } = templateOf(template);
   if (pool !== 'volume-group') return report;
@@ -15,8 +17,8 @@ export function spaceFor(report: LiveNode, template: string): DiskSpace | undefi
 }
 
 /**
- * What disks take of the space that nodes report. A node checks a disk's own volume group or thin pool when
- * it is asked.
+ * Returns the total size of the disks that use the space which nodes report. Disks with their own volume
+ * group or thin pool are left out, because the node checks that space on request.
  */
 export function reportedSizeOf(
   cluster: Pick<Cluster, 'volume_group_name'>,
@@ -27,7 +29,10 @@ export function reportedSizeOf(
   return disks.reduce((sum, disk) => (isElsewhere(disk) ? sum : sum + disk.size), 0);
 }
 
-/** How many physical volumes a disk takes where storage is exclusive; null if it does not say. */
+/**
+ * Returns how many physical volumes a disk uses with exclusive storage, or null if the disk does not specify
+ * that.
+ */
 export function spindlesOf({ params }: Pick<Disk, 'params'>): number | null {
   return params?.['spindles'] === undefined ? null : Number(params['spindles']);
 }
@@ -62,15 +67,16 @@ export function reportsForInstance(
 }
 
 /**
- * The template whose pool counts where no instance is concerned; '' if no enabled one takes space on nodes.
+ * Returns the disk template whose pool is used for requests that are not about a particular instance. Returns
+ * '' if no enabled template uses space on the nodes.
  */
 export function mainLocalTemplate(cluster: Pick<Cluster, 'enabled_disk_templates'> | undefined): string {
   return cluster?.enabled_disk_templates.find(usesNodeSpace) ?? '';
 }
 
 /**
- * Reports whose disk space is that of the template's pool, as far as it is known. The node checks again when
- * it allocates.
+ * Wraps `live` so that each report's disk space is that of the template's pool, if the node has measured it.
+ * The node checks the space again when it allocates a disk.
  */
 export function reportsFor(
   live: (node_uuid: string) => LiveNode | undefined,

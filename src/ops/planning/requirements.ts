@@ -1,6 +1,7 @@
 /**
- * What a guest needs of a host, in parts that many guests share. Hosts check each part in the background and
- * report the keys of those that they lack, from which any node can tell which guests are affected. Pure.
+ * Pure functions that list what a guest requires of a host, as separate requirements that many guests share.
+ * Each host checks the requirements in the background, and reports the keys of those that it does not meet.
+ * From these keys any node can tell which guests are affected.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -20,9 +21,9 @@ import { argsHash } from '../engine/args-hash.ts';
 type Link = ReturnType<typeof nicLink>;
 
 export type Requirement = {
-  /** Hosts of different releases compare it, so its form must not change. */
+  /** Hosts of different releases compare these keys, so their format must not change. */
   readonly key: string;
-  /** Without it the guest starts, but is cut off from its network. */
+  /** If this requirement is not met, the guest starts but is cut off from its network. */
   readonly is_for_traffic?: true;
 } & (
   | { readonly type: 'hypervisor'; readonly hypervisor: string }
@@ -30,7 +31,7 @@ export type Requirement = {
   | { readonly type: 'program'; readonly program: string }
   | { readonly type: 'link'; readonly hypervisor: string; readonly nic: Link }
   | { readonly type: 'uplink'; readonly bridge: string }
-  /** Another probe than the start checks reports it. */
+  /** A requirement that another probe reports, instead of the start checks. */
   | { readonly type: 'probed' }
   | { readonly type: 'storage'; readonly template: string }
   | { readonly type: 'disk'; readonly template: string; readonly disk: string }
@@ -75,7 +76,7 @@ export function startPrograms({ hypervisor, osparams }: Instance, hvparams: Para
 function list(state: StateView, instance: Instance, group: NodeGroup | null): readonly Requirement[] {
   const { hypervisor, disk_template: template, nics, disks } = instance;
   const hvparams = fillHvParams(state.get('cluster', cluster_key)!, instance);
-  // Defaults may differ between releases, so the key is made of what the instance itself says.
+  // Defaults may differ between releases, so the key is derived only from the instance's own settings.
   const hash = argsHash(hypervisor, instance.os, instance.hvparams).slice(0, 16);
   return [
     { type: 'probed', key: run_directory_key },
@@ -93,7 +94,7 @@ function list(state: StateView, instance: Instance, group: NodeGroup | null): re
 
 const known = new WeakMap<Instance, Kept<readonly Requirement[]>>();
 
-/** They are the same on every node of the instance's group. */
+/** Returns the requirements of an instance. They are the same on every node of its group. */
 export function requirementsOf(state: StateView, instance: Instance): readonly Requirement[] {
   const group = state.get('groups', state.get('nodes', instance.owner.node)?.group ?? '') ?? null;
   const networks = instance.nics.map(({ network }) => network && state.get('networks', network));

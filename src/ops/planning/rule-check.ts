@@ -1,5 +1,5 @@
 /**
- * Whether placement rules in tags can still be read and kept together after a change of tags
+ * Checks that the placement rules in tags are still valid and consistent after a change of tags
  * (docs/reference/placement.md).
  */
 
@@ -12,7 +12,10 @@ import { createPlacementViewer } from './placement-view.ts';
 
 export interface TagsChange {
   readonly kind: TagKind;
-  /** '' for the cluster; of an instance that is not there yet, its name. */
+  /**
+   * The UUID of the tagged object. It is '' for the cluster, and the name for an instance that does not exist
+   * yet.
+   */
   readonly uuid: string;
   readonly add: readonly string[];
   readonly remove: readonly string[];
@@ -20,10 +23,10 @@ export interface TagsChange {
 
 const rule_prefix = 'skein:';
 
-/** What is wrong after the change and was not before, in words; null: nothing. */
+/** Describes the rule problems that the change would introduce. Returns null if there are none. */
 export function newRuleProblem(state: StateView, change: TagsChange): string | null {
   if (![...change.add, ...change.remove].some((tag) => tag.startsWith(rule_prefix))) return null;
-  // Nobody is asked how it is: tags are all that matters here.
+  // The view needs no node reports, because only tags matter here.
   const { cluster } = createPlacementViewer(state).view(() => undefined, []);
   const before = new Set(problemsOf(cluster));
   const found = problemsOf(changed(cluster, change)).filter((text) => !before.has(text));
@@ -52,7 +55,10 @@ function changed(cluster: PlacementCluster, { kind, uuid, add, remove }: TagsCha
     case 'instance': {
       if (cluster.instances.some((instance) => instance.uuid === uuid))
         return { ...cluster, instances: within(cluster.instances) };
-      return { ...cluster, instances: [...cluster.instances, { ...unborn, name: uuid, uuid, tags: add }] };
+      return {
+        ...cluster,
+        instances: [...cluster.instances, { ...placeholder_instance, name: uuid, uuid, tags: add }],
+      };
     }
     case 'network':
       return cluster;
@@ -61,8 +67,8 @@ function changed(cluster: PlacementCluster, { kind, uuid, add, remove }: TagsCha
   }
 }
 
-/** Of which only the tags count. */
-const unborn: Omit<PlacementCluster['instances'][number], 'name' | 'uuid' | 'tags'> = {
+/** Placeholder values for an instance that does not exist yet. Only its tags matter. */
+const placeholder_instance: Omit<PlacementCluster['instances'][number], 'name' | 'uuid' | 'tags'> = {
   memory_mib: 0,
   disk_mib: 0,
   disks: [],

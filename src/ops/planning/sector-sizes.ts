@@ -1,4 +1,7 @@
-/** Both replicas of a disk get the same writes, and a device refuses one that is smaller than its sectors. */
+/**
+ * Checks that both replicas of a disk have the same sector size. They get the same writes, and a device
+ * refuses a write that is smaller than its sectors.
+ */
 import { templateOf } from '../../config/disk-templates.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
@@ -31,7 +34,7 @@ export function unlikeSectors(
   return new Map(unlike.map(({ uuid }) => [uuid, `has sectors of ${sizeOn(uuid)} bytes, but ${other}`]));
 }
 
-/** @throws OpError if the sectors of `second` have another size */
+/** @throws OpError if the sectors on node `second` differ in size from those on the primary node. */
 export function needLikeSectors(ctx: RunContext, replicas: Replicas, second: string): void {
   const reason = unlikeSectors(ctx, replicas).get(second);
   if (reason === undefined) return;

@@ -33,8 +33,8 @@ export function withoutFullPools(
 }
 
 /**
- * Refuses to grow a disk by more than its pool has free. Nothing is known about a pool other than the node's
- * own.
+ * Refuses to grow a disk by more than its pool has free. The check is skipped for a disk in another pool than
+ * the one that the node reports.
  */
 export function checkSharedPool(
   report: Pick<LiveNode, 'shared_pools'> | undefined,

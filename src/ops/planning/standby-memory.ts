@@ -1,4 +1,7 @@
-/** A member's guest does not get the memory that the standbys on its node need for a promotion. */
+/**
+ * Keeps the guests of project members from taking the memory that the standbys on a node need for a
+ * promotion.
+ */
 
 import { jobKey } from '../../config/keys.ts';
 import { isRemoved } from '../../config/sites/life.ts';
@@ -8,7 +11,10 @@ import type { ChosenInstance } from '../placement-types.ts';
 import { leastMemory } from './ballooning.ts';
 import { noCapacity } from './no-capacity.ts';
 
-/** A standby that is larger than its node could not start anyway. */
+/**
+ * Returns the memory in MiB that the standbys on a node need. A standby that is larger than the node is not
+ * counted, because it could not start anyway.
+ */
 function standbyMemory({ state, ports }: RunContext, node: string): number {
   return state
     .find('instances', `owner ${node}`)
@@ -38,7 +44,7 @@ async function takesStandbyMemory(ctx: RunContext, row: WantedInstance, node: st
   return refused.length > 0;
 }
 
-/** @throws OpError */
+/** @throws OpError if a member's guest would take memory that the standbys on the node need. */
 export async function keepStandbyMemory(ctx: RunContext, row: WantedInstance, node: string): Promise<void> {
   if (applies(ctx) && (await takesStandbyMemory(ctx, row, node)))
     throw noCapacity(

@@ -1,4 +1,4 @@
-/** Jobs on backup targets, for the test that interrupts each opcode everywhere. */
+/** Scenarios for jobs on backup targets. resume.test.ts interrupts each of them at every step. */
 import assert from 'node:assert/strict';
 import { backupStatusKey } from '../../config/backups/backups.ts';
 import { fake_backup_id } from './fake-backups.ts';

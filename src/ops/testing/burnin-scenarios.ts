@@ -1,4 +1,4 @@
-/** The jobs of a burn-in, for the test that interrupts each opcode everywhere. */
+/** Scenarios for the jobs of a burn-in. resume.test.ts interrupts each of them at every step. */
 import assert from 'node:assert/strict';
 import { burninName } from '../../config/burnin/names.ts';
 import { type FakeWorld, node_uuid } from './fake-world.ts';

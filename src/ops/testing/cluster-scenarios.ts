@@ -1,5 +1,6 @@
 /**
- * Jobs on the whole cluster, on tags and for debugging, for the test that interrupts each opcode everywhere.
+ * Scenarios for jobs on the whole cluster, on tags and for debugging. resume.test.ts interrupts each of them
+ * at every step.
  */
 import assert from 'node:assert/strict';
 import { node_uuid } from './fake-world.ts';

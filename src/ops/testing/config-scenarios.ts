@@ -1,5 +1,6 @@
 /**
- * Jobs on the cluster itself, node groups and networks, for the test that interrupts each opcode everywhere.
+ * Scenarios for jobs on the cluster itself, on node groups and on networks. resume.test.ts interrupts each of
+ * them at every step.
  */
 import assert from 'node:assert/strict';
 import type { FakeWorld } from './fake-world.ts';

@@ -1,9 +1,9 @@
-/** Jobs on disks, for the test that interrupts each opcode everywhere. */
+/** Scenarios for jobs on disks. resume.test.ts interrupts each of them at every step. */
 import assert from 'node:assert/strict';
 import { type FakeWorld, node_uuid } from './fake-world.ts';
 import { giveUpNode1, runsOn, type Scenario, web, withWeb } from './scenario.ts';
 
-/** Beside web; of an instance that is gone. */
+/** Adds the instance `web`, and a detached disk that is left from a removed instance. */
 const withDetached = (world: FakeWorld, its = { template: 'file', up: true }) => {
   world.addInstance('web', its);
   const uuid = world.addInstance('old', { template: 'file', up: false });

@@ -1,10 +1,12 @@
-/** Jobs that export and import instances, for the test that interrupts each opcode everywhere. */
+/**
+ * Scenarios for jobs that export and import instances. resume.test.ts interrupts each of them at every step.
+ */
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../config/model.ts';
 import { type FakeWorld, node_uuid } from './fake-world.ts';
 import { create, runsOn, type Scenario, web, withWeb } from './scenario.ts';
 
-/** On node 3, of an instance that is gone. */
+/** Puts a backup of a removed instance on node 3. */
 const keepBackup = (world: FakeWorld) =>
   void world.nodes.get(node_uuid(3))!.backups.set('old', {
     version: 1,

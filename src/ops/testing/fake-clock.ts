@@ -1,4 +1,4 @@
-/** Time that passes only when a test says so. */
+/** A fake clock whose time only passes when a test advances it. */
 
 import type { OpsPorts } from '../types.ts';
 

@@ -1,4 +1,4 @@
-/** What a fake node remembers and reports, and what its verbs act on. */
+/** The state of a fake node, which its verbs change and its reports describe. */
 
 import type { State } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
@@ -12,38 +12,46 @@ import type { FakeClock } from './fake-clock.ts';
 import { removeStaleSnapshots } from './fake-snapshots.ts';
 
 export interface FakeNode {
-  /** What every check finds. */
+  /** The problems that every `node.check` reports. */
   problems?: readonly string[];
-  /** It does not see the shared disks of other nodes. */
+  /** If true, the node cannot see the shared disks that other nodes have created. */
   unmounted?: boolean;
-  /** Its copies of mirrored disks have answered errors. */
+  /** If true, the node's replicas of mirrored disks have returned I/O errors. */
   disks_failed?: boolean;
-  /** Part of the memory of guests that went on here never comes. */
+  /** If true, guests that resumed here after a post-copy migration never get the rest of their memory. */
   torn?: boolean;
-  /** How large the files of its disks are. Absent: as recorded. */
+  /** The actual size of the node's disk files. If undefined, each has its configured size. */
   files_mib?: number;
-  /** Why no guest goes on here before all of its memory is there. */
+  /** If set, the reason why the node refuses incoming post-copy migrations. */
   no_postcopy?: string;
-  /** name -> epoch */
+  /** Maps the name of each running guest to its epoch. */
   readonly guests: Map<string, number>;
   readonly disks: Set<string>;
-  /** uuids of disks and NICs that guests have. */
+  /** The UUIDs of the disks and NICs that are plugged into guests. */
   readonly plugged: Set<string>;
   /** The feature level in its durable state. */
   flushed?: number;
   /** The guests that send their flushes to the disk gate. */
   forwarding?: readonly string[];
-  /** Those of the disks that have what another node had. */
+  /** The UUIDs of the disks into which data has been copied. */
   readonly copied: Set<string>;
   readonly backups: Map<string, InstanceBackup>;
-  /** uuid -> epoch: copies that wait for their state, and guests whose state was sent. */
+  /**
+   * Maps instance UUIDs to epochs for the incoming migrations that wait for the guest's state. `sent` does
+   * the same for the guests whose state this node has sent.
+   */
   readonly copies: Map<string, number>;
   readonly sent: Map<string, number>;
   /** The disks whose volumes Skein did not create, or has released. */
   readonly foreign_volumes: Set<string>;
-  /** What differs from an instance that Ganeti has offline. */
+  /**
+   * Overrides fields of the Ganeti record that `takeover.record` returns. By default it describes an offline
+   * instance.
+   */
   ganeti?: object;
-  /** Calls acted upon, by key: a second call with the same key gets the first one's result. */
+  /**
+   * The results of executed calls, by step key. A second call with the same key gets the first call's result.
+   */
   readonly done: Map<string, unknown>;
 }
 
@@ -55,9 +63,11 @@ export interface FakeHosts {
   readonly silent: Set<string>;
   /** Nodes that do not come back from a reboot. */
   readonly stuck: Set<string>;
-  /** Hook scripts that fail, as `instance-add-pre`; nodes have those that the state says. */
+  /**
+   * The hooks whose scripts fail, such as `instance-add-pre`. The state determines which hooks a node has.
+   */
   readonly failing_hooks: Set<string>;
-  /** What the verbs on backup targets answer in place of fake-backups.ts, by verb. */
+  /** Overrides the answers of fake-backups.ts, by verb. */
   backup_answers?: Readonly<Record<string, unknown>>;
   apply(command: Command): unknown;
 }
@@ -96,7 +106,7 @@ export function nodeOf(nodes: FakeHosts['nodes'], uuid: string): FakeNode {
   return node;
 }
 
-/** Hosts that are up remove by themselves what the log calls of no use. */
+/** Simulates that hosts which are up remove the replicas and snapshots that the state marks as stale. */
 export function removeStaleCopies({ state, nodes, evidence }: FakeHosts): void {
   for (const node of nodes.keys()) {
     if (!evidence.has(node)) removeStaleSnapshots(state, nodes, node);
@@ -109,7 +119,7 @@ export function removeStaleCopies({ state, nodes, evidence }: FakeHosts): void {
 }
 
 export function createReports({ state, nodes, silent, evidence }: FakeHosts): OpsPorts['live'] {
-  /** As with a real leader, the same guests are the same array. */
+  /** As on a real leader, an unchanged list of guests stays the same array object. */
   const reported = new Map<string, LiveNode['guests']>();
   return (uuid) => {
     const node = nodes.get(uuid);

@@ -44,7 +44,7 @@ export function actOnSnapshot(
   }
 }
 
-/** What a node that is up does by itself. */
+/** Simulates that a node which is up removes its stale snapshots. */
 export function removeStaleSnapshots(state: State, nodes: ReadonlyMap<string, Node>, node: string): void {
   for (const snapshot of state.find('snapshots', `stale ${node}`)) {
     for (const each of isOnSharedStorage(snapshot) ? nodes.values() : [nodes.get(node)!])

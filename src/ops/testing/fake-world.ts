@@ -1,7 +1,8 @@
 /**
- * A cluster without machines, for tests of the engine and the opcodes: proposals apply to a real state at
- * rising indices, verbs act on pretended nodes that remember their guests and disks. Acts are idempotent and
- * recorded, and faults can be put at every proposal and every call. Time passes when the test says so.
+ * A fake cluster for tests of the job engine and the opcodes. Proposals are applied to a real state machine
+ * at increasing indices. Verbs act on fake nodes that remember their guests and disks. Calls are idempotent
+ * and recorded, and a test can inject a fault into any proposal or call. Time only passes when the test
+ * advances it.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -33,8 +34,8 @@ import { host_verbs } from './verbs/host-verbs.ts';
 import { replica_verbs } from './verbs/replica-verbs.ts';
 
 /**
- * What happens to one proposal: applied and answered; lost; applied but the answer lost; as if in another's
- * term.
+ * What happens to one proposal: it is applied and answered, it is lost, or it is applied but its answer is
+ * lost.
  */
 export type ProposalFate = 'apply' | 'lose' | 'apply-then-lose';
 
@@ -50,7 +51,7 @@ export interface FakeWorld extends FakeHosts {
   readonly proposals: readonly Command[];
   readonly barred: ReadonlyMap<string, number>;
   readonly removed_members: readonly number[];
-  /** Ports of one engine; `dead` ones answer nothing any more. */
+  /** Creates the ports for one job engine. */
   ports(hooks?: Hooks): OpsPorts;
   submit(...jobs: readonly (readonly OpInput[])[]): readonly number[];
   submitWith(
@@ -73,12 +74,12 @@ interface InstanceOptions {
   readonly template?: string;
   readonly up?: boolean;
   readonly burnin?: string;
-  /** `lxc` migrates nothing. */
+  /** Guests of `lxc` cannot be migrated. */
   readonly hypervisor?: 'fake' | 'lxc' | 'kvm';
 }
 
 export interface Hooks {
-  /** In place of another site that always answers and has room. */
+  /** Overrides the default fake of the other site, which always answers and has enough capacity. */
   readonly sites?: Partial<OpsPorts['sites']>;
   readonly proposal?: (command: Command, count: number) => ProposalFate;
   /** Before a verb acts; may throw a {@link NodeCallError}, or wait. */
@@ -86,9 +87,12 @@ export interface Hooks {
   readonly filterProblems?: (node: string) => readonly string[];
   /** Before a node answers a ping; may wait. */
   readonly ping?: (node: string, signal: AbortSignal) => Promise<void> | void;
-  /** What the leader has heard of a node, in place of what is so now. */
+  /**
+   * Overrides the node reports that the leader sees, which by default show the current state of the fake
+   * nodes.
+   */
   readonly live?: OpsPorts['live'];
-  /** In place of one that answers on the spot. */
+  /** Replaces the default placement engine, which answers immediately. */
   readonly placement?: PlacementEngine;
 }
 
@@ -101,7 +105,9 @@ export function createFakeWorld(node_count = 3): FakeWorld {
   const nodes = new Map<string, FakeNode>();
   const calls: CallSeen[] = [];
   const proposals: Command[] = [];
-  /** Bars are the memory of one leader: those of the ports made last. */
+  /**
+   * Barred leases exist only in one leader's memory. This map belongs to the ports that were created last.
+   */
   let barred = new Map<string, number>();
   const removed_members: number[] = [];
   const evidence = new Map<string, Evidence>();
@@ -154,7 +160,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       async call(uuid, key, index, verb, args, _onProgress, signal) {
         const seen: CallSeen = { node: uuid, key, verb, args: args as CallSeen['args'] };
         calls.push(seen);
-        // As a real node does: a step that has ended is not acted on again.
+        // Like a real node, refuse a call for a step that has already ended.
         const step = state.get('steps', stepKey(key.job, key.op, key.step));
         if (step === undefined || (!key.undo && step.status !== 'open') || step.status === 'undone') {
           throw new NodeCallError(
@@ -195,7 +201,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
             ? queue.report(ask, supposed)
             : (pretendedReport(state, ask) as never),
       },
-      // Queries are the agent's: one row, which tells what was asked.
+      // The agent implements real queries. This fake returns one row that shows the form of the request.
       query: async ({ form }) => [[form]],
       sites: {
         contact: async () => null,
@@ -270,7 +276,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
     job: (id) => state.get('jobs', jobKey(id))!,
     advance(ms) {
       clock.advance(ms);
-      // As time passes nodes report.
+      // Wake the engine, because real nodes send reports as time passes.
       for (const handler of handlers) handler();
     },
     onApplied: (handler) => {
@@ -338,8 +344,8 @@ function addInstance(world: FakeWorld, name: string, options: InstanceOptions): 
 }
 
 /**
- * What no finished job may leave behind: steps, locks, bars, guests or disks that the configuration does not
- * know, and what the configuration wants and nobody has. Answers the complaints.
+ * Returns a message for everything that finished jobs must not leave behind: steps, locks, barred leases,
+ * guests or disks that are not in the configuration, and configured disks that no node has.
  */
 export function leftovers(world: FakeWorld): readonly string[] {
   const { state } = world;

@@ -1,11 +1,13 @@
-/** What the engine's tests share: letting a fake world run, and engines that lead it. */
+/** Helpers for the job engine's tests. They start engines on a fake world and let it run. */
 import type { Job, OpInput } from '../../config/model.ts';
 import { createJobEngine } from '../engine/engine.ts';
 import { opcodes } from '../opcodes/registry.ts';
 import type { JobEngine } from '../types.ts';
 import type { FakeWorld, Hooks } from './fake-world.ts';
 
-/** Engines come and go on one world; only the last one started is told of what is applied. */
+/**
+ * Starts a job engine as the leader of the fake world in `term`. It is woken whenever a command is applied.
+ */
 export function lead(world: FakeWorld, term: number, hooks: Hooks = {}): JobEngine {
   const engine = createJobEngine(world.ports(hooks), opcodes);
   world.onApplied(() => engine.wake());
@@ -19,8 +21,8 @@ export const ended = (world: FakeWorld, id: number): boolean => {
 };
 
 /**
- * Runs microtasks (and due immediates) until `done`, letting time pass when nothing moves; fails after
- * `most_ms` of fake time.
+ * Runs microtasks and immediates until `done` returns true, and advances the fake clock between rounds.
+ * Throws after `most_ms` of fake time.
  */
 export async function settle(world: FakeWorld, done: () => boolean, most_ms = 300_000): Promise<void> {
   for (let passed_ms = 0; passed_ms <= most_ms; ) {
@@ -37,7 +39,7 @@ export async function settle(world: FakeWorld, done: () => boolean, most_ms = 30
   throw new Error(`not settled: ${jobs.join('; ')}`);
 }
 
-/** Runs one op on a world that is led, to its result, or to the text of its error. */
+/** Runs one op on a world that has a job engine. Returns its result, or the text of its error. */
 export async function runOp(world: FakeWorld, op: OpInput): Promise<unknown> {
   const [id] = world.submit([op]);
   await settle(world, () => ended(world, id!));

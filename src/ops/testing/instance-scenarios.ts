@@ -1,5 +1,6 @@
 /**
- * Jobs that create, run, change and remove instances, for the test that interrupts each opcode everywhere.
+ * Scenarios for jobs that create, run, change and remove instances. resume.test.ts interrupts each of them at
+ * every step.
  */
 import assert from 'node:assert/strict';
 import { instanceAdd } from '../../config/testing/fixtures.ts';
@@ -245,7 +246,7 @@ export const instance_scenarios: readonly Scenario[] = [
       assert.deepEqual([runsOn(w), owner.epoch], [[owner.node], 2]);
       assert.equal(owner_log.at(-1)?.evidence.kind, 'word');
       assert.deepEqual([...w.nodes.get(owner.node)!.disks], disks);
-      // Somebody may still get at it there.
+      // The old disk is kept on the lost node, because its data may still be recovered.
       assert.deepEqual([...w.nodes.get(node_uuid(1))!.disks], ['disk-web']);
     },
   },

@@ -1,10 +1,10 @@
-/** Jobs that move instances, for the test that interrupts each opcode everywhere. */
+/** Scenarios for jobs that move instances. resume.test.ts interrupts each of them at every step. */
 import assert from 'node:assert/strict';
 import { instanceAdd } from '../../config/testing/fixtures.ts';
 import { type FakeWorld, node_uuid } from './fake-world.ts';
 import { loseNode1, runsOn, type Scenario, strandWeb, web, withWeb } from './scenario.ts';
 
-/** With node 3 in it. */
+/** Adds a second node group and moves node 3 into it. */
 const otherGroup = (world: FakeWorld) => {
   const { serial_no: _serial, ctime: _born, mtime: _changed, ...group } = world.state.list('groups')[0]!;
   world.apply({ type: 'group-add', time: 1, group: { ...group, uuid: 'group-2', name: 'other' } });
@@ -136,7 +136,7 @@ export const move_scenarios: readonly Scenario[] = [
       name: `removal of a ${template} instance on a dead host`,
       op: { OP_ID: 'OP_INSTANCE_REMOVE', instance_name: 'web' },
       prepare: (w) => strandWeb(w, template),
-      // The local disk has died with its host.
+      // The local disk was lost with its host, so the world is inconsistent before the job.
       ...(template === 'file' && { mends: true }),
       check: (w) => assert.equal(web(w), undefined),
     }),

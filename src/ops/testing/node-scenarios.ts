@@ -1,4 +1,4 @@
-/** Jobs on nodes, for the test that interrupts each opcode everywhere. */
+/** Scenarios for jobs on nodes. resume.test.ts interrupts each of them at every step. */
 import assert from 'node:assert/strict';
 import { node_uuid } from './fake-world.ts';
 import type { Scenario } from './scenario.ts';

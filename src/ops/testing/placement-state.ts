@@ -1,4 +1,4 @@
-/** States for tests of placement: nodes, instances and what the nodes reported, each said in a line. */
+/** Concise builders for the states of placement tests: nodes, instances and node reports. */
 
 import type { StateView } from '../../config/api.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
@@ -49,7 +49,7 @@ export const aNode = (name: string, changes: Partial<Node> = {}): Node => ({
   ...changes,
 });
 
-/** On a node, by name. It takes 1 GiB. */
+/** Returns an instance with 1 GiB of memory on the node with the given name. */
 export function anInstance(name: string, node: string, changes: Partial<Instance> = {}): Instance {
   return {
     uuid: `i-${name}`,
@@ -92,7 +92,7 @@ export function aDisk(name: string, instance: string, size: number): Disk {
   };
 }
 
-/** A report with the guests that run, by name and MiB. */
+/** Returns a node's report. `guests` lists the running guests as pairs of name and memory in MiB. */
 export function aReport(
   changes: Partial<LiveNode> = {},
   guests: readonly (readonly [string, number])[] = [],

@@ -1,6 +1,7 @@
 /**
- * For tests of the maintenance job alone: each node is a group; what is up on it and not on local disks goes
- * to the first other node, live if its hypervisor can do that, the rest is stopped.
+ * Fake placement reports for testing the maintenance and balancing jobs in isolation. In the maintenance
+ * plan, each node is its own group. Its running instances move to the first other node, by live migration if
+ * possible. Those with local disks are stopped instead.
  */
 import type { StateView } from '../../config/api.ts';
 import type { BalancePlan } from '../../placement/balance/balance-plan.ts';
@@ -57,7 +58,10 @@ function pretendedPlan(state: StateView, { nodes }: RebootPlanRequest): Maintena
   return { groups, before: load, mib: 0, seconds: 1, down_s: 0 };
 }
 
-/** Everything that is up belongs on the second node that takes part. */
+/**
+ * Returns a balancing plan that moves every running instance to the second of the nodes that are not left
+ * out.
+ */
 function pretendedBalance(state: StateView, left_out: readonly string[] = []): BalancePlan {
   const [, to] = state.list('nodes').filter(({ uuid }) => !left_out.includes(uuid));
   const moves = state

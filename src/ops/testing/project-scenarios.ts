@@ -1,4 +1,7 @@
-/** Jobs on projects and at the limit of a quota, for the test that interrupts each opcode everywhere. */
+/**
+ * Scenarios for jobs on projects and at the limit of a quota. resume.test.ts interrupts each of them at every
+ * step.
+ */
 import assert from 'node:assert/strict';
 import { projectUsage } from '../../config/projects/usage.ts';
 import { assign, bob, projectAdd, projectSet, require_login } from '../../config/testing/projects.ts';
@@ -12,7 +15,7 @@ function addShop(w: FakeWorld): void {
   for (const command of [require_login, bob, projectAdd(project_name)]) w.apply(command);
 }
 
-/** The quota has room for one more disk like the one that `web` has. */
+/** Sets up a project whose quota allows exactly one more disk of the size that `web` has. */
 function nearlyFull(w: FakeWorld): void {
   addShop(w);
   w.apply(assign(w.addInstance('web', { up: false }), project_name));

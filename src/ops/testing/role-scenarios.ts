@@ -1,5 +1,6 @@
 /**
- * Jobs on replication rules and on the roles of sites, for the test that interrupts each opcode everywhere.
+ * Scenarios for jobs on replication rules and on the roles of sites. resume.test.ts interrupts each of them
+ * at every step.
  */
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../config/model.ts';
@@ -16,7 +17,7 @@ const rule = { name: 'all', site: 'dr', tags: [], every_s: 300, keep: 3, paused:
 export const switch_op: OpInput = { OP_ID: 'OP_SITE_SWITCH', site_name: 'dr' };
 export const promote_op: OpInput = { OP_ID: 'OP_SITE_PROMOTE', site_name: 'prod' };
 
-/** Running instances that are replicated to the site dr. */
+/** Adds running instances that are replicated to the site `dr`. */
 export function addPrimaries(w: FakeWorld, names: readonly string[] = ['web']): void {
   addVault(w);
   const settings = { ...default_site_settings, target: 'vault' };
@@ -25,7 +26,7 @@ export function addPrimaries(w: FakeWorld, names: readonly string[] = ['web']): 
   w.apply({ type: 'replicas-enroll', time: 1, instances: names.map((name) => w.addInstance(name)) });
 }
 
-/** By default, the site says that it has promoted `web`. */
+/** Applies a report from the other site. By default, the report says that the site has promoted `web`. */
 export function hearFrom(w: FakeWorld, site: string, given: Partial<ReplicaReport> = {}): void {
   const usual = reportOf(
     newReplica({ instance: 'inst-web', site, folder: 'web', role: 'primary', epoch: 2 }),

@@ -1,4 +1,7 @@
-/** A job that resume.test.ts interrupts everywhere, and what the scenarios of several subjects share. */
+/**
+ * The type of a scenario, which is a job that resume.test.ts interrupts at every step, and the helpers that
+ * several scenario files share.
+ */
 import type { OpInput } from '../../config/model.ts';
 import { type FakeWorld, node_uuid } from './fake-world.ts';
 
@@ -9,7 +12,7 @@ export interface Scenario {
   readonly prepare?: (world: FakeWorld) => void;
   /** Checked when the job ended as success. */
   readonly check: (world: FakeWorld) => void;
-  /** There is something to complain of before the job. */
+  /** The world is already inconsistent before the job, which is expected to repair that. */
   readonly mends?: true;
   /** The cluster and so the job are gone afterwards. */
   readonly ends_cluster?: true;

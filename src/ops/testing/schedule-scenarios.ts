@@ -1,4 +1,4 @@
-/** Jobs of backup schedules, for the test that interrupts each opcode everywhere. */
+/** Scenarios for the jobs of backup schedules. resume.test.ts interrupts each of them at every step. */
 import assert from 'node:assert/strict';
 import type { ScheduleSettings } from '../../config/backups/backup-schedule.ts';
 import { addVault } from './backup-scenarios.ts';

@@ -1,4 +1,4 @@
-/** Jobs on snapshots and clones, for the test that interrupts each opcode everywhere. */
+/** Scenarios for jobs on snapshots and clones. resume.test.ts interrupts each of them at every step. */
 import assert from 'node:assert/strict';
 import { planSnapshotVolume } from '../../config/snapshots/snapshots.ts';
 import type { FakeWorld } from './fake-world.ts';

@@ -1,4 +1,4 @@
-/** Jobs on standby instances, for the test that interrupts each opcode everywhere. */
+/** Scenarios for jobs on standby instances. resume.test.ts interrupts each of them at every step. */
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../config/model.ts';
 import { default_site_settings } from '../../config/sites/apply-site.ts';
@@ -55,7 +55,10 @@ export function deliver(
   });
 }
 
-/** The standby `web` on node 1, with point 1. Unless it is `created`, it is the original. */
+/**
+ * Adds the standby `web` on node 1, with recovery point 1 applied. If `created` is false, the standby is the
+ * original instance, and was not created from a point.
+ */
 export function addStandby(w: FakeWorld, template = 'sharedfile', created = true): void {
   addProd(w);
   deliver(w, 1);

@@ -10,16 +10,16 @@ import { verb } from './verb.ts';
 /** The backups of one instance in one target. */
 export interface SeriesRef {
   readonly target: string;
-  /** Of the instance that was backed up, which may be gone. */
+  /** The name of the instance that was backed up, which may no longer exist. */
   readonly name: string;
   /**
-   * The identity of the instance whose backups may be read or deleted (config/backups/backup-owner.ts).
-   * Absent: those of any.
+   * The identity of the instance whose backups may be read or deleted (config/backups/backup-owner.ts). If
+   * undefined, the backups of any instance under this name may be.
    */
   readonly owner?: string;
   /** In a member's job: the UUID of the project. No other backups are listed or found. */
   readonly project?: string;
-  /** Retention chooses what is deleted, and not a person. */
+  /** True if the retention rules, and not a person, chose the backups to delete. */
   readonly pruning?: true;
   /** When pruning: the other names under which the instance has backups. */
   readonly other_names?: readonly string[];
@@ -43,19 +43,22 @@ type Recorded = { not_recorded: string | null };
 export interface StoredBackup {
   readonly id: string;
   readonly settings: InstanceBackup;
-  /** Only recovery points have it. */
+  /** The guest's settings. Only recovery points have them. */
   readonly guest?: GuestSettings;
-  /** This cluster made it, and can read its private OS parameters. */
+  /** True if this cluster created the backup, and can therefore read its private OS parameters. */
   readonly same_cluster: boolean;
   /** The identity of its instance. Agents of earlier releases do not report it. */
   readonly owner?: string;
   /** The UUID of the project that its instance belonged to. */
   readonly project?: string;
-  /** The instance has a later backup that is not that project's. */
+  /** True if the instance has a later backup that does not belong to `project`. */
   readonly left_project?: true;
   /** The tags in the instance's newest backup. Agents of earlier releases do not report them. */
   readonly latest_tags?: readonly string[];
-  /** The uuids of the disks that are not in it, because the guest would only get them at its next start. */
+  /**
+   * The UUIDs of the disks that are not in the backup, because the guest would only have got them at its next
+   * start.
+   */
   readonly pending_disks?: readonly string[];
   /** For each disk, the names of the parameters that it had only inherited from its cluster or node group. */
   readonly inherited_params?: readonly (readonly string[])[];
@@ -68,7 +71,7 @@ export const backup_verbs = {
    */
   'backup.probe': verb<
     { target: Omit<BackupTarget, 'ctime'>; mode: 'create' | 'check' | 'undo' | 'encrypt'; token: string },
-    /** `read_only` says why this cluster cannot back up to it. */
+    /** `read_only` says why this cluster cannot write backups to the target. */
     { read_only: string } | null
   >({ lease: false }),
   /** Makes this cluster the only owner of the target. It needs feature level 4. */
@@ -81,7 +84,9 @@ export const backup_verbs = {
     { target: string; retention: { keep: Retention; timezone: string } | null },
     { id: string; pruned: number }
   >({ lease: false, abortable: true }),
-  /** Oldest first, whichever instance they belong to. */
+  /**
+   * Lists the backups under a name, oldest first. They may belong to different instances that had this name.
+   */
   'backup.list': verb<SeriesRef, readonly BackupEntry[]>({ lease: false, read_only: true }),
   'backup.create': verb<SeriesRef & { instance: string; full: boolean }, CreatedBackup>({
     lease: true,
@@ -114,11 +119,11 @@ export const backup_verbs = {
     abortable: true,
     attempt_minutes: 60,
   }),
-  /** An id that does not exist is no error. `skipped` says why nothing was pruned. */
+  /** Deletes backups. An ID that does not exist is not an error. `skipped` says why nothing was pruned. */
   'backup.delete': verb<SeriesRef & { ids: readonly string[] }, { freed_bytes: number; skipped?: string }>({
     lease: false,
   }),
-  /** Fails unless the backup has all of its files. An `id` of null means the newest. */
+  /** Finds a backup, and fails unless it has all of its files. An `id` of null means the newest backup. */
   'backup.find': verb<SeriesRef & { id: string | null }, StoredBackup>({
     lease: false,
     abortable: true,

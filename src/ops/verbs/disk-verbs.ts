@@ -14,16 +14,16 @@ export const disk_verbs = {
   'disk.create': verb<{ disk: string }>({ lease: true, attempt_minutes: 10 }),
   'disk.remove': verb<{ template: string; disk: DiskSpec }>({ lease: false, deletes: true }),
   /**
-   * Makes a disk that no instance has yet: empty, or (`from`) with all that is on another one, which is this
-   * node's and whose guest must not run.
+   * Creates a disk that belongs to no instance yet. It is empty, or a copy of the disk `from`. That disk must
+   * be on this node, and its guest must not be running.
    */
   'disk.make': verb<{ instance: string; disk: PlacedDisk; from: PlacedDisk | null }>({
     lease: true,
     abortable: true,
   }),
   /**
-   * Removes those of these disks that no instance has, as far as they are here; the others are left alone.
-   * Never null: a lost node is.
+   * Removes these disks from this node, except for those that belong to an instance. It returns true, because
+   * a result of null means that the node was lost.
    */
   'disk.discard': verb<{ disks: readonly PlacedDisk[] }, true>({ lease: false }),
   /** Why the instance's disks cannot be converted while its guest runs; null if they can. */
@@ -63,7 +63,10 @@ export const disk_verbs = {
    * nothing.
    */
   'disk.reopen': verb<{ instance: string; use: 'exclusive' | 'migration' | 'none' }>({ lease: true }),
-  /** What this host has of a disk. If a replica is `outdated`, the Raft log says so too. */
+  /**
+   * Describes this host's volume of a disk. If a replica is `outdated`, that is also recorded in the Raft
+   * log.
+   */
   'disk.info': verb<
     { disk: string; test_writes?: boolean },
     { exists: boolean; path: string; size_mib: number; outdated?: string }
@@ -71,10 +74,7 @@ export const disk_verbs = {
     lease: false,
     read_only: true,
   }),
-  /**
-   * Makes what is in this host's image of a disk the same as in that of the node `from`, whose guest does not
-   * run.
-   */
+  /** Copies a disk's contents from the node `from` to this host's volume. The guest must not be running. */
   'disk.copy': verb<{ disk: string; from: string; compress?: boolean }, { copied_bytes: number }>({
     lease: true,
     writes: true,
@@ -91,9 +91,7 @@ export const disk_verbs = {
       restless_bytes: number;
     }
   >({ lease: false, abortable: true }),
-  /**
-   * This host's copy becomes as large as the configuration says, and its guest, if that runs here, is told.
-   */
+  /** Grows this host's volume to the configured size, and notifies the guest if it runs here. */
   'disk.grow': verb<{ disk: string }>({ lease: true }),
   /**
    * The sizes that disks of one template would have once they are created or grown here, or why they do not

@@ -7,7 +7,8 @@ import type { Params } from '../../config/model.ts';
 import { verb } from './verb.ts';
 
 /**
- * What a cluster tells of an instance that is to leave it, each part signed with the secret that both have.
+ * The data that the source cluster provides for moving an instance to another cluster. Each part is signed
+ * with the secret that both clusters share.
  */
 export interface ExportOffer {
   readonly handshake: readonly unknown[];
@@ -15,7 +16,7 @@ export interface ExportOffer {
   readonly x509_ca: string;
 }
 
-/** What the other cluster tells: host, port, magic and signature for each disk. */
+/** The answer of the destination cluster: the host, port, magic value and signature for each disk. */
 export interface ImportOffer {
   readonly disks: readonly (readonly unknown[])[];
   readonly x509_ca: string;
@@ -27,13 +28,13 @@ export interface ExportTarget {
   readonly disks: readonly (readonly unknown[])[];
 }
 
-/** An instance as a backup has it. */
+/** An instance's settings as they are stored in a backup. */
 export interface InstanceBackup {
-  /** 2 if it has dumps from an export script. */
+  /** The format version. It is 2 if the backup has dumps from an OS export script. */
   readonly version: 1 | 2;
-  /** Not stored: which settings of Ganeti's are left out. */
+  /** Warnings about Ganeti settings that were left out. They are not stored in the backup. */
   readonly warnings?: readonly string[];
-  /** Not stored: where it is on the node that describes it. */
+  /** The backup's paths on the node that describes it. They are not stored in the backup. */
   readonly files?: { readonly dir: string; readonly images: readonly string[] };
   readonly name: string;
   /** Seconds since 1970. */
@@ -44,11 +45,14 @@ export interface InstanceBackup {
   readonly hvparams: Params;
   readonly beparams: Params;
   readonly osparams: Params;
-  /** Sealed for the cluster that it was made in. Absent: none. */
+  /**
+   * The private OS parameters, encrypted for the cluster that created the backup. Undefined if there are
+   * none.
+   */
   readonly osparams_private?: Params;
   readonly tags: readonly string[];
   readonly description?: string;
-  /** `network`: its name. */
+  /** In each NIC, `network` is the name of the network. */
   readonly nics: readonly {
     readonly name: string | null;
     readonly mac: string;
@@ -56,7 +60,7 @@ export interface InstanceBackup {
     readonly network: string | null;
     readonly nicparams: Params;
   }[];
-  /** `uuid`: that of its image. */
+  /** In each disk, `uuid` identifies the disk's image in the backup. */
   readonly disks: readonly {
     readonly uuid: string;
     readonly size: number;
@@ -66,7 +70,10 @@ export interface InstanceBackup {
     readonly name: string | null;
     /** The size of the export script's output. Absent for a raw image. */
     readonly dump_bytes?: number;
-    /** Not stored: its file on the node that describes it. Absent below feature level 3. */
+    /**
+     * The disk's dump file on the node that describes the backup. This is not stored in the backup. Undefined
+     * below feature level 3.
+     */
     readonly dump?: { readonly path: string; readonly size_bytes: number; readonly by_script: boolean };
   }[];
 }
@@ -91,8 +98,8 @@ export const export_verbs = {
       by_script: boolean;
       compress: boolean;
       /**
-       * Its guest was started paused under this epoch, and runs as soon as the instant of the export is
-       * fixed.
+       * If not null, the guest was started paused under this epoch. It is resumed as soon as the export's
+       * point in time has been captured.
        */
       paused_epoch: number | null;
     },
@@ -103,14 +110,17 @@ export const export_verbs = {
       copied_bytes: number;
     }
   >({ lease: true, abortable: true }),
-  /** Describes what `export.send` has sent here, and puts it in the place of the former export. */
+  /**
+   * Writes the description of the disks that `export.send` has sent here, and replaces the previous export
+   * with the new one.
+   */
   'export.complete': verb<
     { instance: string; name: string; time: number; by_script: boolean; dump_bytes: readonly number[] },
     { dir: string }
   >({ lease: false }),
   /**
-   * Fills a new disk of this node from a dump on the node `from`. `os` has the import script; it is null for
-   * a raw image.
+   * Fills a new disk of this node from a dump on the node `from`. `os` names the OS definition with the
+   * import script, and is null for a raw image.
    */
   'export.restore': verb<{
     disk: string;
@@ -121,27 +131,32 @@ export const export_verbs = {
     compress: boolean;
   }>({ lease: true, writes: true, abortable: true }),
   /**
-   * What an export on this node says of its instance; null if there is none. The directory `path` is tried
-   * first.
+   * Returns the instance settings in an export on this node, or null if there is no such export. The
+   * directory `path` is tried first.
    */
   'backup.describe': verb<{ name: string; path?: string }, InstanceBackup | null>({
     lease: false,
     read_only: true,
   }),
   /**
-   * Fills a disk of this node from an image, `image`, of the backup `name` that the node `from` has.
-   * `image_mib`: where the disk is larger.
+   * Fills a disk of this node from the image `image` of the backup `name` on the node `from`. `image_mib` is
+   * the image's size, and is only given if the disk is larger.
    */
   'backup.restore': verb<
     { disk: string; from: string; name: string; image: string; image_mib?: number; compress?: boolean },
     { copied_bytes: number }
   >({ lease: true, writes: true, abortable: true }),
   'backup.remove': verb<{ name: string }, { was_there: boolean }>({ lease: false }),
-  /** Makes a key on the instance's node by which its disks go to another cluster; the answer is Ganeti's. */
+  /**
+   * Creates a key on the instance's node for sending its disks to another cluster. The result has Ganeti's
+   * format.
+   */
   'transfer.prepare': verb<Record<string, never>, ExportOffer>({ lease: false }),
-  /** Fails when its disks cannot go there, as far as that is known before they do. */
+  /** Fails if it is already clear that the disks cannot be sent to this destination. */
   'transfer.check': verb<ExportTarget>({ lease: false, read_only: true }),
-  /** Sends the disks of an instance whose guest does not run. Done when the other cluster has them. */
+  /**
+   * Sends the disks of an instance whose guest is not running. It finishes when the other cluster has them.
+   */
   'transfer.send': verb<ExportTarget & { instance: string; compress: boolean }>({
     lease: true,
     writes: true,
@@ -152,7 +167,7 @@ export const export_verbs = {
     {
       instance: string;
       disks: number;
-      /** What it is there. */
+      /** The instance's OS in the source cluster. */
       os: string;
       source_handshake: readonly unknown[];
       source_x509_ca: string;
@@ -161,8 +176,8 @@ export const export_verbs = {
     ImportOffer
   >({ lease: false }),
   /**
-   * Fills the instance's new disks with what comes there. They may be larger then than the configuration
-   * says.
+   * Writes the data that arrives on the ports of `transfer.listen` to the instance's new disks. Afterwards
+   * they may be larger than configured.
    */
   'transfer.receive': verb<{ instance: string; compress: boolean }, { sizes_mib: readonly number[] }>({
     lease: true,

@@ -5,55 +5,58 @@ import type { Helper, PlugChange, Resized } from '../../drivers/hypervisor/types
 import type { PlacedDisk } from './disk-verbs.ts';
 import { verb } from './verb.ts';
 
-/** Its guest agent answers; it has written to a data disk; it has done neither; or it is not running. */
+/**
+ * The result of waiting for a guest. `agent`: its guest agent answers. `wrote`: it has written to a data
+ * disk. `silent`: it has done neither. `ended`: it is not running.
+ */
 export type Readiness = 'agent' | 'wrote' | 'silent' | 'ended';
 
 export const guest_verbs = {
-  /** `disks`: in the place of those that the instance has. */
+  /** Installs the OS. If `disks` is given, it is installed on these instead of the instance's own disks. */
   'os.create': verb<{
     instance: string;
     reinstall: boolean;
     force_variant?: true;
     osparams: Record<string, string>;
-    /** Further ones, sealed. */
+    /** Further OS parameters, which are encrypted. */
     secrets?: Readonly<Record<string, string>>;
     disks?: readonly PlacedDisk[];
   }>({ lease: true, writes: true, abortable: true, attempt_minutes: 60 }),
-  /** Tells what is installed that its instance has another name now. */
+  /** Runs the OS definition's rename script, which tells the installed system its new name. */
   'os.rename': verb<{ instance: string; old_name: string }>({
     lease: true,
     writes: true,
     abortable: true,
     attempt_minutes: 60,
   }),
-  /** Whether its guest is there, paused or not. */
+  /** Returns whether the instance has a guest on this node, even a paused one. */
   'instance.state': verb<{ instance: string; hypervisor: string }, { runs: boolean }>({
     lease: false,
     read_only: true,
   }),
   /**
-   * Why disks and NICs cannot come to its guest, or go from it, while that runs; null: they can. `able`: what
-   * not every version can: to plug a mirrored disk, and to put a NIC on another bridge while the guest keeps
-   * it.
+   * Checks whether disks and NICs can be hot-plugged into the guest or out of it. `problem` is null if they
+   * can. `able` lists the abilities that not every release has: `mirrored` to plug a mirrored disk, and
+   * `reconnect` to move a NIC to another bridge without unplugging it.
    */
   'instance.may-plug': verb<
     { instance: string; name: string; hypervisor: string; change: PlugChange },
     { problem: string | null; able?: readonly ('mirrored' | 'reconnect')[] }
   >({ lease: false, read_only: true }),
   /**
-   * Gives its guest, if that runs here under `epoch`, those of `devices` (uuids) that the configuration has
-   * and it lacks.
+   * Hot-plugs the `devices` (UUIDs) that are in the configuration and that the guest lacks. It does nothing
+   * unless the guest runs here under `epoch`.
    */
   'instance.plug': verb<{ instance: string; epoch: number; devices: readonly string[] }>({ lease: false }),
   /**
-   * Takes disks and NICs from its guest. Fails when that does not let go of them in time: `instance.plug`
-   * then gives back what it did.
+   * Hot-unplugs disks and NICs. It fails if the guest does not release them all in time. `instance.plug` then
+   * restores those that it did release.
    */
   'instance.unplug': verb<{
     instance: string;
     epoch: number;
     devices: readonly string[];
-    /** NICs that the guest keeps: only their cables are pulled. */
+    /** NICs that the guest keeps. They are only disconnected from their network. */
     cables?: readonly string[];
   }>({ lease: false, abortable: true }),
   /**
@@ -66,22 +69,25 @@ export const guest_verbs = {
     },
     { [kind in 'vcpus' | 'memory']?: Resized } | null
   >({ lease: false }),
-  /** Asks its guest to do with so much memory; answers what it has a little later. */
+  /** Asks the guest to balloon to this memory size, and returns its actual size a little later. */
   'instance.balloon': verb<
     /**
-     * `for_migration`: the size is an upper bound and is not manual, and the step fails unless the guest
-     * follows.
+     * With `for_migration`, the size is an upper bound and does not count as a manual setting. The step then
+     * fails unless the guest complies.
      */
     { instance: string; epoch: number; memory_mib: number; for_migration?: true },
     { memory_mib: number }
   >({ lease: false }),
-  /** Starts what the node's own applied state says, if it names this node, its boot and `epoch`. */
+  /**
+   * Starts the guest from the node's own copy of the state, provided that the instance's owner there is this
+   * node, in its current boot and with `epoch`.
+   */
   'instance.start': verb<{
     instance: string;
     epoch: number;
     hvparams: Record<string, string | number | boolean | null>;
     paused: boolean;
-    /** For this start, on top of its own. */
+    /** Backend parameters that override the instance's own for this start only. */
     beparams?: Params;
   }>({ lease: true, repeatable: true }),
   /** Waits until the guest agent answers, the guest ends or the timeout expires. It needs feature level 4. */
@@ -91,7 +97,8 @@ export const guest_verbs = {
     attempt_minutes: 60,
   }),
   /**
-   * As `instance.start`, from another image; over when that has ended, or was shut down after `timeout_ms`.
+   * Like `instance.start`, but boots a helper guest from another image. It finishes when the helper has
+   * ended, or has been shut down after `timeout_ms`.
    */
   'helper.run': verb<
     {
@@ -101,8 +108,9 @@ export const guest_verbs = {
       timeout_ms: number;
       shutdown_ms: number;
       /**
-       * It has its NICs, and is served its OS definition on `nic`. It fails unless it fetches that in
-       * `startup_ms`, and then powers off in time.
+       * For an OS installation. The helper gets the instance's NICs, and the OS definition is served to it on
+       * `nic`. The step fails unless the helper fetches the definition within `startup_ms` and then powers
+       * off in time.
        */
       install?: {
         nic: string;
@@ -114,7 +122,10 @@ export const guest_verbs = {
     { in_time: boolean }
   >({ lease: true, writes: true, abortable: true, attempt_minutes: 60 }),
   'helper.end': verb<{ name: string; hypervisor: string; id: string }>({ lease: false }),
-  /** With `cleanup`, what `instance.cleanup` removes is gone, too, if it says `cleaned`. */
+  /**
+   * Stops the guest. With `cleanup`, it also does the work of `instance.cleanup`, and confirms that with
+   * `cleaned` in the result.
+   */
   'instance.stop': verb<
     {
       instance: string;
@@ -132,7 +143,7 @@ export const guest_verbs = {
     },
     { was_running: boolean; cleaned?: boolean; stuck?: true }
   >({ lease: false, attempt_minutes: 60 }),
-  /** Once for a `key`, which a leader of an earlier version does not give. */
+  /** Resets the guest at most once for each `key`. A leader of an earlier release sends no key. */
   'instance.reset': verb<
     { instance: string; name: string; hypervisor: string; key?: string },
     null | 'not-running'

@@ -19,15 +19,15 @@ export interface NodeCopy {
   readonly node: string;
   /** The name that the host gives itself. */
   readonly name: string;
-  /** Where it connects from; '' if the host reports itself. */
+  /** The address that the host connects from, or '' if the host is reporting about itself. */
   readonly ip: string;
   /** '' if the machine has no identity. */
   readonly machine_id: string;
 }
 
 /**
- * What a node's remote API proves itself by: the cluster's `current` or a `former` choice, or a file `given`
- * to this node. Earlier releases do not report `starts`.
+ * The certificate that a node's remote API presents: the cluster's `current` one, a `former` one, or one from
+ * a file that the operator has `given` to this node. Earlier releases do not report `starts`.
  */
 export type CertificateReport =
   | { readonly state: 'none' }
@@ -38,19 +38,22 @@ export type CertificateReport =
 /** What is wrong with a storage directory on one node. */
 export interface StorageReport {
   readonly problem?: StorageProblem;
-  /** Under the cluster's volume group: what is wrong with any group or thin pool of the node. */
+  /**
+   * Problems of any volume group or thin pool of the node. They are all listed in the report for the
+   * cluster's volume group.
+   */
   readonly findings?: readonly LvmFinding[];
-  /** Of a volume group: the sizes of its smallest and its largest physical volume. */
+  /** For a volume group, the sizes of its smallest and its largest physical volume. */
   readonly physical_mib?: { readonly least: number; readonly most: number };
-  /** The uuid of a node that does not see a file that was written here. */
+  /** The UUID of a node that does not see a file that this node has written here. */
   readonly not_shared_with?: string;
-  /** Instances of other nodes whose shared disks are not to be seen here. */
+  /** The instances of other nodes whose shared disks this node cannot see. */
   readonly unseen?: { readonly count: number; readonly first: readonly string[] };
 }
 
 /** An address of a node that its host does not have. */
 export interface AddressProblem {
-  /** Otherwise it is the secondary IP. */
+  /** True for the primary IP, and false for the secondary IP. */
   readonly is_primary: boolean;
   readonly text: string;
   /** The command that solves it. */
@@ -60,15 +63,18 @@ export interface AddressProblem {
 }
 
 export interface NodeVerifyReport {
-  /** Earlier releases have no probes. */
+  /** The results of the host's health checks. Undefined if it runs an earlier release. */
   readonly probes?: ProbeReport;
-  /** Absent: there are none, or an older agent does not look. */
+  /** Undefined if there are no problems, or if the agent is too old to check. */
   readonly address_problems?: readonly AddressProblem[];
-  /** By directory. Absent: an older agent, which does not look. */
+  /** The report for each storage directory. Undefined if the agent is too old to check. */
   readonly storage?: Readonly<Record<string, StorageReport>>;
-  /** Why it does not hold the master IP although it leads. Absent: it does, or need not. */
+  /**
+   * Why the node does not hold the master IP although it is the leader. Undefined if it holds the address, or
+   * need not.
+   */
   readonly master_ip_problem?: string;
-  /** Absent: it has no remote API that needs one. */
+  /** Undefined if the node has no remote API that needs a certificate. */
   readonly certificate?: CertificateReport;
   readonly guests: readonly {
     name: string;
@@ -79,14 +85,14 @@ export interface NodeVerifyReport {
     halt?: GuestHalt;
     accel?: 'kvm' | 'tcg';
   }[];
-  /** What new KVM guests get. Absent: not known. */
+  /** The accelerator that new KVM guests get. Undefined if it is unknown. */
   readonly accelerator?: HostAccelerator;
   /** Files under the storage directories that no disk of the configuration names. */
   readonly orphan_files: readonly string[];
   readonly missing_disks: readonly { instance: string; disk: string; path: string }[];
-  /** The same of disks that no instance has. Absent: none. */
+  /** The detached disks whose volumes are missing. Undefined if there are none. */
   readonly missing_detached?: readonly { disk: string; path: string }[];
-  /** What the configuration counts on and the host does not have. Absent: it did not look. */
+  /** The resources that the configuration needs and the host lacks. Undefined if the host did not check. */
   readonly lacks?: Readonly<Record<'links' | 'os' | 'oob_programs', readonly string[]>> & {
     /** Filters and network services that fail, or were just repaired. */
     readonly guest_networks?: readonly string[];
@@ -95,15 +101,18 @@ export interface NodeVerifyReport {
   readonly applied_index: number;
   readonly state_hash_at: { index: number; hash: string };
   readonly version: string;
-  /** Its keeper was started before an upgrade. Absent: it is current, or the agent cannot tell. */
+  /**
+   * True if the node's keeper was started before an upgrade. Undefined if it is current, or if the agent
+   * cannot tell.
+   */
   readonly outdated_keeper?: boolean;
-  /** The copies of nodes that it refuses. Absent: none. */
+  /** The hosts that this node refuses because they are copies of other nodes. Undefined if there are none. */
   readonly copies?: readonly NodeCopy[];
-  /** Feature levels that its agent knows. Absent: the first. */
+  /** The feature levels that the node's agent supports. If undefined, it supports only level 1. */
   readonly levels?: KnownLevels;
   readonly wall_time: number;
   readonly hypervisors: Readonly<Record<string, { available: boolean; reason: string }>>;
-  /** `memory`, and each storage directory. */
+  /** The free memory under the key `memory`, and the free space of each storage directory under its path. */
   readonly free_mib: Readonly<Record<string, number>>;
 }
 
@@ -116,15 +125,18 @@ export const host_verbs = {
       memory_mib: number;
       hvparams: Record<string, string | number | boolean | null>;
       nics: readonly NicLink[];
-      /** Of a running guest that is to migrate there, from `instance.describe`. Older agents ignore it. */
+      /**
+       * The platform of a running guest that is to migrate to this node, from `instance.describe`. Older
+       * agents ignore it.
+       */
       platform?: GuestPlatform;
       /** Programs that the start will run. Older agents ignore them. */
       programs?: readonly string[];
-      /** Names of parameters that `os` must take. */
+      /** The names of the parameters that `os` must support. */
       os_parameters?: readonly string[];
-      /** Hypervisor parameters whose files must be there now. */
+      /** Hypervisor parameters whose files must exist on this node now. */
       paths_of?: Record<string, string | number | boolean | null>;
-      /** Disks that are to be made here, and so must not be here yet. */
+      /** Disks that are to be created on this node, and so must not exist yet. */
       new_disks?: readonly PlacedDisk[];
     },
     /**
@@ -145,53 +157,63 @@ export const host_verbs = {
   'switch.check': verb<{ wanted: NodeSwitch }, { problem: string | null }>({ lease: false, read_only: true }),
   /** Sets up the switch that the node's parameters ask for now. */
   'switch.create': verb<Record<string, never>>({ lease: false }),
-  /** What a host name is there; null: nothing. `probe`: also whether its address is in use. */
+  /**
+   * Resolves a host name on this node, and returns null if it is unknown. With `probe`, it also checks
+   * whether the address is in use.
+   */
   'node.look-up': verb<{ name: string; probe: boolean }, FoundName | null>({ lease: false, read_only: true }),
-  /** Those of the IP addresses that the host does not have. */
+  /** Returns those of the IP addresses that the host does not have. */
   'node.lacks-addresses': verb<{ ips: readonly string[] }, readonly string[]>({
     lease: false,
     read_only: true,
   }),
-  /** In MiB: the file system that a directory is in, and what its files take of it, holes not counted. */
+  /**
+   * Measures a directory in MiB: the size and the free space of its file system, and the space that its files
+   * use, not counting holes.
+   */
   'node.storage': verb<
-    /** With `template`: of the shared pool that the node uses for it, which `location` names. */
+    /**
+     * With `template`, it measures the shared pool that the node uses for that template instead. `location`
+     * in the result names the pool.
+     */
     { template?: string; directory: string },
     { size: number; used: number; free: number; location?: string }
   >({ lease: false, read_only: true }),
-  /** Everything `cluster verify` wants to know of a node. */
+  /** Returns everything that `cluster verify` needs to know about a node. */
   'node.verify': verb<Record<string, never>, NodeVerifyReport>({ lease: false, read_only: true }),
   /**
-   * Done when its remote API shows no certificate of a former authority any more. `given`: the operator's
-   * file that it shows; '': none.
+   * Finishes when the node's remote API no longer presents a certificate of a former CA. `given` is the
+   * operator's certificate file if the node uses one, and otherwise ''.
    */
   'node.certificate': verb<Record<string, never>, { given: string }>({ lease: false }),
-  /** Why no server could show this certificate with its key; '': it could. */
+  /** Checks that a server could use this encrypted certificate and key. `problem` is '' if it could. */
   'node.check-certificate': verb<{ sealed: string }, { problem: string }>({ lease: false, read_only: true }),
   /**
-   * Prepares for an older version. It saves the applied state, so that a start reads no earlier entry of the
-   * log, and names the guests that forward their flushes or pause at disk errors. Older releases answer
-   * `true`.
+   * Prepares the node for a downgrade. It saves the applied state, so that the next start reads no earlier
+   * entry of the Raft log. It returns the guests that forward their flushes or pause at disk errors. Older
+   * releases return `true`.
    */
   'node.flush': verb<
     Record<string, never>,
     true | { forwarding: readonly string[]; pausing?: readonly string[] }
   >({ lease: false }),
   /**
-   * Reboots this host by the operator's program, unless it has left the boot `boot` already. Done when that
-   * has ended; the host may go down before it answers. `hard`: at once, in no order.
+   * Reboots this host with the operator's program, unless its boot counter has already passed `boot`. It
+   * finishes when the program has ended, but the host may go down before it answers. With `hard`, the host
+   * reboots at once, without an orderly shutdown.
    */
   'node.reboot': verb<{ boot: number; hard?: true }, { rebooted: boolean }>({ lease: false }),
   /**
-   * Runs Ganeti's out-of-band program for *another* host, unless that has left the boot `boot` already; null:
-   * whatever its boot.
+   * Runs Ganeti's out-of-band program for another host, unless that host's boot counter has already passed
+   * `boot`. If `boot` is null, it always runs.
    */
   'node.oob': verb<
     { program: string; command: OobCommand; node: string; boot: number | null; timeout_ms: number },
     { ran: boolean; payload: OobPayload }
   >({ lease: false }),
   /**
-   * Has the watchdog reset this host, unless it has left the boot `boot` already. Fails when the host lives
-   * on.
+   * Lets the watchdog reset this host, unless its boot counter has already passed `boot`. It fails if the
+   * host is not reset.
    */
   'node.fence-test': verb<{ boot: number }>({ lease: false }),
   /** Says where this host stores the backups of a burn-in. With `remove`, it deletes that directory. */
@@ -207,7 +229,7 @@ export const host_verbs = {
   >({ lease: false, abortable: true, attempt_minutes: 10 }),
   /** Runs one of this host's restricted commands. */
   'node.restricted': verb<{ command: string }, { output: string }>({ lease: false }),
-  /** Names and lengths of sealed values, if they can be read there. */
+  /** Decrypts the values on this node, as a test, and returns their names and lengths. */
   'test.secrets': verb<{ secrets: Readonly<Record<string, string>> }, { found: string[] }>({ lease: false }),
   'test.delay': verb<{ duration_ms: number }>({ lease: false, abortable: true, attempt_minutes: 60 }),
 };

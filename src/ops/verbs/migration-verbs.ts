@@ -5,16 +5,17 @@ import type { PlacedDisk } from './disk-verbs.ts';
 import { verb } from './verb.ts';
 
 export const migration_verbs = {
-  /** What a guest of this node was started with. */
+  /** Returns the specification with which a guest of this node was started. */
   'instance.describe': verb<
     { instance: string; name: string; hypervisor: string },
     /** `platform` is absent from older agents and from hypervisors that have none. */
     { guest: GuestSpec; platform?: GuestPlatform }
   >({ lease: false, read_only: true }),
   /**
-   * Starts a copy that is to be sent the state of `guest`, if the node's applied state has this migration;
-   * `with_disks`: and what is on its disks, which are made here; `postcopy`: it may go on before all of its
-   * memory is there, or the result says why not.
+   * Starts the incoming guest that receives the state of `guest`, provided that the node's copy of the state
+   * has this migration. With `with_disks`, the disks are created here and received too. With `postcopy`, the
+   * guest may resume before all of its memory has arrived. If that is impossible, `no_postcopy` in the result
+   * says why.
    */
   'instance.receive': verb<
     {
@@ -23,14 +24,17 @@ export const migration_verbs = {
       port: number;
       postcopy?: true;
       /**
-       * The guest's balloon works, so it can be shrunk as far as this. The result has the size that it may
-       * have here.
+       * Set if the guest's balloon works, so that it can be shrunk to this size. The result has the size that
+       * the guest may have on this node.
        */
       least_mib?: number;
     },
     { no_postcopy?: string; memory_mib?: number } | null
   >({ lease: true }),
-  /** Ends a copy, and removes `disks` that were made for it, unless the instance is this node's by now. */
+  /**
+   * Stops the incoming guest and removes the `disks` that were created for it, unless this node owns the
+   * instance by now.
+   */
   'instance.unreceive': verb<{ instance: string; name: string; epoch: number; disks: readonly PlacedDisk[] }>(
     { lease: false, deletes: true },
   ),
@@ -43,29 +47,38 @@ export const migration_verbs = {
       total_ms: number;
       stood_ms: number;
       sent_bytes: number;
-      /** The copies of its mirrored disks here have answered errors, and may be others than those there. */
+      /**
+       * The replicas of the guest's mirrored disks on this node have returned errors, and may differ from
+       * those on the target.
+       */
       differs?: true;
-      /** Part of its memory is to follow: `instance.send-rest`. */
+      /** The migration switched to post-copy, so `instance.send-rest` must send the remaining memory. */
       postcopy?: true;
     }
   >({ lease: false, abortable: true, attempt_minutes: 60 }),
-  /** Sends what the copy of a guest still lacks of its memory; the guest was this node's under `epoch`. */
+  /**
+   * Sends the memory that the target still lacks after a switch to post-copy. `epoch` is the epoch under
+   * which this node owned the guest.
+   */
   'instance.send-rest': verb<{ instance: string; epoch: number }>({ lease: false }),
-  /** Whether a guest of this node has all of its memory here, or soon has. */
+  /**
+   * Returns whether a guest of this node has all of its memory here after a post-copy migration, or will soon
+   * have it.
+   */
   'instance.is-whole': verb<{ instance: string; epoch: number }, { whole: boolean }>({ lease: false }),
   /**
-   * A guest that was to be sent goes on here, if it is still this node's, under this epoch, and no migration
-   * is recorded.
+   * Resumes a guest on its source node after an aborted migration. This node must still own it under `epoch`,
+   * and no migration may be recorded.
    */
   'instance.stay': verb<{
     instance: string;
     epoch: number;
-    /** Its node's own, which are of no use here once it is another's. */
+    /** The instance's local disks, which this node no longer needs once another node owns the instance. */
     disks: readonly PlacedDisk[];
   }>({ lease: false }),
   /**
-   * A copy that has its state goes on, if the instance was given to it. `disks_ms`: for how long it waited
-   * for its disks.
+   * Resumes the incoming guest after it has received its state, provided that this node now owns the
+   * instance. `disks_ms` is how long it waited for its disks.
    */
   'instance.arrive': verb<
     { instance: string; epoch: number },

@@ -31,8 +31,8 @@ export type VerbName = keyof typeof node_verbs;
 export type NodeVerbs = { [V in VerbName]: NonNullable<(typeof node_verbs)[V]['types']> };
 
 /**
- * A recorded step may have a verb without a row: one of the engine, such as `commit`, or one of a later
- * release.
+ * Returns the traits of a verb. A recorded step may have a verb that is not in the table: one of the engine,
+ * such as `commit`, or one of a later release.
  */
 export function verbTraits(name: string): VerbTraits {
   return Object.hasOwn(node_verbs, name) ? node_verbs[name as VerbName] : { lease: false };

@@ -6,9 +6,12 @@
 import type { InstanceBackup } from './export-verbs.ts';
 import { verb } from './verb.ts';
 
-/** The instance's record in `site_replicas` gives the site, the target and the folder. */
+/**
+ * Identifies a recovery point. The instance's record in `site_replicas` gives the site, the target and the
+ * folder.
+ */
 export interface PointRef {
-  /** Its UUID. */
+  /** The UUID of the instance. */
   readonly instance: string;
   readonly id: string;
 }
@@ -35,11 +38,11 @@ export interface SentPoint extends StoredPoint {
 
 export interface AcceptedPoint {
   readonly size_bytes: number;
-  /** As the other site has sent them, so they are untrusted. */
+  /** The settings as the other site has sent them. They must not be trusted. */
   readonly settings: InstanceBackup;
   /** `replica.compact` should follow the load. */
   readonly compact: boolean;
-  /** The sender waits for the outcome, and its guest was in this state. */
+  /** Set if the sender waits for the outcome. The value is the state that its guest was in. */
   readonly awaited?: 'running' | 'stopped';
 }
 
@@ -48,9 +51,9 @@ const without_disks = { lease: false, abortable: true, attempt_minutes: 60 } as 
 
 export const replica_verbs = {
   /**
-   * Sends a new point to the other site. `wait` says why that site was still not ready after `wait_s`. With
-   * `urgent`, that site postpones its compaction, because a switch may follow. With `patient`, it outlasts
-   * short outages.
+   * Sends a new recovery point to the other site. `wait` in the result says why that site was still not ready
+   * after `wait_s`. With `urgent`, that site postpones its compaction, because a switch may follow. With
+   * `patient`, the transfer survives short outages.
    */
   'replica.send': verb<
     { instance: string; wait_s: number; urgent: boolean; patient: boolean; stop_token?: string },
@@ -69,8 +72,8 @@ export const replica_verbs = {
    */
   'replica.load': verb<PointRef & { from: string | null }>(on_disks),
   /**
-   * Shortens the chains of the applied point. If the disks turn out to differ from it, nothing changes and
-   * `intact` is false.
+   * Shortens the backup chains of the applied recovery point. If the disks turn out to differ from that
+   * point, nothing changes and `intact` is false.
    */
   'replica.compact': verb<PointRef, { intact: boolean }>(on_disks),
   /** Compares a part of the node's own replica with the checksums of the applied point. */
@@ -78,8 +81,9 @@ export const replica_verbs = {
   /** Saves the disks of a standby as a new point. */
   'replica.seed': verb<{ instance: string }, StoredPoint>(on_disks),
   /**
-   * Deletes these points, and the files of abandoned transfers. It refuses the applied and the newest point.
-   * With `removed`, they have expired because their instance was removed, and that must still hold.
+   * Deletes these recovery points, and the files of abandoned transfers. It refuses to delete the applied and
+   * the newest point. `removed` means that the points have expired because their instance was removed, which
+   * must still be the case.
    */
   'replica.prune': verb<{ instance: string; ids: readonly string[]; removed?: true }>({
     lease: false,

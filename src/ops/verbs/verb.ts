@@ -1,32 +1,42 @@
 /** The declaration of a verb, which is something that a node does for a step of a job. */
 
 export interface VerbTraits {
-  /** It starts a guest or uses disks that another node may be given, so it begins only under a live lease. */
+  /**
+   * The verb starts a guest or uses disks that another node may take over, so it only begins while the node
+   * has a valid lease.
+   */
   readonly lease: boolean;
-  /** It works on such disks for a long time, so it is aborted when the lease expires. */
+  /**
+   * The verb writes for a long time to disks that another node may take over, so it is aborted when the lease
+   * expires.
+   */
   readonly writes?: true;
-  /** A cancellation interrupts it. Other verbs are short, and end by themselves before the op is undone. */
+  /**
+   * A cancellation interrupts the verb. Other verbs are short, and end by themselves before the op is rolled
+   * back.
+   */
   readonly abortable?: true;
   /**
-   * It changes nothing, so it runs in a dry run and before the pre hooks. Changing this reorders the steps of
-   * jobs.
+   * The verb changes nothing, so it also runs in a dry run and before the pre hooks. Changing this flag
+   * reorders the steps of jobs.
    */
   readonly read_only?: true;
   /**
-   * It deletes disks that the configuration has. Even as an undo it ends with its job, because the next job
-   * may need them.
+   * The verb deletes disks that are in the configuration. It must not outlive its job, even as an undo,
+   * because the next job may need the disks.
    */
   readonly deletes?: true;
-  /** It checks the lease again as it goes, and can be repeated after any of those checks. */
+  /** The verb checks the lease again while it runs, and can be repeated after any of those checks. */
   readonly repeatable?: true;
   /**
-   * How long one call may stay unanswered, if not for the default time. The next call joins the same work.
+   * How long one call may stay unanswered, if that differs from the default. A repeated call waits for the
+   * same work instead of starting it again.
    */
   readonly attempt_minutes?: number;
 }
 
 export interface Verb<Args, Result> extends VerbTraits {
-  /** It only carries the types, and is never set. */
+  /** This field only carries the types, and is never set. */
   readonly types?: { args: Args; result: Result };
 }
 

@@ -97,7 +97,7 @@ export const export_verbs = {
   'transfer.receive'({ state, node, instance }) {
     if (!instance!.disks.every((id) => node.disks.has(id))) throw new Error('there is no disk to write to');
     for (const id of instance!.disks) node.copied.add(id);
-    // The last one is a little larger than it was said to be.
+    // The last disk turns out a little larger than its declared size.
     return {
       sizes_mib: instance!.disks.map(
         (id, at, all) => state.get('disks', id)!.size + (at === all.length - 1 ? 3 : 0),

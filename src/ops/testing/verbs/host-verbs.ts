@@ -3,7 +3,7 @@
 import { NodeCallError } from '../../types.ts';
 import { type FakeCall, type FakeVerbs, nodeOf } from '../fake-node.ts';
 
-/** What every pretended management board says of its host. */
+/** The health that every fake BMC reports for its host. */
 const health = [
   ['fan', 'OK'],
   ['disk', 'WARNING'],
@@ -92,7 +92,7 @@ export const host_verbs = {
   },
   'node.lacks-addresses': ({ args }) => (args.ips as string[]).filter((ip) => ip === '192.0.2.99'),
   'node.look-up'({ args }) {
-    // Names say what is found of them.
+    // The name selects the result of the lookup: `alias`, `taken` and `unknown` are special.
     const full_name = `${args.name === 'alias' ? 'other' : args.name}.example.org`;
     const in_use = args.probe === true && ['taken', '192.0.2.66'].includes(String(args.name));
     return args.name === 'unknown' ? null : { full_name, address: '192.0.2.77', in_use };
